@@ -154,8 +154,8 @@ function places({ readPort }: ProxySettings): string[] {
  * costs no node a connection. There is no limit for each address: all applications of a machine, or behind one router, have the
  * same.
  */
-function newcomers({ security }: Topology): string[] {
-  if (security.auth === "off") return [];
+function newcomers({ security, proxiesPlainText }: Topology): string[] {
+  if (security.auth === "off" && proxiesPlainText !== true) return [];
   return [
     `tcp-request inspect-delay ${NEWCOMER}`,
     "tcp-request content accept if { req.len gt 0 }",
@@ -165,48 +165,38 @@ function newcomers({ security }: Topology): string[] {
 
 function frontends(topology: Topology, proxy: ProxySettings, place: ProxyPlace): Section[] {
   const { writePort, readPort, statsPort } = proxy;
-  const hosts = place.bind ?? proxy.bind;
-  const lines = (addresses: readonly string[], port: number, clients: boolean) =>
-    addresses.map((address) => `bind ${listen(address, port)}${tlsOfBind(topology, place, clients)}`);
+  const binds = (hosts: readonly string[], port: number, tls: string) =>
+    (place.bind ?? hosts).map((host) => `bind ${listen(host, port)}${tls}`);
+  const forClients = (name: string, port: number, leads: string[]): Section[] => {
+    const [head, tls] = [`frontend ${name}`, tlsOfBind(topology, place, true)];
+    const rules = [...places(proxy), ...newcomers(topology)];
+    if (tls === "" || topology.proxiesPlainText !== true)
+      return [{ head, lines: [...binds(proxy.bind, port, tls), ...rules, ...leads] }];
+    // A port speaks TLS or does not. So a client that begins with a handshake (0x16) is led to this same frontend once more, by a socket that does.
+    const socket = `unix@${place.gate}.${name}`;
+    const both = [...binds(proxy.bind, port, ""), `bind ${socket} mode 600${tls}`];
+    const again = `use_backend ${name}-tls if !{ ssl_fc } { req.payload(0,1) -m bin 16 }`;
+    return [
+      { head, lines: [...both, ...rules, again, ...leads] },
+      { head: `backend ${name}-tls`, lines: [`server itself ${socket} no-check`] },
+    ];
+  };
+  const stats = (port: number): Section => ({
+    head: "frontend stats",
+    lines: [
+      "mode http",
+      ...binds([COMPANION_HOST], port, tlsOfBind(topology, place, false)),
+      "timeout client 30s",
+      "stats enable",
+      "stats uri /",
+      "stats refresh 5s",
+    ],
+  });
+  const reads = ["use_backend master if { nbsrv(replicas) eq 0 }", "default_backend replicas"];
   return [
-    {
-      head: "frontend write",
-      lines: [
-        ...lines(hosts, writePort, true),
-        ...places(proxy),
-        ...newcomers(topology),
-        "default_backend master",
-      ],
-    },
-    ...(readPort === null
-      ? []
-      : [
-          {
-            head: "frontend read",
-            lines: [
-              ...lines(hosts, readPort, true),
-              ...places(proxy),
-              ...newcomers(topology),
-              "use_backend master if { nbsrv(replicas) eq 0 }",
-              "default_backend replicas",
-            ],
-          },
-        ]),
-    ...(statsPort === null
-      ? []
-      : [
-          {
-            head: "frontend stats",
-            lines: [
-              "mode http",
-              ...lines(place.bind ?? [COMPANION_HOST], statsPort, false),
-              "timeout client 30s",
-              "stats enable",
-              "stats uri /",
-              "stats refresh 5s",
-            ],
-          },
-        ]),
+    ...forClients("write", writePort, ["default_backend master"]),
+    ...(readPort === null ? [] : forClients("read", readPort, reads)),
+    ...(statsPort === null ? [] : [stats(statsPort)]),
   ];
 }
 

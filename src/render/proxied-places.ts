@@ -32,3 +32,13 @@ export function lookedForInBoth(from: Topology, to: Topology): NonNullable<Topol
     sentinel: { nodes: both(from.sentinel.nodes, to.sentinel.nodes) },
   };
 }
+
+/** Has the proxy look at a server that is adopted, too: the Sentinels may name it. */
+export function lookedForAt(
+  topology: Topology,
+  { host, port }: Pick<ClusterNode, "host" | "port">,
+): NonNullable<Topology["proxied"]> {
+  const { redis, sentinel } = asProxied(topology);
+  const guest = { ...redis.nodes[0], id: `adopted${THERE}`, host, port };
+  return { redis: { nodes: [...redis.nodes, guest] }, sentinel };
+}

@@ -53,6 +53,11 @@ export function closed(way: OldWay | null): OldWay | null {
   return way === null ? null : { ...way, doors: [], over: true };
 }
 
+/** Whether clients may still come without TLS, which the nodes speak. */
+export function takesPlainText(way: Pick<OldWay, "doors"> | null): boolean {
+  return way?.doors.some(({ plain }) => plain) === true;
+}
+
 /** Who may come in as before. */
 export function usersLetIn(way: OldWay | null, kind: ClusterNode["kind"]): string[][] {
   return way === null || way.over ? [] : way.users[kind];

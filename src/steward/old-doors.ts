@@ -3,12 +3,14 @@ import type { OldWaySeen } from "../cluster/upkeep-seen.ts";
 import type { Context } from "../operations/context.ts";
 import { Doors } from "../operations/doors.ts";
 import { clientsOfOldUsers } from "../operations/security/old-clients.ts";
-import { OLD_CLIENTS } from "../runtimes/old-way.ts";
+import { OLD_CLIENTS, takesPlainText } from "../runtimes/old-way.ts";
 
 /** Who comes under an old name is asked for so often: ms. */
 const USERS_EVERY_MS = 30_000;
 /** More are not told by name. */
 const MOST_TOLD = 20;
+/** The proxy leads them on with TLS, like all others: so only a person can say that none is left. */
+const AT_THE_PROXY = "possibly clients of the proxy";
 
 /**
  * Leads clients on from addresses at which nodes listened before they were changed, and writes down who still comes in the old way. Who
@@ -34,12 +36,15 @@ export class OldDoors {
   }
 
   private async tell(way: OldWaySeen): Promise<void> {
-    const { clock, runtime } = this.ctx;
+    const { clock, runtime, topology } = this.ctx;
     if (clock.monotonic() - this.usersAt >= USERS_EVERY_MS) {
       this.usersAt = clock.monotonic();
       this.users = await clientsOfOldUsers(this.ctx);
     }
-    const clients = [...new Set([...this.doors.clients(), ...this.users])].toSorted().slice(0, MOST_TOLD);
+    const unseen = topology.proxy !== null && takesPlainText(way) ? [AT_THE_PROXY] : [];
+    const clients = [...new Set([...unseen, ...this.doors.clients(), ...this.users])]
+      .toSorted()
+      .slice(0, MOST_TOLD);
     const now = JSON.stringify([way.since, clients]);
     if (now === this.told) return;
     // Also when nobody comes any more: that is when the last one was seen.

@@ -121,6 +121,8 @@ export interface Topology {
   proxy: ProxySettings | null;
   /** Where the proxy looks for nodes, if that is not where they are: while they move one after the other, in both places. */
   proxied?: Pick<Topology, "redis"> & { sentinel: Pick<Topology["sentinel"], "nodes"> };
+  /** The proxy takes plain text beside TLS: while clients may still come in the old way. */
+  proxiesPlainText?: boolean;
   /** The page for the browser; null without one. */
   console: ConsoleSettings | null;
   /** What watches the cluster; null when nothing is to. */

@@ -8,7 +8,7 @@ import { findings } from "../../src/cluster/findings.ts";
 import { GUEST } from "../../src/runtimes/notes.ts";
 import { dismissSentinels } from "../../src/operations/adopt/old-sentinels.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
 import { isAlone, Neighbour } from "../kit/neighbour.ts";
 import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
@@ -29,7 +29,9 @@ it.each([
   ["with a password of its own", "security: { auth: acl }\n", "ancient"],
 ])("a server %s is taken over live, and back, and left", async (_, security, password) => {
   old = await OldServer.start(password);
-  const running = (cluster = await LiveCluster.started(security, { steward: true }));
+  const port = await freePorts(2);
+  const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1} }\n`;
+  const running = (cluster = await LiveCluster.started(proxy + security, { steward: true }));
   const { dir } = running;
   await running.settled();
   await old.call("SET", "from", "before");
@@ -51,6 +53,9 @@ it.each([
   expect(await told()).toMatchObject([
     { code: "ADOPTING", message: expect.stringContaining("the master is") },
   ]);
+  const proxied = { host: "127.0.0.1", port };
+  const application = running.ctx.accessOf("application");
+  expect(await answerTo({ ...proxied, reach: proxied }, application, ["GET", "from"])).toBe("before");
   // After a night without power, too.
   await type("down");
   await type("up");

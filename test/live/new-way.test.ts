@@ -3,9 +3,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
-import { OPEN } from "../../src/redis/access.ts";
+import { OPEN, type Access } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import type { ClusterNode } from "../../src/topology/model.ts";
+import { PROXY } from "../../src/topology/proxy.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
 import { answerTo } from "../kit/secured.ts";
@@ -125,7 +126,12 @@ it("goes on where it was killed, back to the ports of before, too, and refuses t
 });
 
 it("takes users and TLS in the same way: who comes as before is let in, and led to where he is understood", async () => {
+  const proxy = { host: "127.0.0.1", port: await freePorts(2) };
+  const atProxy = (access: Access) => answerTo({ ...proxy, reach: proxy }, access, ["GET", "stays"]);
+  edit((text) => `${text}\nproxy: { writePort: ${proxy.port}, readPort: ${proxy.port + 1} }\n`);
+  await typed("up");
   const before = cluster();
+  onTestFinished(async () => void (await before.runtime.stop(PROXY, "kill", 10_000)));
   await before.settled();
   const [master] = before.topology.redis.nodes;
   const [sentinel] = before.topology.sentinel.nodes;
@@ -154,6 +160,10 @@ it("takes users and TLS in the same way: who comes as before is let in, and led 
   expect(await answerTo(master, OPEN, ["GET", "stays"])).toBe("1");
   const [newMaster] = now.topology.redis.nodes;
   expect(await answerTo(newMaster, now.ctx.accessOf("application"), ["GET", "stays"])).toBe("1");
+  expect([await atProxy(OPEN), await atProxy(now.ctx.accessOf("application"))]).toEqual(["1", "1"]);
+  await now.eventually("its clients keep the old way open", ({ oldWay }) =>
+    /the proxy/.test(String(oldWay?.clients)),
+  );
 
   // A node that ends in between lets them in as well.
   await now.kill("redis-slave-1");
@@ -172,6 +182,9 @@ it("takes users and TLS in the same way: who comes as before is let in, and led 
   await last.settled();
   for (const node of last.topology.redis.nodes) expect(await answerTo(node, withoutName)).toMatch(/NOAUTH/);
   expect((await last.look()).oldWay).toBeNull();
+  const application = last.ctx.accessOf("application");
+  expect(await atProxy(application)).toBe("1");
+  expect(await atProxy({ ...application, tls: null })).toMatch(/^refused/);
 
   edit((text) => text.replace("auth: acl, tls: on", "auth: off"));
   await typed("up", "--finish");

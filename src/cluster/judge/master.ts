@@ -87,7 +87,14 @@ function adopting({ topology, snapshot, reachable }: View): Finding | null {
   const copies = reachable.some(({ replicas }) =>
     replicas.some((each) => isGuest(snapshot, each) && mayCopy(each)),
   );
-  if (!copies)
+  // What Sentinels know is up to ten seconds old: they may have asked while it waited for the proxy, as a master still.
+  const followers = snapshot.nodes.find(({ node }) => node === master?.node)?.connectedReplicas ?? 0;
+  const isCounted =
+    reachable.length > 0 &&
+    reachable.every(
+      ({ replicas }) => replicas.some((each) => isGuest(snapshot, each)) && replicas.length === followers,
+    );
+  if (!copies && !isCounted)
     return found(
       "warning",
       `${server}, whose place ${topology.name} has taken, does not copy the master: what clients write there is lost`,

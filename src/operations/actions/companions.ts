@@ -78,6 +78,19 @@ export async function releaseProxy(ctx: Context): Promise<void> {
   await (runs ? reloadCompanion(ctx, PROXY) : startCompanion(ctx, PROXY));
 }
 
+/** Has a running proxy take what was noted since it read its configuration: runtimes/state/proxy-for-now.ts. */
+export async function renewProxy(ctx: Context): Promise<void> {
+  const { companions } = ctx.runtime;
+  if (ctx.topology.proxy === null) return;
+  if (!(await companions.pending()).some(({ id, blocked }) => id === PROXY && blocked === undefined)) return;
+  await prepareCompanions(ctx); // first: the steward may start the next one
+  await companions.retireProxy();
+  await releaseProxy(ctx);
+  await awaitCompanions(ctx, RENEWED_WITHIN_MS);
+}
+
+const RENEWED_WITHIN_MS = 10_000;
+
 /** A page that each answers once it works. */
 const READY_PATHS: Record<Exclude<CompanionKind, "proxy">, string> = {
   console: "/liveness",

@@ -5,6 +5,7 @@ import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import { GUEST, type Guest } from "../../runtimes/notes.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
+import { renewProxy } from "../actions/companions.ts";
 import { look, underLease, type Context } from "../context.ts";
 import type { AdoptPlan } from "../plans/plan-adopt.ts";
 import { assertCan, assertOurs, withoutOwnOperation } from "../preconditions.ts";
@@ -71,6 +72,7 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
       request.do === "finish"
         ? await finish(ctx, request.login)
         : await underLease(ctx, "adopt", "change", work);
+    await renewProxy(ctx);
     const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
     return { master: masterName(await look(ctx)), server, keys, seconds };
   },

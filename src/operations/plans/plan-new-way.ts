@@ -88,8 +88,6 @@ export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | {
           ? ""
           : "give redis.port and sentinel.port other numbers as well, and the old ones lead on until nobody needs them; or ",
     };
-  if (!tls && speaksTls && topology.proxy !== null)
-    return { not: "who comes to the proxy in plain text would find TLS there", next: "" };
   const everybody = users.redis.find(([name]) => name === "default");
   const wasOpen = everybody?.includes("nopass") === true;
   // Redis refuses a password of who need not say any (authCommand), and the other way round.

@@ -28,6 +28,7 @@ import {
 } from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";
 import type { StatePaths } from "../state/paths.ts";
+import { withProxyForNow } from "../state/proxy-for-now.ts";
 import { forgetNote, readSupervision, readWanted } from "../state/supervision.ts";
 import type { ContainerMaker } from "./container-maker.ts";
 import type { ContainerTable } from "./container-table.ts";
@@ -156,7 +157,7 @@ class DockerCompanions implements CompanionHost {
       ? companionService(topology, monitoringOf(topology), companion, ".")
       : proxyService(withoutLogin(topology), companion, ".");
     const files = await filesInside(
-      topology,
+      withProxyForNow(topology),
       companion.kind,
       thisMachineFrom(topology.docker.subnet),
       throughProxy(true),

@@ -20,6 +20,7 @@ import { alertmanagerPassword, grafanaPassword } from "../state/companion-files.
 import { makeDir, readJson, readText, replaceFile, replaceJson, replaceShared } from "../state/files.ts";
 import { packageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
+import { withProxyForNow } from "../state/proxy-for-now.ts";
 import { clusterAround } from "../state/other-clusters.ts";
 import { readMarker } from "../state/state-dir.ts";
 import { createServices, type Project } from "./compose-cli.ts";
@@ -91,7 +92,7 @@ export class ComposeProject {
       openDir(join(dir, "tls", id), OPEN_DIR);
       if (readText(this.shared(id, "places")) !== places) replaceShared(this.shared(id, "places"), places);
     }
-    const files = await renderDockerBundle(topology, {
+    const files = await renderDockerBundle(withProxyForNow(topology), {
       script: readFileSync(packageFile("assets/node-start.sh"), "utf8"),
       secret: this.secrets.passwords === null ? null : "./secret",
       dir: ".",

@@ -7,13 +7,14 @@ import { PROXY } from "../../topology/proxy.ts";
 import { tlsFilesOf } from "../../topology/security.ts";
 import type { Secrets } from "../secrets.ts";
 import { readText } from "../state/files.ts";
+import { withProxyForNow } from "../state/proxy-for-now.ts";
 
 const PEM = "tls.pem";
 
 /** All files of the proxy. `dir` is its own directory, in which it is started. */
 export function proxyFilesHere(topology: Topology, { passwords }: Secrets, dir: string): CompanionFile[] {
   return [
-    ...proxyFiles(topology, proxyPlace(topology, dir)),
+    ...proxyFiles(withProxyForNow(topology), proxyPlace(topology, dir)),
     ...proxyAuthFile(topology, passwords),
     ...proxyPem(topology),
   ];

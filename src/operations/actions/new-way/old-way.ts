@@ -4,6 +4,7 @@ import { SCRIPTS_REFUSED } from "../../../runtimes/notes.ts";
 import { closed, OLD_CLIENTS, OLD_WAY } from "../../../runtimes/old-way.ts";
 import { allNodes, type ClusterNode } from "../../../topology/model.ts";
 import { withNode, type Context } from "../../context.ts";
+import { renewProxy } from "../companions.ts";
 import { persist } from "../persist.ts";
 
 /** The users of the topology with their rules, as `ACL SETUSER` takes them; the first is always `default`. */
@@ -41,6 +42,7 @@ export async function endOldWay(ctx: Context): Promise<void> {
       await persist(redis, node);
     });
   }
+  await renewProxy(ctx);
   await store.write(OLD_WAY, null);
   await store.write(OLD_CLIENTS, null);
   ctx.report("clients come in as vedette.yaml says, and in no other way");
