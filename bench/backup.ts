@@ -28,7 +28,7 @@ export async function backup(bench: Bench): Promise<Figure[]> {
   await managed.timed("up");
   const small = await smallBackup(bench, managed);
   bench.note(`writing ${megabytes} MB`);
-  await fillMixed(managed, megabytes * MEGABYTE);
+  await fillMixed(managed.masterPort, megabytes * MEGABYTE);
   await managed.calm([], "settled", 300_000);
   const turns: Turn[] = [];
   for (let turn = 0; turn < bench.runs; turn++) turns.push(await oneTurn(managed, turn));
@@ -103,7 +103,7 @@ function peakOf(pid: number | undefined): number {
 }
 
 async function smallBackup(bench: Bench, managed: Managed): Promise<Made> {
-  await fillMixed(managed, (bench.quick ? 8 : 64) * MEGABYTE);
+  await fillMixed(managed.masterPort, (bench.quick ? 8 : 64) * MEGABYTE);
   await managed.calm([], "settled", 60_000);
   return make(managed, "none");
 }

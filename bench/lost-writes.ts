@@ -23,7 +23,7 @@ export async function lostWrites(bench: Bench): Promise<Figure[]> {
   await little.timed("up");
   await much.timed("up");
   bench.note("writing 1 GB");
-  await fillMixed(much, bench.quick ? GIGABYTE / 16 : GIGABYTE);
+  await fillMixed(much.masterPort, bench.quick ? GIGABYTE / 16 : GIGABYTE);
   const turns = { much: [] as Turn[], little: [] as Turn[] };
   for (let turn = 0; turn < bench.runs; turn++) {
     turns.little.push(await oneTurn(little));

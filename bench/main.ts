@@ -86,8 +86,9 @@ async function measureAll(wish: Wish, scratch: Scratch): Promise<Figure[]> {
 }
 
 function readArgs(args: string[]): Wish | null {
-  const { values } = parseArgs({
+  const { values, positionals } = parseArgs({
     args,
+    allowPositionals: true,
     options: {
       only: { type: "string", multiple: true },
       runs: { type: "string" },
@@ -95,16 +96,15 @@ function readArgs(args: string[]): Wish | null {
       markdown: { type: "boolean", default: false },
     },
   });
-  const names = values.only ?? Object.keys(BENCHES);
+  const named = [...positionals, ...(values.only ?? [])];
+  const names = named.length > 0 ? named : Object.keys(BENCHES);
   const unknown = names.filter((name) => !Object.hasOwn(BENCHES, name));
   const runs = Number(values.runs ?? (values.quick ? QUICK_RUNS : RUNS));
   if (unknown.length === 0 && Number.isInteger(runs) && runs > 0) {
     return { names, runs, quick: values.quick, markdown: values.markdown };
   }
   note(unknown.length > 0 ? `bench: no bench ${unknown.join(", ")}` : "bench: --runs takes a whole number");
-  note(
-    `usage: npm run bench -- [--only ${Object.keys(BENCHES).join("|")}] [--runs N] [--quick] [--markdown]`,
-  );
+  note(`usage: npm run bench -- [${Object.keys(BENCHES).join("|")}]... [--runs N] [--quick] [--markdown]`);
   return null;
 }
 

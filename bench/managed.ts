@@ -20,7 +20,7 @@ import type { Load } from "./load.ts";
 import type { Scratch } from "./scratch.ts";
 
 /** Ports of one cluster: four Redis nodes, then three Sentinels. */
-const PORTS = 7;
+export const PORTS = 7;
 export const REDIS_NODES = 4;
 
 /** A client that was acknowledged something so short a time ago is writing: ms. */

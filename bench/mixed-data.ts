@@ -1,6 +1,5 @@
 import { connect } from "../src/redis/client.ts";
 import { memoryInfo, parseInfo } from "../src/redis/info.ts";
-import type { Managed } from "./managed.ts";
 
 /** Of each type a hundred keys or so a call, with values that half compress, as those of people do. */
 const FILL = `
@@ -25,10 +24,9 @@ for i = 1, 100 do
   end
 end`;
 
-/** Writes to the first node, which is the master, until its data takes so much memory. */
-export async function fillMixed(managed: Managed, bytes: number): Promise<void> {
-  const [node] = managed.topology.redis.nodes;
-  const redis = await connect({ host: node.host, port: node.port, deadlineMs: 60_000 });
+/** Writes to the master on this port until its data takes so much memory. */
+export async function fillMixed(port: number, bytes: number): Promise<void> {
+  const redis = await connect({ host: "127.0.0.1", port, deadlineMs: 60_000 });
   try {
     for (let batch = 0; ; batch += 1) {
       if (batch % 50 === 0) {

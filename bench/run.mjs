@@ -1,4 +1,4 @@
-// Builds the benches and runs them: `npm run bench -- [--only NAME] [--runs N] [--quick] [--markdown]`.
+// Builds the benches and runs them: `npm run bench -- [NAME]... [--runs N] [--quick] [--markdown]`.
 //
 // They are TypeScript and use the sources of Vedette itself to look at clusters; what they measure is dist/.
 import { execFileSync } from "node:child_process";

@@ -133,7 +133,7 @@ async function measure(bench: Bench, { test, pipeline }: Case, side: Side): Prom
 }
 
 /** Replicas that still catch up, and a rewrite of the append-only file, would be paid for by the next measurement. */
-async function quiesce({ port, access }: Side): Promise<void> {
+export async function quiesce({ port, access }: Pick<Side, "port" | "access">): Promise<void> {
   const redis = await connect({ host: "127.0.0.1", port, ...access, deadlineMs: 5_000 });
   try {
     const quiet = async () => {

@@ -1,10 +1,14 @@
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { findBinary } from "../../src/runtimes/state/binaries.ts";
+import type { Topology } from "../../src/topology/model.ts";
 import { vedetteRunning } from "./cli.ts";
 import { dockerCluster } from "./docker-place.ts";
 import { freePorts, LiveCluster } from "./live-cluster.ts";
+import { installNextVersion } from "./next-version.ts";
+import { OldServer } from "./old-server.ts";
 import { generator } from "./random.ts";
 import { ServingWatch } from "./serving-watch.ts";
 import { ProxiedWriter, Writer } from "./writer.ts";
@@ -25,10 +29,13 @@ interface Change {
   command: string[];
   /** What goes on with it where it was cut short; else the same command. */
   resume?: string[];
+  /** Done before clients begin, and once they have ended. */
+  before?: () => Promise<void>;
+  after?: () => Promise<void>;
 }
 
 const BASE =
-  "redis: { port: BASE, replicas: 2, config: { maxmemory: 200mb } }\nsecurity: { auth: off }\nproxy: { writePort: PROXY, check: 250ms }\n";
+  "redis: { port: BASE, replicas: 2, config: { maxmemory: 200mb } }\nsecurity: { auth: off, tls: off }\nproxy: { writePort: PROXY, check: 250ms }\n";
 const SETTLED_MS = 120_000;
 
 /**
@@ -38,6 +45,8 @@ const SETTLED_MS = 120_000;
 export async function changingSoak(options: {
   seed: number;
   rounds: number;
+  /** Clients write for at least so long in each round: ms. */
+  roundMs: number;
   say: (line: string) => void;
   runtime: "local" | "docker";
 }): Promise<ChangingSoak> {
@@ -50,7 +59,8 @@ export async function changingSoak(options: {
   const open = () => LiveCluster.open(first.dir, runtime);
   const changing = new Changing(first.dir, open, proxy, generator(options.seed));
   try {
-    while (changing.result.changes.length < options.rounds) options.say(await changing.round());
+    while (changing.result.changes.length < options.rounds)
+      options.say(await changing.round(options.roundMs));
     return changing.result;
   } catch (error) {
     const done = changing.result.changes.map(({ what }) => what).join("; ");
@@ -61,6 +71,7 @@ export async function changingSoak(options: {
       },
     );
   } finally {
+    await changing.guest?.stop();
     await open().destroy();
   }
 }
@@ -68,6 +79,9 @@ export async function changingSoak(options: {
 class Changing {
   readonly result: ChangingSoak = { changes: [], acknowledged: 0 };
   doing = "nothing yet";
+  /** The server that was adopted last. */
+  guest: OldServer | null = null;
+  private readonly drawn: string[] = [];
 
   constructor(
     private readonly dir: string,
@@ -76,26 +90,27 @@ class Changing {
     private readonly random: () => number,
   ) {}
 
-  async round(): Promise<string> {
+  async round(leastMs: number): Promise<string> {
+    const over = delay(leastMs); // allow-sleep: what a change leaves behind may show later
+    await this.open().settled(SETTLED_MS);
+    const change = await this.draw(this.open());
+    this.doing = change.what;
+    await change.before?.();
     const before = this.open();
-    await before.settled(SETTLED_MS);
-    const change = await this.draw(before);
     const number = this.result.changes.length;
     const writers = [new Writer(before, `s${number}:`), new ProxiedWriter(before, `p${number}:`, this.proxy)];
     for (const writer of writers) await writer.start().wroteAgain();
-    this.doing = change.what;
-    const serving = new ServingWatch(this.dir);
+    const serving = new ServingWatch(this.dir, change.edit === undefined && change.command[0] !== "rotate");
     const from = performance.now();
-    if (change.edit !== undefined) {
-      const file = join(this.dir, "vedette.yaml");
-      writeFileSync(file, change.edit(readFileSync(file, "utf8")));
-    }
+    if (change.edit !== undefined) this.edit(change.edit);
     const killed = this.random() < 0.25;
     if (killed) await this.typed(change.command, this.random() * 3_000);
     if (killed && change.resume !== undefined) await this.resumed(change.resume);
     else await this.typed(change.command);
     const now = this.open();
     await now.settled(SETTLED_MS);
+    serving.everyMs = 500;
+    await over;
     await Promise.all(writers.map((writer) => writer.wroteAgain()));
     const redMs = await serving.stop();
     for (const writer of writers) {
@@ -105,6 +120,7 @@ class Changing {
         throw new Error(`${change.what}: acknowledged writes are lost: ${lost.join(", ")}`);
       this.result.acknowledged += writer.acknowledged.length;
     }
+    await change.after?.();
     await this.typed(["up", "--finish"]); // the next clients know the new way
     await this.typed(["health", "--serving", "--wait", "10s"]);
     const [gapMs = 0, proxiedMs = 0] = writers.map((writer) => writer.longestGap(from));
@@ -150,7 +166,7 @@ class Changing {
     const node = any(topology.redis.nodes).id;
     const changes: Change[] = [
       { what: "restart", command: ["restart"] },
-      { what: `restart ${node}`, command: ["restart", node] },
+      { what: "restart of one node", command: ["restart", node] },
       { what: "switchover", command: ["switchover"] },
       { what: "other ports", edit: elsewhere, command: ["up"] },
       { what: "users on or off", edit: toggled("auth", "off", "acl"), command: ["up"] },
@@ -163,6 +179,49 @@ class Changing {
         ? [{ what: "passwords", command: ["rotate", "password"], resume: ["rotate", "finish"] }]
         : []),
     ];
-    return any(changes);
+    if (topology.runtime === "local") {
+      const withTls = (text: string) => elsewhere(text.replace("tls: off", "tls: on"));
+      const tls = { what: "TLS on", before: () => this.withoutTls(), edit: withTls, command: ["up"] };
+      changes.push(tls, this.upgrade(topology), this.adoption());
+    }
+    // Each gets its turn before any comes again.
+    const times = ({ what }: Change) => this.drawn.filter((each) => each === what).length;
+    const least = Math.min(...changes.map(times));
+    const change = any(changes.filter((each) => times(each) === least));
+    this.drawn.push(change.what);
+    return change;
+  }
+
+  private upgrade({ programs }: Topology): Change {
+    const next = join(this.dir, "next");
+    if (!existsSync(next)) installNextVersion(next);
+    const to = programs === next ? dirname(findBinary("redis-server", process.env)) : next;
+    return { what: "another version", command: ["upgrade", "--to", to] };
+  }
+
+  /** Only a cluster without keys adopts, so that clients begin at the old server, to which the Sentinels lead them. */
+  private adoption(): Change {
+    const before = async () => {
+      await this.withoutTls();
+      this.guest = await OldServer.start();
+      await this.typed(["flush-all"]);
+      await this.typed(["adopt", this.guest.name]);
+    };
+    const after = async () => {
+      await this.guest?.stop();
+      await this.typed(["adopt", "--finish"]);
+    };
+    return { what: "from an adopted server", before, command: ["switchover"], after };
+  }
+
+  /** The one change after which no client comes in as before. */
+  private async withoutTls(): Promise<void> {
+    this.edit((text) => text.replace("tls: on", "tls: off"));
+    await this.typed(["up", "--finish"]);
+  }
+
+  private edit(change: (text: string) => string): void {
+    const file = join(this.dir, "vedette.yaml");
+    writeFileSync(file, change(readFileSync(file, "utf8")));
   }
 }

@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { upgradeVerb } from "../../src/operations/upgrade.ts";
@@ -6,6 +6,7 @@ import { findBinary } from "../../src/runtimes/state/binaries.ts";
 import { silentAtFirst } from "../kit/late-answers.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
+import { installNextVersion } from "../kit/next-version.ts";
 import { Writer } from "../kit/writer.ts";
 
 const PATH = process.env["PATH"] ?? "";
@@ -21,25 +22,6 @@ afterAll(async () => {
   await cluster?.destroy();
 });
 
-/** Installs the next version: the same server, which says so of itself. Its number is a part of what its build id is made of. */
-async function installNext(): Promise<string> {
-  const server = findBinary("redis-server", process.env);
-  const { version } = (await cluster.look()).nodes[0] ?? {};
-  const [, feature = "", patch = ""] = /^(.*\.)(\d+)$/.exec(version ?? "") ?? [];
-  const next = `${feature}${String(Number(patch) + 1)
-    .padStart(patch.length, "0")
-    .slice(-patch.length)}`;
-  const dir = join(cluster.dir, "installed");
-  mkdirSync(dir);
-  const program = readFileSync(server, "latin1").replaceAll(version ?? "", next);
-  writeFileSync(join(dir, "redis-server"), program, { encoding: "latin1", mode: 0o755 });
-  symlinkSync("redis-server", join(dir, "redis-sentinel"));
-  for (const name of ["redis-cli", "redis-check-rdb", "redis-check-aof"])
-    cpSync(join(dirname(server), name), join(dir, name));
-  process.env["PATH"] = `${dir}:${PATH}`;
-  return next;
-}
-
 const doctor = async () => (await vedetteInline(cluster.dir, "doctor")).out;
 const versions = async () => (await cluster.look()).nodes.map(({ version }) => version);
 
@@ -48,7 +30,9 @@ it("has every node run what is installed by now, and nobody else, while clients 
   expect(nothing).toMatchObject({ code: 0, out: expect.stringContaining("all nodes run what is installed") });
   expect(await doctor()).not.toContain("UPGRADE_DUE");
 
-  const next = await installNext();
+  const installed = join(cluster.dir, "installed");
+  const next = installNextVersion(installed);
+  process.env["PATH"] = `${installed}:${PATH}`;
   expect(await doctor()).toMatch(
     new RegExp(`UPGRADE_DUE +Redis ${next} is installed, redis-master and 5 more`),
   );
