@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
-import { isHealthy } from "./finding.ts";
+import { FINDINGS, isHealthy, type Finding } from "./finding.ts";
 import { findings } from "./findings.ts";
 import { healthChecks } from "./health.ts";
 
@@ -18,6 +18,17 @@ const failures = (built: Built) =>
     .map(({ check }) => check);
 
 describe("healthChecks", () => {
+  it("has a line that fails for each finding, whatever is set up", () => {
+    const { topology, snapshot } = seedCluster();
+    const unseen = (Object.keys(FINDINGS) as Finding["code"][]).filter((code) => {
+      const found: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
+      return !healthChecks(topology, snapshot, [found]).some(
+        ({ ok, detail }) => !ok && detail.includes(code),
+      );
+    });
+    expect(unseen).toEqual([]);
+  });
+
   it("passes every check of a healthy cluster, one line a subject", () => {
     expect(failures(seedCluster())).toEqual([]);
     expect(checks(seedCluster()).map(({ check }) => check)).toEqual([

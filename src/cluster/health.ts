@@ -31,7 +31,11 @@ export function healthChecks(
   const whole = bad.filter((finding) => place(finding) === "cluster");
   if (whole.length > 0) return [failed("cluster", whole)];
   const view = viewOf(topology, snapshot);
-  return subjects(view).map(({ check, kind, seen, well }) => {
+  const all = subjects(view);
+  // Some subjects have a line only where they are set up, and may have a finding without.
+  const unlisted = [...new Set(bad.map(place))].filter((group) => all.every(({ kind }) => kind !== group));
+  const more = unlisted.map((kind): Subject => ({ check: kind, kind, seen: "", well: false }));
+  return [...all, ...more].map(({ check, kind, seen, well }) => {
     const mine = bad.filter(
       (finding) => place(finding) === kind && (kind !== "node" || finding.node === check),
     );
