@@ -9,6 +9,7 @@ import type { Context } from "./context.ts";
 import { restartNode } from "./one-node.ts";
 import { restartOrder } from "./plans/plan-restart.ts";
 import { SETTLE_DEADLINE_MS } from "./plans/plan-up.ts";
+import { NotNow } from "./preconditions.ts";
 import { beforeSwitchover, switchover } from "./switchover.ts";
 
 /**
@@ -47,15 +48,24 @@ export async function oneByOne(
 
 /** Right after another move the Sentinels need a moment before the next one is allowed. */
 export async function handOver(ctx: Context, from: NodeId, signal: AbortSignal): Promise<void> {
-  const allowed = () =>
-    beforeSwitchover(ctx, null).then(
+  const request = { to: null, reason: `${from} is to be restarted`, by: "vedette restart" };
+  const move = () => switchover(ctx, request, signal);
+  // What one look allows the next may refuse: a Sentinel doubts a replica for as long as it connects to it anew.
+  const attempt = async () => {
+    const isAllowed = await beforeSwitchover(ctx, null).then(
       () => true,
       () => false,
     );
-  const deadlineMs = backMsOf(ctx.topology);
-  await until(allowed, { deadlineMs, everyMs: 500, clock: ctx.clock, signal });
-  const request = { to: null, reason: `${from} is to be restarted`, by: "vedette restart" };
-  const { promoted } = await switchover(ctx, request, signal);
+    return (
+      isAllowed &&
+      move().catch((error: unknown) => {
+        if (error instanceof NotNow) return null;
+        throw error;
+      })
+    );
+  };
+  const patience = { deadlineMs: backMsOf(ctx.topology), everyMs: 500, clock: ctx.clock, signal };
+  const { promoted } = (await until(attempt, patience)) ?? (await move());
   ctx.report(`${promoted} is master now, in the place of ${from}`);
 }
 

@@ -27,9 +27,12 @@ export async function assertOurs(ctx: Context, doing: string): Promise<void> {
   refuse(ours(viewOf(ctx.topology, await look(ctx))), doing);
 }
 
+/** The cluster is not as an operation needs it, and nothing was touched: it may be tried again. */
+export class NotNow extends VedetteError {}
+
 function refuse(refusal: Refusal | null, doing: string): void {
   if (refusal === null) return;
-  throw new VedetteError(`${doing}: ${refusal.reason}; nothing was touched`, { next: refusal.next });
+  throw new NotNow(`${doing}: ${refusal.reason}; nothing was touched`, { next: refusal.next });
 }
 
 /**

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { handOver } from "../../src/operations/one-by-one.ts";
 import { stopNode } from "../../src/operations/one-node.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
@@ -17,6 +18,25 @@ beforeAll(async () => {
 afterAll(async () => cluster?.destroy());
 
 const pids = async () => (await cluster.runtime.inspect()).map(({ pid }) => pid);
+
+it("hands the master over though what one look has allowed the next one refuses", async () => {
+  await cluster.settled();
+  const { runtime } = cluster;
+  const from = await cluster.master();
+  const prioritise = (priority: string) =>
+    Promise.all(cluster.redis().map((id) => cluster.call(id, "CONFIG", "SET", "replica-priority", priority)));
+  let leases = 0;
+  const lease: typeof runtime.lease = async (...asked) => {
+    const held = await runtime.lease(...asked);
+    if (++leases > 1) return held;
+    await prioritise("0");
+    return { ...held, release: () => prioritise("100").then(() => held.release()) };
+  };
+  const ctx = { ...cluster.ctx, runtime: Object.create(runtime, { lease: { value: lease } }) };
+  await handOver(ctx, from, new AbortController().signal);
+  expect(leases).toBeGreaterThan(1);
+  expect(await cluster.master()).not.toBe(from);
+});
 
 it("restarts every node while clients write, the master last and after another one took over, and loses nothing", async () => {
   await cluster.settled();
