@@ -3,6 +3,7 @@
 #
 #   sh pod.sh NODE_DIR serve|started|ready|hand-over|lives
 #   sh pod.sh NODE_DIR end TERM|KILL SECONDS
+#   sh pod.sh NODE_DIR hold "UNTIL REASON"
 #
 # `serve` is the container's own process. When the server ends by itself, so does the container, and Kubernetes begins a new one and tells
 # why. After `end` the container stays, with the node's disk in it: whoever has stopped a node may put other data there. The node starts again when
@@ -46,7 +47,10 @@ ready() {
   info=$(ask_self INFO replication)
   case $info in
     *role:master*) guard "$info" ;;
-    *master_link_status:up*) [ ! -e "$cut_off" ] || lift ;;
+    *master_link_status:up*)
+      [ ! -d "$last_writes" ] || hand_in_writes
+      [ ! -e "$cut_off" ] || lift
+      ;;
     *) return 1 ;;
   esac
 }
@@ -55,9 +59,11 @@ ready() {
 
 stopped=$node_dir/stopped
 is_ready=$node_dir/ready
+leaving=$node_dir/leaving
 
 serve() {
   ending='' server=''
+  rm -f "$leaving"
   trap 'ending=yes; [ -z "$server" ] || kill -TERM "$server"' TERM INT
   while :; do
     while [ -e "$stopped" ] && [ -z "$ending" ]; do
@@ -130,11 +136,12 @@ end() {
 # A master that is cut off together with clients would go on taking their writes, and a failover on the other side throws them away. It only refuses
 # writes: who is master stays the Sentinels' business.
 cut_off=$node_dir/cut-off
+last_writes=${DATA_DIR:-}/held/cut-off
 
-# heard INFO: do most of its replicas hear it? Sets others and hearing.
+# heard INFO SECONDS: have most of its replicas answered so lately? They do each second. Sets others and hearing.
 heard() {
   others=$(($(printf '%s\n' "$REDIS_NODES" | grep -c .) - 1))
-  hearing=$(printf '%s\n' "$1" | awk -F 'lag=' '/^slave[0-9]+:.*state=online/ && $2 + 0 <= 2 { n++ } END { print n + 0 }')
+  hearing=$(printf '%s\n' "$1" | awk -F 'lag=' -v most="$2" '/^slave[0-9]+:.*state=online/ && $2 + 0 <= most { n++ } END { print n + 0 }')
   [ "$others" -eq 0 ] || [ $((hearing * 2)) -gt "$others" ]
 }
 
@@ -143,15 +150,43 @@ heard() {
 guard() {
   if [ -e "$cut_off" ]; then
     # Within reach again it may have been replaced: then it waits until it is told. Replicas would follow the other one.
-    if heard "$1" || { count_sentinels 2 && [ "$votes" -ge "$MAJORITY" ]; }; then lift; fi
+    if heard "$1" 2 || { count_sentinels 2 && [ "$votes" -ge "$MAJORITY" ]; }; then lift; fi
     return
   fi
-  if heard "$1" || { count_sentinels 1 && [ "$answers" -ge "$MAJORITY" ]; }; then return; fi
-  # On a machine that is very busy nobody answers within a second either, and nothing is wrong.
-  if heard "$(ask_self INFO replication)" || { count_sentinels 2 && [ "$answers" -ge "$MAJORITY" ]; }; then return; fi
+  # Its replicas follow it still, and so get all that it took.
+  if [ -d "$last_writes" ] && heard "$1" 1; then rm -rf "$last_writes"; fi
+  # Two seconds until replicas are missed, one until the next look, and these: it is closed before the others' five of down-after are over.
+  if heard "$1" 1 || { count_sentinels 1.5 && [ "$answers" -ge "$MAJORITY" ]; }; then return; fi
+  # On a machine that is very busy nobody answers in that time either, and nothing is wrong.
+  if heard "$(ask_self INFO replication)" 2; then return; fi
   : >"$cut_off"
   tell_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
+  keep_writes
   say "takes no writes: $hearing of $others replicas and $answers of $SENTINEL_COUNT Sentinels are within reach"
+}
+
+# keep_writes: gives its append-only files second names. Within reach again it is told to copy its successor, sooner than a steward gets a hand
+# into this pod, and what clients on this side have written would be gone without a trace.
+keep_writes() {
+  [ -d "$DATA_DIR/$AOF_DIR" ] || return 0
+  rm -rf "$last_writes"
+  (umask 077 && mkdir -p "$last_writes") && ln "$DATA_DIR/$AOF_DIR"/* "$last_writes" ||
+    say 'cannot set its files aside: if it is replaced, what it wrote last is lost'
+}
+
+# hand_in_writes: puts them where `vedette lost-writes` reads, under the config epoch before that of its successor (remains.ts).
+hand_in_writes() {
+  epoch=$(
+    printf '%s\n' "$SENTINELS" | while read -r s_host s_port; do
+      [ -z "$s_host" ] || ask "$s_host" "$s_port" SENTINEL MASTER "$MASTER_NAME" </dev/null
+    done | awk '$0 == "config-epoch" { getline; if ($0 + 0 > most) most = $0 + 0 } END { print most - 1 }'
+  )
+  kept=$DATA_DIR/held/lost-writes
+  [ "$epoch" -ge 0 ] && (umask 077 && mkdir -p "$kept") || return 0
+  for file in "$last_writes"/*; do
+    [ ! -f "$file" ] || { rm -f "$kept/$epoch.${file##*/}" && mv "$file" "$kept/$epoch.${file##*/}"; } || return 0
+  done
+  rm -rf "$last_writes"
 }
 
 lift() {
@@ -183,48 +218,71 @@ PAUSE=15000
 # tell_self COMMAND...: several through one redis-cli, for each process that is started costs clients a moment here.
 tell_self() { printf '%s\n' "$@" | ask_self; }
 
-# count_replicas INFO: sets replicas, and lacking: how many of them have not heard all that the master has written.
-count_replicas() {
-  read -r replicas lacking <<COUNTED
-$(printf '%s\n' "$1" | awk -F '[:,=]' '
-    $1 == "master_repl_offset" { offset = $2 }
-    $1 ~ /^slave[0-9]+$/ && /state=online/ { for (i = 2; i < NF; i++) if ($i == "offset") have[++n] = $(i + 1) }
-    END { for (i = 1; i <= n; i++) if (have[i] + 0 < offset + 0) lacking++; print n + 0, lacking + 0 }')
-COUNTED
+# note_replicas INFO: sets replicas, how many there are, and roll_call: has those say who they are and what, through one redis-cli. Without
+# the silent, each of which would cost all our patience, and without strangers, who would be told the password.
+note_replicas() {
+  replicas=$(printf '%s\n' "$1" | grep -c '^slave[0-9]*:.*state=online')
+  roll_call=$(printf '%s\n%s\n' "$REDIS_NODES" "$1" | awk -F '[ ,=]' '
+    NF == 3 { ours[$2 " " $3] }
+    /^slave[0-9]+:.*state=online/ && ($2 " " $4) in ours && $10 + 0 <= 2 { print "connect", $2, $4; print "ECHO node," $2 "," $4; print "ROLE" }')
 }
 
-# fails_over: has one of the Sentinels begun a failover, or somebody asked for it before?
+# pause_writes: sets lacking, how many replicas have not all that was written. They are asked: by themselves they tell once a second, and a
+# master that is paused does not ask them (beforeSleep).
+pause_writes() {
+  lacking=$(tell_self "CLIENT PAUSE $PAUSE WRITE" 'INFO replication' "$roll_call" | awk -F '[,=]' -v replicas="$replicas" '
+    sub(/^master_repl_offset:/, "") { offset = $0 }
+    /^slave[0-9]+:.*state=online/ { has[$2 " " $4] = $8 }
+    $1 == "node" { at = $2 " " $3 }
+    $0 == "connected" { getline; has[at] = $0 }
+    END { for (at in has) if (has[at] + 0 < offset + 0) lacking++; print offset == "" ? replicas : lacking + 0 }')
+}
+
+# fails_over: has one of the Sentinels begun a failover, or somebody asked for it before? The last one first: clients ask in order, and the one
+# that leads is the last to tell of the new master.
 fails_over() {
   while read -r s_host s_port; do
     [ -n "$s_host" ] || continue
     case $(ask "$s_host" "$s_port" SENTINEL FAILOVER "$MASTER_NAME") in OK | *INPROG*) return 0 ;; esac
   done <<SENTINELS
-$SENTINELS
+$(printf '%s\n' "$SENTINELS" | sed '1!G;h;$!d')
 SENTINELS
   return 1
 }
 
-# others: has each of the other data nodes say who it is and what, through one redis-cli.
-others() {
-  printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { print "connect", $2, $3; print "ECHO node:" $2 ":" $3; print "ROLE" }'
-}
-
 # promoted: sets successor, "host port" of another node that is master by now.
 promoted() {
-  successor=$(others | ask_self | awk -F: '$1 == "node" { at = $2 " " $3; getline; if ($1 == "master") { print at; exit } }')
+  successor=$(tell_self "$roll_call" | awk -F, '$1 == "node" { at = $2 " " $3; getline; if ($1 == "master") { print at; exit } }')
   [ -n "$successor" ]
 }
 
+# is_left_to_us: is this the master, once no switchover moves it? Sets info. Two failovers that are asked for at once may get one config
+# epoch. We write `leaving` and then look for a hold, a switchover does it the other way round: one of the two sees the other.
+is_left_to_us() {
+  : >"$leaving"
+  tries=0
+  while info=$(ask_self INFO replication); do
+    case $info in *role:master*) ;; *) break ;; esac
+    hold_until=0
+    [ ! -s "$HOLD_FILE" ] || read -r hold_until _ <"$HOLD_FILE"
+    # One that was killed leaves its hold.
+    [ "$hold_until" -gt "$(date +%s)" ] && [ "$tries" -lt 50 ] || return 0
+    tries=$((tries + 1))
+    sleep 0.2
+  done
+  return 1
+}
+
 hand_over() {
-  info=$(ask_self INFO replication)
-  case $info in *role:master*) ;; *) return ;; esac
-  count_replicas "$info"
-  [ "$replicas" -gt 0 ] || return # nobody to hand over to
+  is_left_to_us || return 0
+  note_replicas "$info"
+  [ "$replicas" -gt 0 ] || return 0 # nobody to hand over to
   held=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
   tries=0
-  while count_replicas "$(tell_self "CLIENT PAUSE $PAUSE WRITE" 'INFO replication')" && [ "$lacking" -gt 0 ] && [ "$tries" -lt 40 ]; do
+  while pause_writes && [ "$lacking" -gt 0 ] && [ "$tries" -lt 40 ]; do
     tries=$((tries + 1))
     sleep 0.05
+    note_replicas "$(ask_self INFO replication)" # one may have fallen silent
   done
   if ! fails_over; then
     say 'ends as master: no Sentinel begins a failover'
@@ -246,7 +304,17 @@ hand_over() {
   say "has handed over to $successor"
 }
 
+# hold LINE: keeps it from starting as master, for whoever is about to move the master; refused while it hands over by itself.
+hold() {
+  printf '%s\n' "$1" >"$HOLD_FILE" || exit 1
+  [ -e "$leaving" ] || return 0
+  rm -f "$HOLD_FILE"
+  echo 'its pod ends, and hands the master over by itself' >&2
+  exit 1
+}
+
 case $2 in
+  hold) hold "$3" ;;
   serve) serve ;;
   end) end "$3" "$4" ;;
   lives) ! lives || echo "$pid" ;;

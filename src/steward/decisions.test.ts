@@ -54,6 +54,7 @@ async function listening(spread = true): Promise<void> {
   const nothing = () => {};
   decisions = new Decisions(ctx, null, {
     lastLook: () => LOOK,
+    isAsking: () => false,
     announced,
     spreading: nothing,
     spread: nothing,

@@ -9,6 +9,7 @@ import { Spreader, type Spread } from "./spreader.ts";
 
 export interface DecisionEvents {
   lastLook(): Snapshot | null;
+  isAsking(): boolean;
   /** A Sentinel has announced another master. */
   announced(): void;
   /** Right before others are told of a failover: from now on a look may show the new master. */
@@ -29,6 +30,7 @@ export class Decisions {
     this.guard = new SplitBrainGuard(ctx, recorded, events);
     const spreader = new Spreader(ctx, {
       lastLook: () => events.lastLook(),
+      isAsking: () => events.isAsking(),
       spreading: (to, epoch) => {
         this.guard.decide({ master: to, epoch }, null);
         events.spreading(to);

@@ -36,6 +36,8 @@ const AGREEMENT_DEADLINE_MS = 5_000;
 
 /** Watches the process of the node that is master, and reacts to its end once. */
 export class MasterWatch {
+  /** A Sentinel was asked for a failover from here, which is not over. */
+  isAsking = false;
   private known: Known | null = null;
   private handledPid: number | null = null;
 
@@ -160,6 +162,7 @@ export class MasterWatch {
   private async ask(from: NodeId, sentinel: NodeId, now: Snapshot, leased: boolean): Promise<Reaction> {
     const { runtime } = this.ctx;
     let lease: Lease | null = null;
+    this.isAsking = true;
     try {
       lease = leased ? null : await runtime.lease(`failover of ${from}`, "repair");
       await this.hold(from);
@@ -172,6 +175,7 @@ export class MasterWatch {
       if (error instanceof RedisError && error.reply !== null) await runtime.releaseHold(from);
       return { from, left: explain(error), asked: leased || lease !== null };
     } finally {
+      this.isAsking = false;
       await lease?.release();
     }
   }

@@ -24,6 +24,8 @@ export interface Spread {
 
 export interface SpreaderEvents {
   lastLook(): Snapshot | null;
+  /** Whether the steward itself has asked for a failover that is under way. */
+  isAsking(): boolean;
   /** Right before the others are told: from now on a look may show the new master. */
   spreading(to: NodeId, epoch: number): void;
   spread(done: Spread): void;
@@ -87,8 +89,9 @@ export class Spreader {
   /** Null when it was spread, else why not. */
   private async carryUnder(decided: Decided, operation: OperationSeen | null): Promise<string | null> {
     const { ctx } = this;
-    // Operations that ask for a failover spread it themselves, and so does the steward in a drill.
-    if (decided.asked && operation !== null) return `\`${operation.name}\` has asked for it`;
+    // Operations that ask for a failover spread it themselves, and so does the steward in a drill. A pod that a drill ends does not.
+    const isTheirs = operation !== null && (operation.kind !== "practise" || this.events.isAsking());
+    if (decided.asked && isTheirs) return `\`${operation.name}\` has asked for it`;
     const heardAt = ctx.clock.monotonic();
     const since = () => Math.round(ctx.clock.monotonic() - heardAt);
     const [said, promoted] = await Promise.all([this.askSentinels(), this.untilPromoted(decided)]);

@@ -246,6 +246,7 @@ export class Steward {
   private decisionEvents(): DecisionEvents {
     return {
       lastLook: () => this.snapshot,
+      isAsking: () => this.masterWatch.isAsking,
       announced: () => this.lookSoon(),
       spreading: (to) => this.moves.tell(to),
       spread: (done) => this.rememberSpread(done),

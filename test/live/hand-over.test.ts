@@ -16,8 +16,8 @@ let cluster: LiveCluster;
 sharedWhole({ steward: false, yaml: "security: { auth: acl }\n" }, (made) => (cluster = made));
 
 /** Fails as the script does. */
-const ask = (node: NodeId, what: "started" | "ready" | "hand-over") =>
-  promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), what]);
+const ask = (node: NodeId, what: "started" | "ready" | "hand-over" | "hold", ...more: string[]) =>
+  promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), what, ...more]);
 
 it("moves the master before its node ends, and nothing that was acknowledged is lost", async () => {
   const from = await cluster.master();
@@ -29,6 +29,33 @@ it("moves the master before its node ends, and nothing that was acknowledged is 
   await writer.stop();
   expect(await cluster.master()).not.toBe(from);
   expect(await writer.lost(true)).toEqual([]);
+});
+
+it("waits for a replica that lacks writes before it asks for the failover", async () => {
+  const from = await cluster.master();
+  const slow = cluster.redis().find((node) => node !== from) ?? "";
+  await cluster.runtime.fault(slow, "hang");
+  await cluster.call(from, "SET", "last", "write");
+  const handing = ask(from, "hand-over");
+  const moved = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
+  expect(await until(moved, { deadlineMs: 1_500 })).toBeNull();
+  await cluster.runtime.fault(slow, "continue");
+  await handing;
+  expect(await moved()).toBe(true);
+});
+
+it("takes turns with a switchover: no two failovers are asked for at once", async () => {
+  const from = await cluster.master();
+  const line = `${Math.ceil(Date.now() / 1000) + 60} the master is being switched over`;
+  await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does
+  await ask(from, "hold", line);
+  const handing = ask(from, "hand-over");
+  const moved = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
+  expect(await until(moved, { deadlineMs: 1_500 })).toBeNull();
+  await cluster.runtime.releaseHold(from);
+  await handing;
+  expect(await moved()).toBe(true);
+  await expect(ask(from, "hold", line)).rejects.toThrow("hands the master over by itself");
 });
 
 it("leaves a replica alone that is to end", async () => {
@@ -82,7 +109,11 @@ it("has a master that is cut off refuse writes, and take them again when it stil
   await Promise.all(others.map((node) => cluster.runtime.fault(node, "hang")));
   const refuses = async () => ask(master, "ready").then(async () => (await writes()) === "refused");
   expect(await until(refuses, { deadlineMs: 30_000, everyMs: 200 })).toBe(true);
+  const aside = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
+  expect(existsSync(`${aside}/appendonly.aof.manifest`)).toBe(true); // should it have been replaced
   await Promise.all(others.map((node) => cluster.runtime.fault(node, "continue")));
   const takes = async () => ask(master, "ready").then(async () => (await writes()) === "taken");
   expect(await until(takes, { deadlineMs: 30_000, everyMs: 200 })).toBe(true);
+  const isReleased = async () => ask(master, "ready").then(() => !existsSync(aside));
+  expect(await until(isReleased, { deadlineMs: 30_000, everyMs: 200 })).toBe(true);
 });
