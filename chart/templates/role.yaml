@@ -64,6 +64,25 @@ rules:
     verbs:
       - "get"
       - "create"
+  - apiGroups:
+      - "coordination.k8s.io"
+    resources:
+      - "leases"
+    resourceNames:
+      - "{{ $v.name }}-steward"
+    verbs:
+      - "get"
+      - "create"
+      - "update"
+  - apiGroups:
+      - ""
+    resources:
+      - "configmaps"
+    resourceNames:
+      - "{{ $v.name }}-notes"
+    verbs:
+      - "create"
+      - "patch"
 ---
 apiVersion: "rbac.authorization.k8s.io/v1"
 kind: "Role"

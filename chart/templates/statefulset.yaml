@@ -124,6 +124,12 @@ spec:
             periodSeconds: 60
             timeoutSeconds: 30
             failureThreshold: 5
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - "sleep"
+                  - "3"
           resources:
             requests:
               cpu: "50m"
@@ -653,6 +659,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: "metadata.namespace"
+            - name: "VEDETTE_POD"
+              valueFrom:
+                fieldRef:
+                  fieldPath: "metadata.uid"
             - name: "HOME"
               value: "/state"
           {{- if $v.environmentSecret }}
@@ -660,6 +670,12 @@ spec:
             - secretRef:
                 name: "{{ $v.environmentSecret }}"
           {{- end }}
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - "sleep"
+                  - "3"
           {{- if $v.metrics }}
           ports:
             - name: "figures"

@@ -57,6 +57,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
   const { topology, secrets, runtime } = watchOnly
     ? openWatching(values.file ?? null)
     : openManaged(values.file ?? null, values.runtime, (line) => log(line));
+  if (runtime instanceof PodsRuntime) await takeOver(runtime);
   const held = claim(runtime.paths.claims("steward"), stewardName(topology, secrets), Date.now());
   if (!isClaim(held)) {
     process.stdout.write(`${stamped(`cluster ${topology.name} has a steward already (pid ${held.pid})`)}\n`);
@@ -76,7 +77,6 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
     told = why;
   });
   if (watchOnly) log(WATCH_ONLY);
-  if (runtime instanceof PodsRuntime) await runtime.claimState(); // elsewhere `vedette up` does it
   const place = stewardPlace(topology, runtime, held.token);
   let steward: Steward | null = null;
   let figures: StewardFigures | null = null;
@@ -132,6 +132,34 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
     if (place.stillOurs()) held.release();
   }
   return 0;
+}
+
+/** Gives up the Lease of a steward on Kubernetes, which it keeps while it begins anew: commands beside it go on. */
+let releasePod: (() => Promise<void>) | null = null;
+
+/** Without its Lease the steward ends, and its container with all commands in it. */
+async function takeOver(runtime: PodsRuntime): Promise<void> {
+  if (releasePod === null) {
+    const say = (line: string) => void process.stdout.write(`${stamped(line)}\n`);
+    const end = new AbortController();
+    const kept = (await patiently(() => runtime.store.takeOver(say), say)).keep(end.signal).catch(fail);
+    releasePod = () => {
+      end.abort();
+      return kept;
+    };
+  }
+  await runtime.claimState(); // elsewhere `vedette up` does it
+}
+
+/** Kubernetes would hold a container back for minutes that ended each time that it does not answer. */
+async function patiently<T>(work: () => Promise<T>, say: (line: string) => void): Promise<T> {
+  for (let told = ""; ; await systemClock.sleep(WATCH_AGAIN_MS)) {
+    try {
+      return await work();
+    } catch (error) {
+      if (explain(error) !== told) say(`waits: ${(told = explain(error))}`);
+    }
+  }
 }
 
 function openManaged(file: string | null, wanted: string | undefined, log: (line: string) => void) {
@@ -195,15 +223,17 @@ async function untilEnded(args: string[]): Promise<number> {
   process.on("SIGHUP", () => {}); // the terminal that started us may go
   for (;;) {
     const code = await main(args, end.signal);
-    if (isOver || !end.signal.aborted) return code;
+    if (isOver || !end.signal.aborted) {
+      await releasePod?.();
+      return code;
+    }
     end = new AbortController();
   }
 }
 
-untilEnded(process.argv.slice(2)).then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    process.stdout.write(`${stamped(`steward: ${explain(error)}`)}\n`);
-    process.exit(1);
-  },
-);
+function fail(error: unknown): never {
+  process.stdout.write(`${stamped(`steward: ${explain(error)}`)}\n`);
+  process.exit(1);
+}
+
+untilEnded(process.argv.slice(2)).then((code) => process.exit(code), fail);

@@ -9,7 +9,7 @@ import { renderInside } from "../docker-bundle.ts";
 import { exporters, exporterVolumes } from "./monitoring.ts";
 import { fingerprint, labelsOf, metadata, withCommon } from "./objects.ts";
 import { POD_DATA, POD_NODE, POD_PROGRAM } from "./places.ts";
-import { podSpec } from "./pod.ts";
+import { LINGERS, podSpec } from "./pod.ts";
 
 /** A Sentinel writes some kilobytes. */
 const SENTINEL_DISK = "64Mi";
@@ -107,9 +107,7 @@ function server(topology: Topology, kind: ClusterNode["kind"]): Container {
     // A busy server answers that it is busy. One that says nothing has long been replaced by the Sentinels, and to start it anew on a machine that
     // is merely overloaded would make that worse: so nobody hurries.
     livenessProbe: { exec: asked("started"), periodSeconds: 60, timeoutSeconds: 30, failureThreshold: 5 },
-    ...(kind === "redis" && {
-      lifecycle: { preStop: { exec: asked("hand-over") } },
-    }),
+    lifecycle: kind === "redis" ? { preStop: { exec: asked("hand-over") } } : LINGERS,
     resources: nodeResources(topology, kind),
   };
 }

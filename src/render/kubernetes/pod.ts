@@ -23,6 +23,11 @@ export const CONFINED: SecurityContext = {
   readOnlyRootFilesystem: true,
 };
 
+/** A drain ends all pods of a machine at once. Sentinels and the steward stay until a master beside them has handed over, for which it needs them. */
+export const LINGERS: NonNullable<Container["lifecycle"]> = {
+  preStop: { exec: { command: ["sleep", "3"] } },
+};
+
 const [USER, GROUP] = SERVER_USER.split(":").map(Number);
 
 /**

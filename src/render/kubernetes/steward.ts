@@ -6,7 +6,7 @@ import { allNodes, type Topology } from "../../topology/model.ts";
 import { figuresPort } from "./monitoring.ts";
 import { fingerprint, labelsOf, metadata, usersSecret, withCommon, type Component } from "./objects.ts";
 import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "./places.ts";
-import { podSpec } from "./pod.ts";
+import { LINGERS, podSpec } from "./pod.ts";
 
 /** The steward's pod, in which commands run as well: nobody else has to reach the nodes, or know a password. */
 export const STEWARD = "steward";
@@ -17,7 +17,16 @@ export const OWN_NAMESPACE: EnvVar = {
   valueFrom: { fieldRef: { fieldPath: "metadata.namespace" } },
 };
 
-/** Has backups beside Vedette's notes. */
+/** The ConfigMap with the cluster's notes. The steward makes it, as it does its Lease: whoever applies objects from Git must not own them. */
+export const NOTES = "notes";
+
+/** Tells the steward's pod from the one before it, which had the same name. */
+export const OWN_POD = {
+  name: "VEDETTE_POD",
+  valueFrom: { fieldRef: { fieldPath: "metadata.uid" } },
+} satisfies EnvVar;
+
+/** Has backups and the history. */
 const DISK = "8Gi";
 
 /** What it may ask Kubernetes for: how pods are and what they have said, to run a command in those of the cluster's nodes, and to have them end. */
@@ -31,6 +40,18 @@ export function stewardRights(topology: Topology): [ServiceAccount, Role, RoleBi
     { apiGroups: [""], resources: ["secrets"], resourceNames: [usersSecret(topology)], verbs: ["patch"] },
     // Which verb it is depends on the version of Kubernetes.
     { apiGroups: [""], resources: ["pods/exec"], resourceNames: nodes, verbs: ["get", "create"] },
+    {
+      apiGroups: ["coordination.k8s.io"],
+      resources: ["leases"],
+      resourceNames: [objectName(topology.name, STEWARD)],
+      verbs: ["get", "create", "update"],
+    },
+    {
+      apiGroups: [""],
+      resources: ["configmaps"],
+      resourceNames: [objectName(topology.name, NOTES)],
+      verbs: ["create", "patch"],
+    },
   ]);
 }
 
@@ -57,8 +78,7 @@ export function rights(
 }
 
 /**
- * One, and never two: a StatefulSet replaces its pod when the one before is known to be gone. So whoever holds the lease in it holds
- * the cluster.
+ * One: a StatefulSet replaces its pod when the one before is known to be gone. Where a person says so wrongly, a Lease decides.
  *
  * @param program tells one version of Vedette from another
  * @param file the text of the topology file, which the pod reads when it begins
@@ -99,8 +119,9 @@ export function stewardSet(topology: Topology, parts: number, program: string, f
                 "--runtime",
                 "kubernetes",
               ],
-              env: [OWN_NAMESPACE, { name: "HOME", value: POD_STATE }],
+              env: [OWN_NAMESPACE, OWN_POD, { name: "HOME", value: POD_STATE }],
               ...(environmentSecret !== null && { envFrom: [{ secretRef: { name: environmentSecret } }] }),
+              lifecycle: LINGERS,
               ...figuresPort(topology),
               resources: { requests: { cpu: "50m", memory: "128Mi" } },
             },

@@ -19,10 +19,37 @@ interface Ask {
   signal?: AbortSignal;
   /** Without a word for so long nobody answers: ms. */
   deadlineMs?: number;
-  /** GET unless it is given. */
-  method?: "DELETE" | "PATCH";
-  /** What a PATCH changes: JSON. */
+  /** With its version; absent for pods, ConfigMaps and the others of the core. */
+  group?: string;
+  /** GET unless it is given. APPLY is a PATCH that makes what is not there. */
+  method?: keyof typeof BODIES;
+  /** What is sent: JSON. */
   change?: object;
+}
+
+const BODIES = {
+  DELETE: "application/json",
+  PUT: "application/json",
+  PATCH: "application/merge-patch+json",
+  APPLY: "application/apply-patch+yaml",
+};
+
+/** An answer of Kubernetes other than success. */
+export class Refused extends VedetteError {
+  constructor(
+    message: string,
+    readonly status: number,
+  ) {
+    super(message);
+  }
+}
+
+/** For `catch`: answers with one of these HTTP codes are none. */
+export function orNull(...statuses: number[]): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof Refused && statuses.includes(error.status)) return null;
+    throw error;
+  };
 }
 
 /** The interface of the Kubernetes in which we run, for objects of one namespace. */
@@ -43,16 +70,17 @@ export class KubernetesApi {
   /** The body of a successful answer. @throws VedetteError for any other, and when nobody answers */
   async stream(
     path: string,
-    { doing, query = {}, signal, method, change, deadlineMs = DEADLINE_MS }: Ask,
+    { doing, query = {}, signal, group, method, change, deadlineMs = DEADLINE_MS }: Ask,
   ): Promise<IncomingMessage> {
+    const applied = method === "APPLY" && { fieldManager: "vedette", force: "true" };
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       const sent = request(
-        this.url("https", path, new URLSearchParams(query)),
+        this.url("https", path, new URLSearchParams({ ...query, ...applied }), group),
         {
-          ...this.account(change && { "content-type": "application/merge-patch+json" }),
+          ...this.account(method && { "content-type": BODIES[method] }),
           timeout: deadlineMs,
           ...(signal && { signal }),
-          ...(method && { method }),
+          ...(method && { method: applied ? "PATCH" : method }),
         },
         resolve,
       );
@@ -62,8 +90,9 @@ export class KubernetesApi {
       sent.once("error", (cause) => reject(new VedetteError(`${doing}: asking Kubernetes`, { cause })));
       sent.end(change && JSON.stringify(change));
     });
-    if ((answer.statusCode ?? 500) < 400) return answer;
-    throw new VedetteError(`${doing}: Kubernetes refuses: ${messageOf(await text(answer))}`);
+    const status = answer.statusCode ?? 500;
+    if (status < 400) return answer;
+    throw new Refused(`${doing}: Kubernetes refuses: ${messageOf(await text(answer))}`, status);
   }
 
   /** A shell in a container of a pod. */
@@ -79,11 +108,12 @@ export class KubernetesApi {
     };
   }
 
-  private url(protocol: "https" | "wss", path: string, query: URLSearchParams): URL {
+  private url(protocol: "https" | "wss", path: string, query: URLSearchParams, group?: string): URL {
+    const root = group === undefined ? "api/v1" : `apis/${group}`;
     const { KUBERNETES_SERVICE_HOST: host = "", KUBERNETES_SERVICE_PORT: port = "443" } = this.env;
     const at = host.includes(":") ? `[${host}]` : host;
     return new URL(
-      `${protocol}://${at}:${port}/api/v1/namespaces/${this.namespace}/${path}?${query.toString()}`,
+      `${protocol}://${at}:${port}/${root}/namespaces/${this.namespace}/${path}?${query.toString()}`,
     );
   }
 

@@ -11,9 +11,10 @@ import {
 } from "../../render/kubernetes/objects.ts";
 import { TLS } from "../../render/kubernetes/pod.ts";
 import { NEWBORN_FILE } from "../../render/kubernetes/places.ts";
-import { STEWARD } from "../../render/kubernetes/steward.ts";
+import { NOTES, STEWARD } from "../../render/kubernetes/steward.ts";
 import { passwordKeys } from "../../render/kubernetes/users.ts";
 import { APPLY, Kubectl } from "./kubectl.ts";
+import { dataNodes, refuseHelms } from "./data-nodes.ts";
 import { packProgram } from "./program.ts";
 import { keepCertificate } from "./certificate.ts";
 import { rolloutOf, type Rollout } from "./rollout.ts";
@@ -111,19 +112,6 @@ async function firstLife(
 /** Time to find machines and to fetch images. A master that took writes has others who follow it long before somebody deletes its disk. */
 const NEWBORN_MS = 5 * 60_000;
 
-/** The data nodes as Kubernetes has them; null where it has none. */
-async function dataNodes(kubectl: Kubectl, doing: string, { name }: Topology): Promise<StatefulSet | null> {
-  const asked = ["get", "statefulset", objectName(name, "redis"), "--ignore-not-found", "-o", "json"];
-  const said = await kubectl.run(doing, asked);
-  return said === "" ? null : (JSON.parse(said) as StatefulSet);
-}
-
-/** @throws where a release of Helm has the cluster: two who make its objects would undo each other's work */
-function refuseHelms(set: StatefulSet | null, doing: string, next: string): void {
-  if (set?.metadata?.labels?.["app.kubernetes.io/managed-by"] === "Helm")
-    throw new VedetteError(`${doing}: it belongs to a release of Helm`, { next });
-}
-
 /** Pods are replaced one by one, and those that speak TLS do not hear the others. */
 function refuseSwitch({ spec }: StatefulSet, doing: string, { security }: Topology): void {
   const speaks = spec?.template.spec?.volumes?.some(({ name }) => name === TLS) === true;
@@ -144,6 +132,7 @@ async function forgetObjects(
   const kinds = ["service", "configmap", ...(await kindsOfOperator(kubectl, doing))].join();
   const said = await kubectl.run(doing, ["get", kinds, "-o", "name", "-l", selector(topology)]);
   const wanted = new Set(objects.map(({ kind, metadata }) => `${kind.toLowerCase()}/${metadata.name}`));
+  wanted.add(`configmap/${objectName(topology.name, NOTES)}`);
   // `podmonitor.monitoring.coreos.com/NAME`
   const left = said.split("\n").filter((name) => name !== "" && !wanted.has(name.replace(/\..*\//, "/")));
   if (left.length > 0) await kubectl.run(doing, ["delete", ...left]);

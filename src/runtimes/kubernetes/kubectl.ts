@@ -134,8 +134,8 @@ function endOf(child: ReturnType<typeof spawn>, doing: string): Promise<number> 
   });
 }
 
-/** What Kubernetes says of the machine of a pod. */
-const LOST = /error dialing backend/i;
+/** What Kubernetes says of the machine of a pod: the second since kubectl speaks WebSocket (1.30). */
+const LOST = /error dialing backend|Internal error occurred: error sending request/i;
 
 /** What to do then. */
 export const LOST_MACHINE =

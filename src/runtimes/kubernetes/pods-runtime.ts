@@ -3,6 +3,7 @@ import { until } from "../../clock.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import { POD_NODE, POD_PID, POD_PROGRAM } from "../../render/kubernetes/places.ts";
+import { OWN_POD } from "../../render/kubernetes/steward.ts";
 import { shellQuote } from "../../render/shell-word.ts";
 import { allNodes, findNode, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
 import type { Passwords, User } from "../../topology/users.ts";
@@ -18,7 +19,7 @@ import { RemoteNodes } from "../remote-nodes.ts";
 import { unknownRedis, unknownSentinel } from "../read-records.ts";
 import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
-import type { Program, ProgramUse, RedisProgram, Runtime } from "../runtime.ts";
+import type { Program, ProgramUse, RedisProgram, Runtime, Wish } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
 import type { Stage } from "../stage.ts";
 import { findBinaries, withPrograms } from "../state/binaries.ts";
@@ -27,6 +28,8 @@ import { readPositions } from "../state/positions.ts";
 import { adoptedFiles } from "../state/rotation-files.ts";
 import { readSecrets } from "../state/secrets.ts";
 import { readWanted } from "../state/supervision.ts";
+import { KubernetesApi } from "./api.ts";
+import { ObjectStore } from "./object-store.ts";
 import { diskOf } from "./pod-disk.ts";
 import { PodData } from "./pod-data.ts";
 import { Pods, refuses } from "./pods.ts";
@@ -37,8 +40,10 @@ const SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "ST
 /** Has the steward begin anew, without an end of its process. */
 export const BEGIN_ANEW = "SIGUSR2";
 
+const POD_SCRIPT = `sh ${POD_PROGRAM}/assets/pod.sh ${POD_NODE}`;
+
 /** Has the server in a pod end, and stay away. */
-const END = `sh ${POD_PROGRAM}/assets/pod.sh ${POD_NODE} end "$1" "$2"`;
+const END = `${POD_SCRIPT} end "$1" "$2"`;
 
 /** Until the process of a node exists that was told to start: ms. */
 const START_MS = 5_000;
@@ -50,6 +55,7 @@ const START_MS = 5_000;
 export class PodsRuntime extends RemoteNodes implements Runtime {
   readonly kind = "kubernetes";
   readonly restartsByItself = "always";
+  override readonly store: ObjectStore;
   readonly data: NodeData;
   private readonly pods: Pods;
   private readonly files: NodeFiles;
@@ -57,6 +63,8 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
 
   constructor(topology: Topology, secrets: Secrets, namespace: string) {
     super(topology, secrets);
+    const own = process.env[OWN_POD.name] ?? "";
+    this.store = new ObjectStore(topology, this.paths, this.clock, new KubernetesApi(namespace), own);
     const pods = new Pods(topology, namespace);
     this.pods = pods;
     this.files = new NodeFiles(topology, secrets);
@@ -73,12 +81,26 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     await this.pods.labelRoles(snapshot);
   }
 
+  /** The marker has the cluster's identity, by which it knows its backups in a bucket. */
+  override async claimState(): Promise<void> {
+    await super.claimState();
+    await this.store.keep(this.paths.marker);
+  }
+
+  override async want(wishes: Partial<Record<NodeId, Wish>>): Promise<void> {
+    await super.want(wishes);
+    await this.store.keep(this.paths.wanted);
+  }
+
   async inspect(): Promise<NodeProcess[]> {
     return this.pods.inspect(readWanted(this.paths));
   }
 
   async fault(id: NodeId, fault: ProcessFault): Promise<void> {
-    if (fault === "stop") return this.pods.replace(id);
+    if (fault === "stop") {
+      await this.releaseHold(id); // a drill's: the pod would take it for a switchover's, and wait for that
+      return this.pods.replace(id);
+    }
     const signal = SIGNALS[fault];
     if (signal === undefined)
       throw new VedetteError(
@@ -96,10 +118,7 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     const { host, port } = this.node(id);
     if (await refuses(host, port)) return;
     const line = shellQuote(`${Math.ceil(untilMs / 1000)} ${reason}`);
-    await this.whereItRuns(
-      id,
-      this.inPod(id, `printf '%s\\n' ${line} >${POD_NODE}/hold`, `holding ${id} back`),
-    );
+    await this.whereItRuns(id, this.inPod(id, `${POD_SCRIPT} hold ${line}`, `holding ${id} back`));
   }
 
   async releaseHold(id: NodeId): Promise<void> {

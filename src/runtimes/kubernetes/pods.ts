@@ -20,6 +20,8 @@ export class Pods {
   private readonly serving = new Set<NodeId>();
   /** When a server was last seen gone that had been there before: wall clock ms. */
   private readonly endedAt = new Map<NodeId, number>();
+  /** The pods as they were listed since the watch last told of anything, and when (monotonic ms); null without a watch. */
+  private sinceChange: { listed?: { pods: Map<string | undefined, Pod>; at: number } } | null = null;
 
   constructor(
     private readonly topology: Topology,
@@ -35,8 +37,15 @@ export class Pods {
   /** Has Kubernetes tell what happens to pods, until `signal` aborts or it ends the answer. */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     const doing = `watching the pods of ${this.topology.name}`;
-    const query = { ...this.ours(), watch: "true" };
-    for await (const _ of await this.api.stream("pods", { doing, query, signal })) onChange();
+    const query = { ...this.ours(), watch: "true", resourceVersion: "0" }; // from its cache: it is only a hint
+    try {
+      for await (const _ of await this.api.stream("pods", { doing, query, signal })) {
+        this.sinceChange = {};
+        onChange();
+      }
+    } finally {
+      this.sinceChange = null;
+    }
   }
 
   /** @param wanted which nodes are meant to be up; all that it does not name */
@@ -48,7 +57,10 @@ export class Pods {
         this.labelled.set(id, pod?.metadata?.labels?.[ROLE] ?? null);
         const container = { ...processOfPod(id, pod), wanted: wanted[id] !== false };
         if (container.pid === null) return container;
-        const isGone = await refuses(pod?.status?.podIP ?? "", port);
+        // A pod that ends loses its network before Kubernetes says so, and refuses nothing any more.
+        const hasLeft =
+          pod?.metadata?.deletionTimestamp !== undefined && this.endedAt.has(id) && !this.serving.has(id);
+        const isGone = hasLeft || (await refuses(pod?.status?.podIP ?? "", port));
         const seen = { ...container, pid: container.pid + this.countEnds(id, isGone) };
         if (!isGone) return seen;
         const stopped = { ...seen, state: "stopped", pid: null } as const;
@@ -79,9 +91,12 @@ export class Pods {
   }
 
   private async all(): Promise<Map<string | undefined, Pod>> {
+    const [known, at] = [this.sinceChange ?? {}, performance.now()];
+    if (known.listed !== undefined && at - known.listed.at < LISTED_MS) return known.listed.pods;
     const doing = `looking at the pods of ${this.topology.name}`;
     const { items } = (await this.api.json("pods", { doing, query: this.ours() })) as { items: Pod[] };
-    return new Map(items.map((pod) => [pod.metadata?.name, pod]));
+    known.listed = { pods: new Map(items.map((pod) => [pod.metadata?.name, pod])), at };
+    return known.listed.pods;
   }
 
   private ours(): { labelSelector: string } {
@@ -192,6 +207,9 @@ export function refuses(host: string, port: number): Promise<boolean> {
 
 /** A machine that is out of reach has the logs of its pods. */
 const LOG_MS = 2_000;
+
+/** A watch that is cut off is as silent as one to which nothing happens: ms. */
+const LISTED_MS = 10_000;
 
 const REFUSED_WITHIN_MS = 300;
 

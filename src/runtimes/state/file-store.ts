@@ -18,9 +18,9 @@ const CHANGED_WITHIN_MS = 5_000;
 /** What is shared, in files below the state directory: for all who work on the cluster from this machine. */
 export class FileStore implements ClusterStore {
   constructor(
-    private readonly topology: Topology,
-    private readonly paths: StatePaths,
-    private readonly clock: Clock,
+    protected readonly topology: Topology,
+    protected readonly paths: StatePaths,
+    protected readonly clock: Clock,
   ) {}
 
   async lease(name: string, kind: OperationKind, wait?: LeaseWait): Promise<Lease> {
