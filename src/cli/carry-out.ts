@@ -23,10 +23,15 @@ export interface Screens<Plan, Result> {
  * Shows what a verb would do, asks where that costs something, and does it: what the commands that change a cluster have in
  * common. Returns the exit code.
  */
-export async function carryOut<Request, Plan extends object, Result extends object>(
-  { io, options }: Invocation,
-  ctx: Context,
-  verb: Verb<Request, Plan, Result>,
+export async function carryOut<
+  Request,
+  Plan extends object,
+  Result extends object,
+  On extends Pick<Context, "topology">,
+>(
+  { io, options }: Pick<Invocation, "io" | "options">,
+  ctx: On,
+  verb: Verb<Request, Plan, Result, On>,
   request: Request,
   screens: Screens<Plan, Result>,
 ): Promise<number> {

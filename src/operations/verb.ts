@@ -20,18 +20,18 @@ export interface Proposal<Plan> {
 
 /**
  * A change of the cluster in the shape in which every face offers it: first what it would do and what to ask, then the deed.
- * What to ask is decided here, so that no face forgets it.
+ * What to ask is decided here, so that no face forgets it. `On` is less than a context where no node can be reached.
  */
-export interface Verb<Request, Plan extends object, Result extends object> {
+export interface Verb<Request, Plan extends object, Result extends object, On = Context> {
   /** Such as `restarting redis-ha`, for errors. */
   doing: (topology: Topology, request: Request) => string;
   /**
    * Reads only. Throws with the reason where it is not allowed now. `isShown`: the plan itself is asked for, not only what to ask;
    * a verb that asks nothing may leave it empty otherwise.
    */
-  propose: (ctx: Context, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
+  propose: (ctx: On, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
   /** Does what was shown as `plan`, or throws before it touches anything when the world has moved since. */
-  run: (ctx: Context, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
+  run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
   /** What programs are told of a result (`--json`); left out where that is the result itself. */
   answer?: (result: Result) => object;
 }

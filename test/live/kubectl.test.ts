@@ -42,3 +42,14 @@ it("deletes nothing without a person or --yes", () => {
   expect(said.code).not.toBe(0);
   expect(said.calls).toThrow("ENOENT"); // kubectl was never called
 });
+
+it.each([
+  ["1.20", "Error from server: error dialing backend: dial tcp 10.0.0.1:10250: i/o timeout"],
+  [
+    "1.34",
+    "error: Internal error occurred: error sending request: dial tcp 10.0.0.1:10250: no route to host",
+  ],
+])("looks from another machine when Kubernetes %s does not reach the steward's", (_, complaint) => {
+  const said = typed(`case "$*" in *steward*) echo '${complaint}' >&2; exit 1 ;; esac; echo seen`, "status");
+  expect(said).toMatchObject({ code: 0, out: "seen\n", err: expect.stringContaining("from another one") });
+});

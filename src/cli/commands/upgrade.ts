@@ -21,9 +21,8 @@ export async function run(invocation: Invocation): Promise<number> {
   const screens = { plan, result, atInterrupt: () => "waits for the node under way, and restarts no other" };
   if (options.to === undefined && options.back !== true)
     return carryOut(invocation, ctx, upgradeVerb, {}, screens);
-  const { file, text } = fileWith(ctx.topology, await programs(ctx, options));
-  const shown = displayName(file, process.cwd());
-  const { topology } = parseTopology(text, file, shown, ctx.topology.runtime);
+  refuseBoth(options);
+  const { file, text, topology } = withServer(ctx.topology, await programs(ctx, options));
   const verb: typeof upgradeVerb = {
     ...upgradeVerb,
     run: (...given) => {
@@ -35,10 +34,13 @@ export async function run(invocation: Invocation): Promise<number> {
   return carryOut(invocation, contextOf(io, options, topology), verb, {}, screens);
 }
 
-/** What the file is to name: a directory of programs, or an image. Null: what is on PATH. */
-async function programs(ctx: Context, { to, back }: Options): Promise<string | null> {
-  const { topology, runtime } = ctx;
+export function refuseBoth({ to, back }: Options): void {
   if (to !== undefined && back === true) throw new UsageError("upgrade takes --to or --back, and not both");
+}
+
+/** What the file is to name: a directory of programs, or an image. Null: what is on PATH. */
+async function programs(ctx: Context, { to }: Options): Promise<string | null> {
+  const { topology, runtime } = ctx;
   if (to !== undefined) return topology.runtime === "docker" ? to : directoryOf(to);
   const before = await runtime.store.read(RAN_BEFORE);
   if (before === null)
@@ -59,11 +61,20 @@ function directoryOf(to: string): string {
   });
 }
 
-function fileWith(topology: Topology, value: string | null): { file: string; text: string } {
+/** The topology and its file with other programs, or another image. Nothing is written. */
+export function withServer(
+  topology: Topology,
+  value: string | null,
+): { file: string; text: string; topology: Topology } {
   const { file: given, baseDir, runtime } = topology;
   const file = given ?? join(baseDir, "vedette.yaml");
-  const key = runtime === "docker" ? (["docker", "images", "redis"] as const) : (["programs"] as const);
-  return { file, text: withKey(readText(file) ?? "", key, value) };
+  const key = runtime !== "local" ? (["docker", "images", "redis"] as const) : (["programs"] as const);
+  const text = withKey(readText(file) ?? "", key, value);
+  return {
+    file,
+    text,
+    topology: parseTopology(text, file, displayName(file, process.cwd()), runtime).topology,
+  };
 }
 
 function plan({ from, to, handsOver }: UpgradePlan): string {

@@ -1,23 +1,13 @@
 import { requireNode } from "../../operations/context.ts";
-import { changesOf, deploy, remove, replacePods, scaleDown } from "../../runtimes/kubernetes/deploy.ts";
-import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
-import { GUIDE } from "../../render/kubernetes/guide.ts";
+import { POD_STATE } from "../../render/kubernetes/places.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
-import { Kubectl, LOST_MACHINE } from "../../runtimes/kubernetes/kubectl.ts";
-import { objectName } from "../../topology/kubernetes.ts";
-import type { NodeId, Topology } from "../../topology/model.ts";
-import { UsageError, VedetteError } from "../../errors.ts";
-import { agreed, json, type Io } from "../io.ts";
+import { remove, replacePods, scaleDown } from "../../runtimes/kubernetes/deploy.ts";
+import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
+import { agreed, type Io } from "../io.ts";
 import { openInBrowser } from "../open-in-browser.ts";
 import { untilInterrupted } from "../until-interrupted.ts";
-import type { Options } from "../options.ts";
-
-/** A cluster on Kubernetes, and a command for it that was typed somewhere else. */
-export interface FromOutside {
-  io: Io;
-  topology: Topology;
-  options: Options;
-}
+import { inPod, inPodOf, podOf, type FromOutside } from "./in-pod.ts";
+import { up, upgrade, WHOLE_WITHIN } from "./up.ts";
 
 /**
  * Carries a command out for a cluster whose nodes cannot be reached from here. What makes and ends its objects is done by kubectl; all else
@@ -42,62 +32,10 @@ export async function fromOutside(outside: FromOutside, typed: readonly string[]
     case "adopt":
       return adopt(outside, own);
     case "upgrade":
-      throw new UsageError(
-        `upgrading ${outside.topology.name}: on Kubernetes its version is that of an image`,
-        {
-          next: "set docker.images.redis in vedette.yaml and type `vedette up`: pods are replaced one by one, and clients go on",
-        },
-      );
+      return upgrade(outside);
     default:
       return inPod(outside, own);
   }
-}
-
-/** Of the first start, images included. */
-const WHOLE_WITHIN = "10m";
-/** Sentinels look at replicas every ten seconds. */
-const SETTLED_WITHIN = "2m";
-
-async function up({ io, topology, options }: FromOutside): Promise<number> {
-  if (options.dryRun === true) {
-    const changes = await changesOf(topology);
-    if (options.json === true) json(io, { schema: 1, cluster: topology.name, changes });
-    else io.out(changes.join("\n"));
-    return 0;
-  }
-  const outside = { io, topology, options };
-  const report = (line: string) => io.note(`  ${line} ...`);
-  await deploy(topology, report, () => startStopped(topology, report));
-  report("waits until all nodes take part");
-  await quietly(outside, "health", "--serving", "--wait", WHOLE_WITHIN);
-  await quietly(outside, "reset", "--yes"); // of nodes that the topology had before
-  const isWell = await quietly(outside, "health", "--wait", SETTLED_WITHIN);
-  const shown = await inPod(outside, options.json === true ? ["status", "--json"] : ["status"]);
-  return isWell ? shown : 1;
-}
-
-/** A node that somebody has stopped stays so whatever replaces its pod, and Kubernetes would wait for it. */
-async function startStopped(topology: Topology, report: (line: string) => void): Promise<void> {
-  const kubectl = new Kubectl(topology.kubernetes);
-  const inSteward = (doing: string, ...typed: string[]) => kubectl.run(doing, inPodOf(topology, [], typed));
-  const said = await inSteward("looking for stopped nodes", "ps", "--json");
-  const { processes } = JSON.parse(said) as { processes: { node: NodeId; wanted: boolean }[] };
-  for (const { node } of processes.filter(({ wanted }) => !wanted)) {
-    report(`starts ${node}`);
-    await inSteward(`starting ${node}`, "start", node);
-  }
-}
-
-/** Whether a command succeeds in the pod. What it says is told by the one that comes after it. */
-async function quietly({ topology }: FromOutside, ...typed: string[]): Promise<boolean> {
-  const asked = new Kubectl(topology.kubernetes).run(
-    "asking the steward's pod",
-    inPodOf(topology, [], typed),
-  );
-  return asked.then(
-    () => true,
-    () => false,
-  );
 }
 
 async function restart({ io, topology, options }: FromOutside, names: readonly string[]): Promise<number> {
@@ -118,15 +56,21 @@ async function page({ io, topology, options }: FromOutside): Promise<number> {
   interrupted.addEventListener("abort", () => end.abort());
   const words = options.newPassword === true ? ["--new-password"] : [];
   const command = inPodOf(topology, [], ["console", "--port", port, ...words], WHILE_READ);
-  const serving = kubectl.keep(doing, command, end.signal, {
-    line: (url) => {
+  let listens = (_url: string) => {};
+  const listening = new Promise<string>((resolve) => (listens = resolve));
+  const serving = kubectl.keep(doing, command, end.signal, { line: listens, note: (text) => io.note(text) });
+  // Not before it listens: since 1.23 kubectl ends with the first connection that the pod refuses, such as that of a page left open.
+  const led = Promise.race([listening, serving]).then(async (url) => {
+    if (url === undefined || end.signal.aborted) return;
+    const line = (said: string) => {
+      if (!said.startsWith("Forwarding from 127.0.0.1")) return;
       io.out(url);
       if (io.terminal) openInBrowser(url);
-    },
-    note: (text) => io.note(text),
+    };
+    await kubectl.keep(doing, ["port-forward", `pod/${podOf(topology)}`, `${port}:${port}`], end.signal, {
+      line,
+    });
   });
-  const forward = ["port-forward", `pod/${podOf(topology)}`, `${port}:${port}`];
-  const led = kubectl.keep(doing, forward, end.signal, {});
   try {
     await Promise.race([serving, led]);
   } finally {
@@ -200,58 +144,4 @@ function withoutPlace(typed: readonly string[]): string[] {
   return typed.filter(
     (word, at) => !named.has(word) && !named.has(typed[at - 1] ?? "") && !/^--(?:file|runtime)=/.test(word),
   );
-}
-
-async function inPod(
-  { io, topology }: FromOutside,
-  typed: readonly string[],
-  through: readonly string[] = [],
-): Promise<number> {
-  const terminal = io.terminal && io.interactive ? ["--tty"] : [];
-  const carriedOut = (pod?: { name: string; container: string }) => {
-    const args = inPodOf(topology, terminal, typed, through, pod);
-    return new Kubectl(topology.kubernetes).handOver("asking Vedette's pod", args, (line) => io.note(line));
-  };
-  const code = await carriedOut();
-  if (code !== null) return code;
-  const lost = "the machine with the steward does not answer";
-  const lasts = typed.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word)); // until the steward is back, and it would not see that
-  if (lasts || !LOOKS.has(typed[0] ?? "")) throw new VedetteError(lost, { next: LOST_MACHINE });
-  io.note(`${lost}; seen from another one:`);
-  const guide = { name: `deployment/${objectName(topology.name, GUIDE)}`, container: GUIDE };
-  return (await carriedOut(guide)) ?? 1;
-}
-
-/** Commands that need nothing of what the steward keeps. */
-const LOOKS = new Set([
-  "status",
-  "health",
-  "sentinel-status",
-  "info",
-  "ps",
-  "logs",
-  "addresses",
-  "connect-info",
-]);
-
-/**
- * What has kubectl run a command of ours beside the steward.
- *
- * @param through what begins it there
- */
-function inPodOf(
-  topology: Topology,
-  terminal: readonly string[],
-  typed: readonly string[],
-  through: readonly string[] = [],
-  { name, container } = { name: podOf(topology), container: STEWARD },
-): string[] {
-  const program = [`${POD_PROGRAM}/node`, `${POD_PROGRAM}/dist/vedette.js`];
-  const which = ["-f", `${POD_STATE}/${TOPOLOGY_FILE}`, "--runtime", "kubernetes"];
-  const inside = [name, "--container", container, "--", ...through];
-  return ["exec", "--stdin", ...terminal, ...inside, ...program, ...which, ...typed];
-}
-
-function podOf({ name }: Topology): string {
-  return objectName(name, `${STEWARD}-0`);
 }

@@ -1,0 +1,76 @@
+import { VedetteError } from "../../errors.ts";
+import { GUIDE } from "../../render/kubernetes/guide.ts";
+import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
+import { STEWARD } from "../../render/kubernetes/steward.ts";
+import { Kubectl, LOST_MACHINE } from "../../runtimes/kubernetes/kubectl.ts";
+import { objectName } from "../../topology/kubernetes.ts";
+import type { Topology } from "../../topology/model.ts";
+import type { Io } from "../io.ts";
+import type { Options } from "../options.ts";
+
+/** A cluster on Kubernetes, and a command for it that was typed somewhere else. */
+export interface FromOutside {
+  io: Io;
+  topology: Topology;
+  options: Options;
+}
+
+/** What a command prints beside the steward. @throws VedetteError with its complaints when it fails */
+export function saidInPod(topology: Topology, doing: string, ...typed: string[]): Promise<string> {
+  return new Kubectl(topology.kubernetes).run(doing, inPodOf(topology, [], typed));
+}
+
+/** Has a command talk to whoever talks to us, and returns its exit code. */
+export async function inPod(
+  { io, topology }: FromOutside,
+  typed: readonly string[],
+  through: readonly string[] = [],
+): Promise<number> {
+  const terminal = io.terminal && io.interactive ? ["--tty"] : [];
+  const carriedOut = (pod?: { name: string; container: string }) => {
+    const args = inPodOf(topology, terminal, typed, through, pod);
+    return new Kubectl(topology.kubernetes).handOver("asking Vedette's pod", args, (line) => io.note(line));
+  };
+  const code = await carriedOut();
+  if (code !== null) return code;
+  const lost = "the machine with the steward does not answer";
+  const lasts = typed.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word)); // until the steward is back, and it would not see that
+  if (lasts || !LOOKS.has(typed[0] ?? "")) throw new VedetteError(lost, { next: LOST_MACHINE });
+  io.note(`${lost}; seen from another one:`);
+  const guide = { name: `deployment/${objectName(topology.name, GUIDE)}`, container: GUIDE };
+  return (await carriedOut(guide)) ?? 1;
+}
+
+/** Commands that need nothing of what the steward keeps. */
+const LOOKS = new Set([
+  "status",
+  "health",
+  "sentinel-status",
+  "info",
+  "ps",
+  "logs",
+  "addresses",
+  "connect-info",
+]);
+
+/**
+ * What has kubectl run a command of ours beside the steward.
+ *
+ * @param through what begins it there
+ */
+export function inPodOf(
+  topology: Topology,
+  terminal: readonly string[],
+  typed: readonly string[],
+  through: readonly string[] = [],
+  { name, container } = { name: podOf(topology), container: STEWARD },
+): string[] {
+  const program = [`${POD_PROGRAM}/node`, `${POD_PROGRAM}/dist/vedette.js`];
+  const which = ["-f", `${POD_STATE}/${TOPOLOGY_FILE}`, "--runtime", "kubernetes"];
+  const inside = [name, "--container", container, "--", ...through];
+  return ["exec", "--stdin", ...terminal, ...inside, ...program, ...which, ...typed];
+}
+
+export function podOf({ name }: Topology): string {
+  return objectName(name, `${STEWARD}-0`);
+}

@@ -1,0 +1,129 @@
+import { VedetteError } from "../../errors.ts";
+import { askWhere, type Verb } from "../../operations/verb.ts";
+import { changesOf, deploy } from "../../runtimes/kubernetes/deploy.ts";
+import { imagesOf, noteWayBack, type Images } from "../../runtimes/kubernetes/data-nodes.ts";
+import { replaceFile } from "../../runtimes/state/files.ts";
+import type { NodeId, Topology } from "../../topology/model.ts";
+import { carryOut } from "../carry-out.ts";
+import { refuseBoth, withServer } from "../commands/upgrade.ts";
+import { json } from "../io.ts";
+import { inPod, saidInPod, type FromOutside } from "./in-pod.ts";
+
+/** Of the first start, images included. */
+export const WHOLE_WITHIN = "10m";
+/** Sentinels look at replicas every ten seconds. */
+const SETTLED_WITHIN = "2m";
+
+export async function up({ io, topology, options }: FromOutside): Promise<number> {
+  if (options.dryRun === true) {
+    const changes = await changesOf(topology);
+    if (options.json === true) json(io, { schema: 1, cluster: topology.name, changes });
+    else io.out(changes.join("\n"));
+    return 0;
+  }
+  const outside = { io, topology, options };
+  const isWell = await bringUp(outside);
+  const shown = await inPod(outside, options.json === true ? ["status", "--json"] : ["status"]);
+  return isWell ? shown : 1;
+}
+
+/** Returns whether all is well in the end. */
+async function bringUp(outside: FromOutside): Promise<boolean> {
+  const { io, topology } = outside;
+  const report = (line: string) => io.note(`  ${line} ...`);
+  await beforeUpgrade(topology, report);
+  await deploy(topology, report, () => startStopped(topology, report));
+  report("waits until all nodes take part");
+  await quietly(outside, "health", "--serving", "--wait", WHOLE_WITHIN);
+  await quietly(outside, "reset", "--yes"); // of nodes that the topology had before
+  return quietly(outside, "health", "--wait", SETTLED_WITHIN);
+}
+
+/** A node that somebody has stopped stays so whatever replaces its pod, and Kubernetes would wait for it. */
+async function startStopped(topology: Topology, report: (line: string) => void): Promise<void> {
+  const said = await saidInPod(topology, "looking for stopped nodes", "ps", "--json");
+  const { processes } = JSON.parse(said) as { processes: { node: NodeId; wanted: boolean }[] };
+  for (const { node } of processes.filter(({ wanted }) => !wanted)) {
+    report(`starts ${node}`);
+    await saidInPod(topology, `starting ${node}`, "start", node);
+  }
+}
+
+/** Whether a command succeeds in the pod. What it says is told by the one that comes after it. */
+function quietly({ topology }: FromOutside, ...typed: string[]): Promise<boolean> {
+  return saidInPod(topology, "asking the steward's pod", ...typed).then(
+    () => true,
+    () => false,
+  );
+}
+
+/**
+ * Before pods get another image. Kubernetes replaces them from the last to the first, so with the first as master no replica is ever older
+ * than its master, whose data it might not read.
+ */
+async function beforeUpgrade(topology: Topology, report: (line: string) => void): Promise<void> {
+  const images = await imagesOf(topology);
+  if (images?.isWhole !== true || images.now === topology.docker.images.redis) return;
+  const [{ id }] = topology.redis.nodes;
+  const doing = `making ${id} master before the upgrade`;
+  const role = await saidInPod(topology, doing, "connect", id, "--", "ROLE");
+  if (!role.startsWith("master")) {
+    report(`makes ${id} master, whose pod is the last to be replaced`);
+    await saidInPod(topology, doing, "switchover", "--to", id, "--yes");
+  }
+  await noteWayBack(topology, images.now);
+}
+
+interface Upgrade {
+  images: { from: string; to: string };
+}
+
+/** Has the topology file name the image, and is `up` from then on. */
+const upgradeVerb: Verb<object, Upgrade, Upgrade & { healthy: boolean }, FromOutside> = {
+  doing: ({ name }) => `upgrading ${name}`,
+  propose: async (outside) => {
+    const { topology, options } = outside;
+    const images = await imagesOf(topology);
+    if (images === null)
+      throw new VedetteError(`upgrading ${topology.name}: nothing runs`, { next: "vedette up starts it" });
+    const [from, to] = [images.now, options.to ?? imageMeant(outside, images)];
+    withServer(topology, to); // refuses what is no image's name
+    const costs = [
+      "an older feature version may not read what a newer one has written, so that the way back may be a backup (vedette backup)",
+      ...(images.isWhole ? [] : ["not all pods are ready, so that the master may not be the last"]),
+    ];
+    const question = askWhere(
+      from === to ? [] : costs,
+      `Have all pods run ${to} in place of ${from}, one after the other?`,
+    );
+    return { plan: { images: { from, to } }, question };
+  },
+  run: async (outside, _, { images }) => {
+    const { file, text, topology } = withServer(outside.topology, images.to);
+    if (images.to !== outside.topology.docker.images.redis) replaceFile(file, text);
+    return { images, healthy: await bringUp({ ...outside, topology }) };
+  },
+};
+
+export function upgrade(outside: FromOutside): Promise<number> {
+  refuseBoth(outside.options);
+  return carryOut(
+    outside,
+    outside,
+    upgradeVerb,
+    {},
+    {
+      result: ({ images, healthy }) =>
+        `all pods run ${images.to}${healthy ? "" : ", and the cluster is not well: vedette status"}`,
+      failed: ({ healthy }) => !healthy,
+    },
+  );
+}
+
+function imageMeant({ topology, options }: FromOutside, { before }: Images): string {
+  if (options.back !== true) return topology.docker.images.redis;
+  if (before !== null) return before;
+  throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
+    next: "name the old image: vedette upgrade --to IMAGE",
+  });
+}
