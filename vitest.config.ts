@@ -60,6 +60,7 @@ export default defineConfig({
           ...live,
           name: "kubernetes",
           include: ["test/kubernetes/**/*.test.ts"],
+          fileParallelism: false, // a machine that one stops is everybody's
           testTimeout: 600_000,
           hookTimeout: 600_000,
           sequence: { groupOrder: 4 },

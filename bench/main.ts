@@ -10,6 +10,7 @@ import { durability } from "./durability.ts";
 import { guides } from "./guides.ts";
 import { failover } from "./failover.ts";
 import { met, type Figure } from "./figures.ts";
+import { kubernetes } from "./kubernetes.ts";
 import { lostWrites } from "./lost-writes.ts";
 import { rehearsal } from "./rehearsal.ts";
 import { table } from "./report.ts";
@@ -42,7 +43,10 @@ const BENCHES: Record<string, (bench: Bench) => Promise<Figure[]>> = {
   monitoring,
   backup,
   tls,
+  kubernetes,
 };
+/** Not the one that makes a cluster wherever kubectl leads. */
+const UNASKED = Object.keys(BENCHES).filter((name) => name !== "kubernetes");
 const RUNS = 5;
 const QUICK_RUNS = 2;
 
@@ -97,7 +101,7 @@ function readArgs(args: string[]): Wish | null {
     },
   });
   const named = [...positionals, ...(values.only ?? [])];
-  const names = named.length > 0 ? named : Object.keys(BENCHES);
+  const names = named.length > 0 ? named : UNASKED;
   const unknown = names.filter((name) => !Object.hasOwn(BENCHES, name));
   const runs = Number(values.runs ?? (values.quick ? QUICK_RUNS : RUNS));
   if (unknown.length === 0 && Number.isInteger(runs) && runs > 0) {

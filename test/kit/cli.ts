@@ -1,6 +1,8 @@
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { cpSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { text as readAll } from "node:stream/consumers";
 import { until } from "../../src/clock.ts";
 import type { Io } from "../../src/cli/io.ts";
 import { main } from "../../src/cli/main.ts";
@@ -84,6 +86,17 @@ export function vedetteRunning(cwd: string, ...args: string[]): ChildProcess {
     stdio: ["ignore", "pipe", "pipe"],
     env: plainEnv(),
   });
+}
+
+/** As `vedette`, while this process goes on with what it does. */
+export async function vedetteBeside(cwd: string, ...args: string[]): Promise<CliResult> {
+  const child = spawn(process.execPath, [VEDETTE, ...args], {
+    cwd,
+    env: plainEnv(),
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const [out, err] = await Promise.all([readAll(child.stdout), readAll(child.stderr), once(child, "exit")]);
+  return { code: child.exitCode, out, err };
 }
 
 /** Without what vitest sets: the command must behave as it does for a user. */

@@ -36,7 +36,7 @@ const RESOURCES: Record<string, Record<string, string>> = {
  *
  * @param kubeconfig of the Kubernetes to install to
  */
-export class Helm {
+class Helm {
   private readonly asked = new Map<number, (said: Answer) => void>();
   private readonly process;
   private readonly lines;
@@ -65,10 +65,6 @@ export class Helm {
   /** `helm install --wait`. @throws with what Helm complains of */
   async install(name: string, chart: string, values: object, namespace = "default"): Promise<void> {
     await this.tool("helm_install", { name, chart, values, namespace });
-  }
-
-  async uninstall(name: string, namespace: string): Promise<void> {
-    await this.tool("helm_uninstall", { name, namespace });
   }
 
   stop(): void {

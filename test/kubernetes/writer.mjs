@@ -1,27 +1,33 @@
-// Runs in a pod of its own: a client that follows the Sentinels, writes without a break for a while, and then looks whether all is there
-// that was acknowledged. Prints one line of JSON: { acknowledged, lost, longestGapMs }.
+// Runs in a pod of its own: a client that follows the Sentinels, and adds numbers to a set until its input ends. It prints a line of JSON for
+// each that was acknowledged, so that they are known when its machine dies: { n, at, master, confirmed }.
 //
-// Usage: node writer.mjs CLUSTER SECONDS SENTINEL... (each HOST:PORT)
-import { readFileSync } from "node:fs";
+// Arguments: CLUSTER KEY REPLICAS SENTINEL... (each HOST:PORT); a write is confirmed when so many replicas have it.
+import { existsSync, readFileSync } from "node:fs";
+import { connect as connectPlain } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "node:tls";
 
-const [cluster, seconds, ...sentinels] = process.argv.slice(2);
+const [cluster, key, replicas, ...sentinels] = process.argv.slice(1);
 const password = readFileSync("/secrets/app", "utf8").trim();
 /** Addresses are compared: Sentinels tell no names. */
-const ca = readFileSync("/tls/ca.crt");
-const DEADLINE_MS = 1_000;
+const ca = existsSync("/tls/ca.crt") ? readFileSync("/tls/ca.crt") : null;
+const DEADLINE_MS = 500;
 
 /** A connection on which one command at a time is answered with the first line of its reply, or all of `lines`. */
 async function open(address) {
   const at = address.lastIndexOf(":");
-  const socket = connect({ host: address.slice(0, at), port: Number(address.slice(at + 1)), ca });
+  const socket = (ca === null ? connectPlain : connect)({
+    host: address.slice(0, at),
+    port: Number(address.slice(at + 1)),
+    ca,
+  });
   socket.on("error", () => {});
   let text = "";
   let heard = () => {};
   socket.on("data", (data) => heard((text += data)));
   const call = (command, lines = 1) =>
     new Promise((resolve, reject) => {
+      if (socket.destroyed) return reject(new Error("closed"));
       const end = setTimeout(() => reject(new Error("silent")), DEADLINE_MS);
       const closed = () => reject(new Error("closed"));
       socket.once("close", closed);
@@ -42,44 +48,35 @@ async function open(address) {
     socket.destroy();
     throw error;
   }
-  return { call, close: () => socket.destroy() };
+  return { address, call, close: () => socket.destroy() };
 }
 
+/** Stays with the Sentinel that answers, as client libraries do. */
 async function master() {
-  for (const sentinel of sentinels) {
-    const asked = await open(sentinel).catch(() => null);
-    const said = await asked?.call(`SENTINEL GET-MASTER-ADDR-BY-NAME ${cluster}`, 5).catch(() => null);
-    asked?.close();
-    if (said) return open(`${said[2]}:${said[4]}`);
-  }
-  throw new Error("no Sentinel answers");
+  const asked = await open(sentinels[0]).catch(() => null);
+  const said = await asked?.call(`SENTINEL GET-MASTER-ADDR-BY-NAME ${cluster}`, 5).catch(() => null);
+  asked?.close();
+  if (said) return open(`${said[2]}:${said[4]}`);
+  sentinels.push(sentinels.shift());
+  throw new Error("it does not answer");
 }
 
-const acknowledged = [];
-const times = [performance.now()];
-const until = Date.now() + Number(seconds) * 1_000;
+process.stdin.resume().on("end", () => process.exit());
 let line = null;
-for (let n = 0; Date.now() < until; n++) {
+for (let n = 0; ; n++) {
   try {
     line ??= await master();
-    await line.call(`SET w:${n} ${n}`);
-    acknowledged.push(n);
-    times.push(performance.now());
-    await delay(5);
+    await line.call(`SADD ${key} ${n}`);
+    const write = { n, at: Date.now(), master: line.address, confirmed: false };
+    try {
+      const [have] = await line.call(`WAIT ${replicas} 20`);
+      write.confirmed = Number(have.slice(1)) >= Number(replicas);
+    } finally {
+      process.stdout.write(`${JSON.stringify(write)}\n`);
+    }
   } catch {
     line?.close();
     line = null;
-    await delay(10);
   }
+  await delay(10);
 }
-line?.close();
-line = await master();
-let lost = 0;
-for (let at = 0; at < acknowledged.length; at += 500) {
-  const part = acknowledged.slice(at, at + 500);
-  const [found] = await line.call(`EXISTS ${part.map((n) => `w:${n}`).join(" ")}`);
-  lost += part.length - Number(found.slice(1));
-}
-line.close();
-const longestGapMs = Math.round(Math.max(...times.slice(1).map((at, i) => at - times[i])));
-process.stdout.write(`${JSON.stringify({ acknowledged: acknowledged.length, lost, longestGapMs })}\n`);

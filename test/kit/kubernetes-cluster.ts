@@ -1,0 +1,169 @@
+import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { until } from "../../src/clock.ts";
+import { POD_PID } from "../../src/render/kubernetes/places.ts";
+import type { LostWrites } from "../../src/runtimes/lost-writes.ts";
+import { loadTopology } from "../../src/topology/load.ts";
+import type { Topology } from "../../src/topology/model.ts";
+
+/** A command that takes `stop`, `start`, `cut` or `heal` and the name of a machine. Without it no machine is touched, nor drained. */
+export const MACHINE = process.env["TEST_KUBERNETES_MACHINE"];
+
+/** What a program prints. All that it said is in the error when it fails. */
+export async function output(program: string, args: readonly string[], input = ""): Promise<string> {
+  const running = promisify(execFile)(program, args, { maxBuffer: 2 ** 26 });
+  running.child.stdin?.on("error", () => {}).end(input); // it need not read
+  try {
+    return (await running).stdout.trim();
+  } catch (cause) {
+    throw new Error(`${String(cause)}\n${(cause as { stdout?: string }).stdout ?? ""}`, { cause });
+  }
+}
+
+export async function haveMachine(what: "stop" | "start" | "cut" | "heal", name: string): Promise<void> {
+  await output("sh", ["-c", `${MACHINE} ${what} ${name}`]);
+}
+
+/** Tries until it succeeds, and throws its last error when it has not in time. */
+export async function inTheEnd(work: () => Promise<unknown>, deadlineMs = 240_000): Promise<void> {
+  const succeeds = () =>
+    work().then(
+      () => true,
+      () => false,
+    );
+  if ((await until(succeeds, { deadlineMs, everyMs: 1_000 })) === null) await work();
+}
+
+/** The cluster `cache` on the Kubernetes that kubectl reaches, in a namespace of its own. */
+export class KubernetesCluster {
+  readonly namespace = `vedette-test-${randomBytes(4).toString("hex")}`;
+  readonly dir = mkdtempSync(join(tmpdir(), "vedette-kubernetes-"));
+  readonly file = join(this.dir, "vedette.yaml");
+  /** For each failover that dropped writes, how many of them were kept; null where nobody could tell. */
+  readonly dropped: (number | null)[] = [];
+
+  /** Nothing runs yet. Since Kubernetes 1.23 that namespace refuses a pod that is not confined. */
+  async create(yaml = ""): Promise<void> {
+    await this.kubectl("create", "namespace", this.namespace);
+    await this.kubectl("label", "namespace", this.namespace, "pod-security.kubernetes.io/enforce=restricted");
+    this.configure(yaml);
+  }
+
+  async destroy(): Promise<void> {
+    // A machine that died in a test that failed says nothing of its pods.
+    await this.kubectl("delete", "namespace", this.namespace, "--wait=false", "--ignore-not-found");
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  configure(yaml: string): void {
+    const where = `kubernetes: { namespace: ${this.namespace}, storage: 1Gi }`;
+    writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${where}\n${yaml}`);
+  }
+
+  get topology(): Topology {
+    return loadTopology(this.file, this.dir).topology;
+  }
+
+  kubectl(...args: string[]): Promise<string> {
+    return output("kubectl", ["--namespace", this.namespace, ...args]);
+  }
+
+  helm(...args: string[]): Promise<string> {
+    return output("helm", ["--namespace", this.namespace, ...args]);
+  }
+
+  vedette(...args: string[]): Promise<string> {
+    return output(process.execPath, [resolve("dist/vedette.js"), "-f", this.file, ...args]);
+  }
+
+  async apply(manifest: string): Promise<void> {
+    await output("kubectl", ["--namespace", this.namespace, "apply", "--server-side", "-f", "-"], manifest);
+  }
+
+  /** @param object such as `pod/cache-redis-0` */
+  field(object: string, path: string): Promise<string> {
+    return this.kubectl("get", object, "-o", `jsonpath={${path}}`);
+  }
+
+  addressOf(node: string): Promise<string> {
+    return this.field(`pod/cache-${node}`, ".status.podIP");
+  }
+
+  machineOf(node: string): Promise<string> {
+    return this.field(`pod/cache-${node}`, ".spec.nodeName");
+  }
+
+  /** Whom the Service of the master leads to: an address, or none. */
+  led(): Promise<string> {
+    return this.field("endpoints/cache-master", ".subsets[*].addresses[*].ip");
+  }
+
+  async master(): Promise<string> {
+    return (JSON.parse(await this.vedette("status", "--json")) as { master: { node: string } }).master.node;
+  }
+
+  /** Commands are away with the steward's pod. */
+  async whole(): Promise<void> {
+    await inTheEnd(async () => {
+      await this.forgetDropped();
+      await this.vedette("health", "--wait", "10s");
+    });
+    await inTheEnd(() => this.kubectl("wait", "--for=condition=Ready", "pods", "--all", "--timeout=10s"));
+  }
+
+  /** A cluster is not well until a person has looked at them. */
+  private async forgetDropped(): Promise<void> {
+    const said = JSON.parse(await this.vedette("lost-writes", "--json")) as { lostWrites: LostWrites[] };
+    for (const { id, commands } of said.lostWrites) {
+      await this.vedette("lost-writes", id, "--forget", "--yes");
+      this.dropped.push(commands);
+    }
+  }
+
+  async rolledOut(): Promise<void> {
+    for (const set of ["sentinel", "redis", "steward"])
+      await this.kubectl("rollout", "status", `statefulset/cache-${set}`, "--timeout=5m");
+    await this.whole();
+  }
+
+  /** To the server of a data node. */
+  async signal(node: string, name: "KILL" | "STOP"): Promise<void> {
+    const script = `read -r pid _ <${POD_PID} && kill -${name} "$pid"`;
+    await this.kubectl("exec", `cache-${node}`, "-c", "redis", "--", "sh", "-c", script).catch(
+      (error: unknown) => {
+        if (!String(error).includes("exit code 137")) throw error; // the container has ended with its server
+      },
+    );
+  }
+
+  /** Its pod ends without a hand-over, and the next one has an empty disk. */
+  async loseDisk(volume: "data" | "state", node: string): Promise<void> {
+    const [claim, pod] = [`pvc/${volume}-cache-${node}`, `pod/cache-${node}`];
+    const before = await this.field(claim, ".metadata.uid");
+    await this.kubectl("delete", claim, "--wait=false");
+    // An older Kubernetes makes a claim only together with a pod, and the first one finds the old claim still there.
+    await inTheEnd(async () => {
+      if ((await this.field(claim, ".metadata.uid").catch(() => before)) !== before) return;
+      await this.kubectl("delete", pod, "--force", "--grace-period=0", "--wait=false");
+      throw new Error(`${claim} is not made anew`);
+    });
+  }
+
+  /** Has the master be on the steward's machine, or on another one, and returns it. */
+  async placeMaster(where: "with the steward" | "apart"): Promise<{ node: string; machine: string }> {
+    const stewards = await this.machineOf("steward-0");
+    const now = await this.master();
+    for (const node of [now, ...this.topology.redis.nodes.map(({ id }) => id)]) {
+      const machine = await this.machineOf(node);
+      if ((machine === stewards) === (where === "apart")) continue;
+      // The Sentinels have to have looked at a node that has just come back.
+      if (node !== now) await inTheEnd(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
+      return { node, machine };
+    }
+    throw new Error(`no data node is ${where}`);
+  }
+}

@@ -1,0 +1,168 @@
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { until } from "../../src/clock.ts";
+import { CONFINED } from "../../src/render/kubernetes/pod.ts";
+import { neededReplicas } from "../../src/topology/durability.ts";
+import { haveMachine, type KubernetesCluster } from "./kubernetes-cluster.ts";
+
+/** What a restricted namespace asks of a container. */
+export const RESTRICTED = {
+  ...CONFINED,
+  runAsNonRoot: true,
+  runAsUser: 999,
+  seccompProfile: { type: "RuntimeDefault" },
+};
+
+/** Has a pod for clients on each machine, which no change replaces and no drain ends. */
+export async function makeClientPods(cluster: KubernetesCluster): Promise<void> {
+  const labels = { app: "writer" };
+  const volumes = [
+    { name: "secrets", secret: { secretName: "cache-users" } },
+    {
+      name: "tls",
+      secret: { secretName: "cache-tls", optional: true, items: [{ key: "ca.crt", path: "ca.crt" }] },
+    },
+  ];
+  const container = {
+    name: "writer",
+    image: cluster.topology.kubernetes.image,
+    command: ["sleep", "86400"],
+    securityContext: RESTRICTED,
+    volumeMounts: volumes.map(({ name }) => ({ name, mountPath: `/${name}` })),
+  };
+  const template = {
+    metadata: { labels },
+    spec: { containers: [container], volumes, terminationGracePeriodSeconds: 0 },
+  };
+  const spec = { selector: { matchLabels: labels }, template };
+  await cluster.apply(
+    JSON.stringify({ apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name: "writer" }, spec }),
+  );
+  await cluster.kubectl("rollout", "status", "daemonset/writer", "--timeout=5m");
+}
+
+/** One that was acknowledged: when (wall clock ms), by whom (`HOST:PORT`), and whether a majority of the nodes had it. */
+interface Write {
+  n: number;
+  at: number;
+  master: string;
+  confirmed: boolean;
+}
+
+export interface Written {
+  /** Of all that were acknowledged. */
+  lost: number;
+  confirmedLost: number;
+  longestGapMs: number;
+}
+
+/** A client in one of those pods: test/kubernetes/writer.mjs. Each has a key of its own, so that no earlier write passes for one that was lost. */
+export class PodWriter {
+  readonly writes: Write[] = [];
+  private readonly key = `written:${randomUUID()}`;
+  private stop = () => {};
+
+  private constructor(private readonly cluster: KubernetesCluster) {}
+
+  /** Resolves once it writes. @param machine `=NAME` or `!=NAME` */
+  static async start(cluster: KubernetesCluster, machine = "!="): Promise<PodWriter> {
+    const writer = new PodWriter(cluster);
+    const { sentinel, redis } = cluster.topology;
+    const pods = await cluster.kubectl(
+      "get",
+      "pods",
+      "-l",
+      "app=writer",
+      `--field-selector=spec.nodeName${machine}`,
+      "-o",
+      "name",
+    );
+    const sentinels = sentinel.nodes.map(
+      async ({ id, port }) => `${await cluster.field(`service/cache-${id}`, ".spec.clusterIP")}:${port}`,
+    );
+    const program = ["node", "--input-type=module", "-e", readFileSync("test/kubernetes/writer.mjs", "utf8")];
+    const args = [
+      "cache",
+      writer.key,
+      String(neededReplicas("confirmed", redis.nodes.length - 1)),
+      ...(await Promise.all(sentinels)),
+    ];
+    const inPod = ["--namespace", cluster.namespace, "exec", "-i", pods.split("\n")[0] ?? "", "--"];
+    const child = spawn("kubectl", [...inPod, ...program, ...args], { stdio: ["pipe", "pipe", "inherit"] });
+    createInterface({ input: child.stdout }).on(
+      "line",
+      (line) => line.endsWith("}") && writer.writes.push(JSON.parse(line) as Write),
+    );
+    writer.stop = () => void child.kill();
+    await writer.writesAgain();
+    return writer;
+  }
+
+  /** @param elsewhere at another master than the first one */
+  async writesAgain(elsewhere = false): Promise<void> {
+    const from = this.writes.length;
+    const counts = ({ master, confirmed }: Write) =>
+      elsewhere ? master !== this.writes[0]?.master : confirmed;
+    if (await until(async () => this.writes.slice(from).filter(counts).length > 50, { deadlineMs: 120_000 }))
+      return;
+    this.stop();
+    throw new Error(`no writes for two minutes; the last: ${JSON.stringify(this.writes.at(-1))}`);
+  }
+
+  /** Ends it, and looks for each write at the master. */
+  async end(): Promise<Written> {
+    this.stop();
+    const writes = [...this.writes];
+    const kept = new Set(
+      (await this.cluster.vedette("connect-master", "--", "SMEMBERS", this.key)).split("\n"),
+    );
+    const lost = writes.filter(({ n }) => !kept.has(String(n)));
+    const longestGapMs = writes.reduce(
+      (most, { at }, i) => Math.max(most, at - (writes[i - 1]?.at ?? at)),
+      0,
+    );
+    return {
+      lost: lost.length,
+      confirmedLost: lost.filter(({ confirmed }) => confirmed).length,
+      longestGapMs,
+    };
+  }
+}
+
+/** Writes beside what is done, and until the cluster is whole again. */
+export async function writingBeside(
+  cluster: KubernetesCluster,
+  work: (writer: PodWriter) => Promise<unknown>,
+  machine?: string,
+): Promise<Written> {
+  const writer = await PodWriter.start(cluster, machine);
+  await work(writer);
+  await cluster.whole();
+  await writer.writesAgain();
+  return writer.end();
+}
+
+/** Has a machine fail until the client on another one writes at the next master. */
+export function writingWithout(
+  cluster: KubernetesCluster,
+  machine: string,
+  fault: "drain" | "stop" | "cut",
+  meanwhile = async (_writer: PodWriter) => {},
+): Promise<Written> {
+  // Pods with disks of that machine start nowhere else, so that a budget would keep a second data node there for good.
+  const ours = "--pod-selector=app.kubernetes.io/instance=cache,vedette.io/role!=replica";
+  const drain = () => cluster.kubectl("drain", machine, ours, "--delete-emptydir-data", "--timeout=3m");
+  const work = async (writer: PodWriter) => {
+    try {
+      await (fault === "drain" ? drain() : haveMachine(fault, machine));
+      await writer.writesAgain(true);
+      await meanwhile(writer);
+    } finally {
+      if (fault === "drain") await cluster.kubectl("uncordon", machine);
+      else await haveMachine(fault === "stop" ? "start" : "heal", machine);
+    }
+  };
+  return writingBeside(cluster, work, `!=${machine}`);
+}
