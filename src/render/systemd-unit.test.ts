@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../topology/load.ts";
 import {
@@ -57,8 +58,25 @@ describe("the systemd unit", () => {
   });
 
   it("keeps a variable's sign in the path of the program itself", () => {
-    expect(value(unitAt("/srv/vedette.yaml", { node: "/opt/$x/node" }), "ExecStop")).toMatch(
+    expect(value(unitAt("/srv/vedette.yaml", { node: "/opt/$x/node" }), "ExecStart")).toMatch(
       /^"\/opt\/\$x\/node" /,
+    );
+  });
+
+  it.each([
+    ["7 vedette-shop.service restart running", "restart --yes"],
+    ["7 vedette-shop.service stop running\n8 other.service restart waiting", "down"],
+    ["7 vedette-shop.service restart running\n6 docker.service restart waiting", "down"],
+    ["", "down"],
+  ])("with the jobs %j stops by `%s`", (jobs, verb) => {
+    const line =
+      value(unitAt("/srv/vedette.yaml", { node: "echo" }, "name: shop\nruntime: docker\n"), "ExecStop") ?? "";
+    const [, , script, ...args] = JSON.parse(
+      `[${line.replaceAll('" "', '","').replaceAll("$$", "$")}]`,
+    ) as string[];
+    const systemctl = `systemctl() { echo '${jobs}' | grep " $4 "; }`;
+    expect(execFileSync("sh", ["-c", `${systemctl}; ${script}`, ...args], { encoding: "utf8" })).toBe(
+      `${facts.vedette} -f /srv/vedette.yaml ${verb}\n`,
     );
   });
 

@@ -30,14 +30,8 @@ export function serviceMark(topology: Topology): string {
  */
 export function renderService(topology: Topology, facts: ServiceFacts): string {
   const { file, baseDir, stateDir } = topology;
-  const call = (...verb: string[]) => {
-    const where = file === null ? [] : ["-f", file];
-    // No variable is looked for in the program's own path, so `$` stands for itself there.
-    return [
-      quoteForUnit(facts.node),
-      ...[facts.vedette, ...where, ...verb].map((word) => quoteForUnit(word).replaceAll("$", "$$$$")),
-    ].join(" ");
-  };
+  const own = [facts.vedette, ...(file === null ? [] : ["-f", file])];
+  const call = (...verb: string[]) => commandLine(facts.node, ...own, ...verb);
   const system = facts.user !== null;
   const reachable = allNodes(topology).some(({ host, bind }) => ![host, ...bind].every(isLoopback));
   // Addresses of the network must be there before Redis can bind them.
@@ -65,8 +59,8 @@ export function renderService(topology: Topology, facts: ServiceFacts): string {
     `ExecStart=${call("up")}`,
     "# One node after the other, the master last and after another one took over: clients go on.",
     `ExecReload=${call("restart", "--yes")}`,
-    "# In order: Sentinels first, then the nodes, each after it has saved.",
-    `ExecStop=${call("down")}`,
+    "# A restart does the same. A stop goes in order: Sentinels first, then the nodes, each after it has saved.",
+    `ExecStop=${commandLine("/bin/sh", "-c", stopScript(topology, system), "sh", facts.node, ...own)}`,
     "# systemd itself kills none of them: a node that `down` leaves running has something to save.",
     "KillMode=process",
     "# The kernel killing one node for its memory is a failover, not the end of the cluster.",
@@ -84,6 +78,21 @@ export function renderService(topology: Topology, facts: ServiceFacts): string {
     "",
   ];
   return lines.join("\n");
+}
+
+/**
+ * systemd has no command for a restart: it stops and starts, and only its list of jobs tells that a start will follow. Where Docker is
+ * restarted, and this unit with it, containers have to end all the same.
+ */
+function stopScript(topology: Topology, system: boolean): string {
+  const jobs = `systemctl ${system ? "" : "--user "}list-jobs --no-legend --full`;
+  const engineStays = topology.runtime === "docker" ? `! ${jobs} docker.service | grep -q . && ` : "";
+  return `${engineStays}${jobs} ${serviceName(topology)} | grep -q ' restart ' && exec "$@" restart --yes; exec "$@" down`;
+}
+
+/** No variable is looked for in the program's own path, so `$` stands for itself there. */
+function commandLine(program: string, ...args: string[]): string {
+  return [quoteForUnit(program), ...args.map((word) => quoteForUnit(word).replaceAll("$", "$$$$"))].join(" ");
 }
 
 /** A word of a unit file: in quotes, where `\` escapes, with `%` (specifiers) doubled. */
