@@ -16,6 +16,7 @@ interface Turn {
   drain: Written;
   /** Null where no machine may be touched. */
   loss: Written | null;
+  lossWithSteward: Written | null;
 }
 
 /** The chart on the Kubernetes that kubectl reaches. A release for each turn: the kubelet holds back a container that has crashed before. */
@@ -33,10 +34,11 @@ export async function kubernetes(bench: Bench): Promise<Figure[]> {
     turns.flatMap((turn) => turn[of]?.longestGapMs ?? []);
   const most = (value: number) => ({ targets: [{ of: "ours", at: "most", value } as const] });
   const other = { what: "Sentinel alone", samples: gaps("alone") };
-  const lost = turns.flatMap(({ crash, drain, loss }) => [
+  const lost = turns.flatMap(({ crash, drain, loss, lossWithSteward }) => [
     crash.confirmedLost,
     drain.lost,
     loss?.confirmedLost ?? 0,
+    lossWithSteward?.confirmedLost ?? 0,
   ]);
   return [
     figure(
@@ -50,7 +52,13 @@ export async function kubernetes(bench: Bench): Promise<Figure[]> {
     figure("kubernetes", "its pod is evicted: gap", "ms", gaps("drain"), { other, ...most(500) }),
     ...(MACHINE === undefined
       ? []
-      : [figure("kubernetes", "its machine is lost: gap", "ms", gaps("loss"), { other, ...most(6_000) })]),
+      : [
+          figure("kubernetes", "its machine is lost: gap", "ms", gaps("loss"), { other, ...most(6_000) }),
+          figure("kubernetes", "the same with the steward on it: gap", "ms", gaps("lossWithSteward"), {
+            other,
+            ...most(6_000),
+          }),
+        ]),
     figure("kubernetes", "confirmed writes lost, worst", "writes", [Math.max(...lost)], most(0)),
   ];
 }
@@ -84,9 +92,10 @@ async function measure(cluster: KubernetesCluster): Promise<Turn> {
     },
     async (node) => void (await Promise.all([cluster.signal(node, "KILL"), stewards(1)])),
   );
-  const loss =
+  const lose = async (where: "apart" | "with the steward") =>
     MACHINE === undefined
       ? null
-      : await writingWithout(cluster, (await cluster.placeMaster("apart")).machine, "stop");
-  return { firstWriteMs: (first.writes[0]?.at ?? NaN) - begun, crash, drain, alone, loss };
+      : await writingWithout(cluster, (await cluster.placeMaster(where)).machine, "stop");
+  const [loss, lossWithSteward] = [await lose("apart"), await lose("with the steward")];
+  return { firstWriteMs: (first.writes[0]?.at ?? NaN) - begun, crash, drain, alone, loss, lossWithSteward };
 }

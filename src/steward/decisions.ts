@@ -50,9 +50,7 @@ export class Decisions {
   }
 
   note(snapshot: Snapshot): void {
-    // Only to those that a look has found to be ours: another cluster may answer at the address of one that is down.
-    const answering = new Set(snapshot.sentinels.filter(({ up }) => up).map(({ node }) => node));
-    for (const each of this.subscriptions) if (answering.has(each.sentinel)) void each.open();
+    for (const each of this.subscriptions) each.follow(snapshot);
     this.guard.note(snapshot);
   }
 

@@ -10,7 +10,7 @@ import { COMMAND_DEADLINE_MS, spread } from "../operations/actions/promotion/spr
 import { parseMaster, parsePeriods } from "../redis/sentinel-replies.ts";
 import { nodeAt, type NodeId, type SentinelNode } from "../topology/model.ts";
 import { decidedBy, hear, NO_PROGRESS, type Decided, type SentinelProgress } from "./election.ts";
-import { decideSpreading, PROMOTION_DEADLINE_MS, type SentinelSaid } from "./spreading.ts";
+import { areEnough, decideSpreading, PROMOTION_DEADLINE_MS, type SentinelSaid } from "./spreading.ts";
 import { PAUSE } from "../runtimes/notes.ts";
 
 /** A failover that no operation of ours asked for and the steward carried on. Times are ms since it chose the replica. */
@@ -26,6 +26,8 @@ export interface SpreaderEvents {
   lastLook(): Snapshot | null;
   /** Whether the steward itself has asked for a failover that is under way. */
   isAsking(): boolean;
+  /** Which failovers are ours to spread, where not all are. */
+  concerns?(decided: Decided): boolean;
   /** Right before the others are told: from now on a look may show the new master. */
   spreading(to: NodeId, epoch: number): void;
   spread(done: Spread): void;
@@ -51,7 +53,7 @@ export class Spreader {
     const decided = decidedBy(sentinel, told);
     if (decided === null || this.taken.has(keyOf(decided))) return;
     this.taken.add(keyOf(decided));
-    void this.carry(decided);
+    if (this.events.concerns?.(decided) !== false) void this.carry(decided);
   }
 
   forget(sentinel: NodeId): void {
@@ -94,7 +96,7 @@ export class Spreader {
     if (decided.asked && isTheirs) return `\`${operation.name}\` has asked for it`;
     const heardAt = ctx.clock.monotonic();
     const since = () => Math.round(ctx.clock.monotonic() - heardAt);
-    const [said, promoted] = await Promise.all([this.askSentinels(), this.untilPromoted(decided)]);
+    const [said, promoted] = await Promise.all([this.askSentinels(decided), this.untilPromoted(decided)]);
     if (!promoted) return "it told of the promotion itself, or there was none";
     const promotedMs = since();
     // `test-failover` and drills make the master fail to see what the cluster does, and this is part of it.
@@ -140,9 +142,20 @@ export class Spreader {
     }
   }
 
-  private async askSentinels(): Promise<SentinelSaid[]> {
-    const asked = await Promise.allSettled(this.ctx.topology.sentinel.nodes.map((node) => this.ask(node)));
-    return asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
+  /**
+   * Resolves once the leader and a majority have answered; the list has later answers as they come. A machine that is lost takes a Sentinel
+   * along with the master, and to wait for that one took as long as spreading saves.
+   */
+  private askSentinels({ leader }: Decided): Promise<SentinelSaid[]> {
+    const { topology } = this.ctx;
+    const said: SentinelSaid[] = [];
+    return new Promise((resolve) => {
+      const asking = topology.sentinel.nodes.map(async (node) => {
+        said.push(await this.ask(node));
+        if (areEnough(topology, said) && said.some((each) => each.node === leader)) resolve(said);
+      });
+      void Promise.allSettled(asking).then(() => resolve(said));
+    });
   }
 
   private async ask(node: SentinelNode): Promise<SentinelSaid> {

@@ -57,13 +57,18 @@ function ourOwnState(topology: Topology, { held, ageMs }: SpreadFacts): string |
   return ageMs > PROMOTION_DEADLINE_MS ? "we were frozen, or the promotion took too long" : null;
 }
 
+/** Whether they could elect a leader. */
+export function areEnough(topology: Topology, said: readonly SentinelSaid[]): boolean {
+  const answering = said.map(({ quorum }) => ({ up: true, quorum }));
+  return said.length >= votesNeeded(topology, answering);
+}
+
 function whatTheLeaderSays(
   topology: Topology,
   decided: Decided,
   said: readonly SentinelSaid[],
 ): string | null {
-  const answering = said.map(({ quorum }) => ({ up: true, quorum }));
-  if (said.length < votesNeeded(topology, answering)) return `only ${said.length} Sentinels answer`;
+  if (!areEnough(topology, said)) return `only ${said.length} Sentinels answer`;
   const leader = said.find((each) => each.node === decided.leader);
   if (leader === undefined) return `${decided.leader}, which leads it, does not answer`;
   if (!leader.flags.includes("failover_in_progress")) return `${decided.leader} leads no failover any more`;

@@ -130,9 +130,20 @@ export function serviceHost(
   return env[`${name.toUpperCase().replaceAll("-", "_")}_SERVICE_HOST`] ?? name;
 }
 
+/**
+ * A machine that is lost closes no connection, so that down-after begins with the next PING: up to a second late with Sentinel's own period.
+ * Five of these must cover the INFO period (rule B). ms.
+ */
+const PERIODS = { "sentinel.periods.ping": 300, "sentinel.periods.ask": 300, "sentinel.periods.info": 1000 };
+
 /** Defaults of its own: the network there is everybody's who has a pod in it, and what watches pods is there already. */
 export function preferOnKubernetes(hasSecurity: boolean, values: ValuesWithOrigin): void {
   const watching = { monitoring: "off", "monitoring.prometheus": "off", "monitoring.grafana": "off" };
-  const presets = { ...watching, console: "off", ...(!hasSecurity && { "security.auth": "acl" }) };
+  const presets = {
+    ...watching,
+    ...PERIODS,
+    console: "off",
+    ...(!hasSecurity && { "security.auth": "acl" }),
+  };
   values.prefer(presets, { from: "derived", why: "runtime kubernetes" });
 }

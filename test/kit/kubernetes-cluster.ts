@@ -8,7 +8,7 @@ import { until } from "../../src/clock.ts";
 import { POD_PID } from "../../src/render/kubernetes/places.ts";
 import type { LostWrites } from "../../src/runtimes/lost-writes.ts";
 import { loadTopology } from "../../src/topology/load.ts";
-import type { Topology } from "../../src/topology/model.ts";
+import { allNodes, type ClusterNode, type Topology } from "../../src/topology/model.ts";
 
 /** A command that takes `stop`, `start`, `cut` or `heal` and the name of a machine. Without it no machine is touched, nor drained. */
 export const MACHINE = process.env["TEST_KUBERNETES_MACHINE"];
@@ -95,6 +95,18 @@ export class KubernetesCluster {
 
   machineOf(node: string): Promise<string> {
     return this.field(`pod/cache-${node}`, ".spec.nodeName");
+  }
+
+  /** When Kubernetes began the last container of a data node or Sentinel: wall clock ms. A gap until then is not of Vedette's making. */
+  async lastStart(): Promise<number> {
+    const startOf = ({ id, kind }: ClusterNode) =>
+      this.field(
+        `pod/cache-${id}`,
+        `.status.containerStatuses[?(@.name=="${kind}")].state.running.startedAt`,
+      );
+    return Math.max(
+      ...(await Promise.all(allNodes(this.topology).map(startOf))).map((time) => Date.parse(time)),
+    );
   }
 
   /** Whom the Service of the master leads to: an address, or none. */

@@ -118,7 +118,8 @@ describe("on Kubernetes", () => {
   });
 
   it("all pods at once come back with one master, and all data", async () => {
-    const { confirmedLost } = await writingBeside(cluster, () =>
+    const begun = Date.now();
+    const { confirmedLost, longestGapMs } = await writingBeside(cluster, () =>
       cluster.kubectl(
         "delete",
         "pods",
@@ -129,6 +130,7 @@ describe("on Kubernetes", () => {
       ),
     );
     expect(confirmedLost).toBe(0);
+    expect(longestGapMs).toBeLessThan((await cluster.lastStart()) - begun + cluster.topology.slo.writeGapMs);
     expect(await cluster.vedette("test-replication")).toContain("redis-3");
   });
 

@@ -30,6 +30,9 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
       const { node } = (JSON.parse(status.out) as { master: { node: string } }).master;
       expect(node).not.toBe(old);
       await inTheEnd(async () => expect(await cluster.led()).toBe(await cluster.addressOf(node)), 30_000);
+      expect(await cluster.kubectl("logs", "deployment/cache-guide")).toMatch(
+        /has told the others|told of the promotion itself/,
+      );
     });
     expect(confirmedLost).toBe(0);
     expect(longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
@@ -78,8 +81,10 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
       const pod = await cluster.kubectl("get", "pods", "-l", "app=writer", there, "-o", "name");
       await inTheEnd(() => cluster.kubectl("exec", pod, "--", "true"));
     }
+    const next = await PodWriter.start(cluster);
     await cluster.whole();
-    expect((await writer.end()).confirmedLost).toBe(0);
+    for (const each of [writer, next]) expect((await each.end()).confirmedLost).toBe(0);
+    expect(next.writes[0]?.at).toBeLessThan((await cluster.lastStart()) + cluster.topology.slo.writeGapMs);
   });
 
   it("a steward whose machine is lost for good is replaced by one that has its notes, and never beside it", async () => {

@@ -13,6 +13,11 @@ const password = readFileSync("/secrets/app", "utf8").trim();
 const ca = existsSync("/tls/ca.crt") ? readFileSync("/tls/ca.crt") : null;
 const DEADLINE_MS = 500;
 
+/** All connections, with the address of each. */
+const inUse = new Map();
+/** The master of which a Sentinel has told, until it was tried. */
+let announced = null;
+
 /** A connection on which one command at a time is answered with the first line of its reply, or all of `lines`. */
 async function open(address) {
   const at = address.lastIndexOf(":");
@@ -22,6 +27,8 @@ async function open(address) {
     ca,
   });
   socket.on("error", () => {});
+  inUse.set(socket, address);
+  socket.once("close", () => inUse.delete(socket));
   let text = "";
   let heard = () => {};
   socket.on("data", (data) => heard((text += data)));
@@ -48,11 +55,29 @@ async function open(address) {
     socket.destroy();
     throw error;
   }
-  return { address, call, close: () => socket.destroy() };
+  return { address, socket, call, close: () => socket.destroy() };
+}
+
+/** As Jedis does, and ioredis with `failoverDetector`: else a client waits for a silent master until its own deadline. */
+async function listen(sentinel) {
+  const again = () => setTimeout(() => listen(sentinel), 1_000);
+  const { socket } = (await open(sentinel).catch(() => null)) ?? {};
+  if (socket === undefined) return again();
+  socket.once("close", again).on("data", (data) => {
+    const [, from, fromPort, to, port] =
+      new RegExp(`${cluster} (\\S+) (\\d+) (\\S+) (\\d+)`).exec(data) ?? [];
+    if (to === undefined) return;
+    announced = `${to}:${port}`;
+    for (const [each, address] of inUse) if (address === `${from}:${fromPort}`) each.destroy();
+  });
+  socket.write("SUBSCRIBE +switch-master\r\n");
 }
 
 /** Stays with the Sentinel that answers, as client libraries do. */
 async function master() {
+  const told = announced;
+  announced = null;
+  if (told !== null) return open(told);
   const asked = await open(sentinels[0]).catch(() => null);
   const said = await asked?.call(`SENTINEL GET-MASTER-ADDR-BY-NAME ${cluster}`, 5).catch(() => null);
   asked?.close();
@@ -62,11 +87,13 @@ async function master() {
 }
 
 process.stdin.resume().on("end", () => process.exit());
+for (const sentinel of sentinels) void listen(sentinel);
 let line = null;
 for (let n = 0; ; n++) {
   try {
     line ??= await master();
     await line.call(`SADD ${key} ${n}`);
+    if (announced === line.address) announced = null;
     const write = { n, at: Date.now(), master: line.address, confirmed: false };
     try {
       const [have] = await line.call(`WAIT ${replicas} 20`);

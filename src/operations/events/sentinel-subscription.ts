@@ -1,3 +1,4 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import type { NodeId, SentinelNode } from "../../topology/model.ts";
@@ -17,6 +18,8 @@ export interface SentinelListener {
 export class SentinelSubscription {
   readonly sentinel: NodeId;
   private redis: RedisConnection | null = null;
+  /** Of the process that the last look found. */
+  private runId: string | null = null;
   private opening = false;
   private lost = false;
   private closed = false;
@@ -41,6 +44,16 @@ export class SentinelSubscription {
       this.opening = false;
     }
     if (this.redis !== null) await this.listener.opened?.();
+  }
+
+  /** Subscribes once a look has found it to be ours: another cluster may answer at the address of one that is down. */
+  follow({ sentinels }: Snapshot): void {
+    const seen = sentinels.find(({ node, up }) => up && node === this.sentinel);
+    if (seen === undefined) return;
+    // One that ended with its machine has not closed the connection, on which nothing is said any more. The next look makes another.
+    if (seen.runId !== this.runId) this.redis?.close();
+    this.runId = seen.runId;
+    void this.open();
   }
 
   /** Stays subscribed until `signal` aborts: what has ended is made again after `retryMs`. Throws what `opened` throws. */

@@ -11,7 +11,8 @@ import { OWN_NAMESPACE, rights } from "./steward.ts";
 /**
  * The guide stands in for the steward while its machine is lost: it has Services lead to the master, and commands that only look are carried out
  * beside it. The same machine may have had the master, and Kubernetes begins no other steward as long as that one might still run: clients
- * that know a Service alone would be led to a dead master for good, and nobody could ask what is wrong.
+ * that know a Service alone would be led to a dead master for good, and nobody could ask what is wrong. It also tells Sentinels and
+ * replicas whom the Sentinels have promoted then, as the steward would.
  */
 export const GUIDE = "guide";
 

@@ -3,6 +3,7 @@ import type { Pod } from "kubernetes-types/core/v1.d.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { errorCode } from "../../errors.ts";
 import { labelsOf, ROLE, usersSecret } from "../../render/kubernetes/objects.ts";
+import { STEWARD } from "../../render/kubernetes/steward.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { allNodes, findNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { KubernetesApi, type PodShell } from "./api.ts";
@@ -88,6 +89,15 @@ export class Pods {
   async imageOf(id: NodeId): Promise<string | null> {
     const spec = (await this.all()).get(this.nameOf(id))?.spec;
     return spec?.containers.find(({ name }) => name === this.containerOf(id))?.image ?? null;
+  }
+
+  /** Data nodes that share the steward's machine. */
+  async besideSteward(): Promise<NodeId[]> {
+    const pods = await this.all();
+    const machineOf = (id: NodeId) => pods.get(this.nameOf(id))?.spec?.nodeName;
+    return this.topology.redis.nodes
+      .map(({ id }) => id)
+      .filter((id) => machineOf(id) === machineOf(`${STEWARD}-0`));
   }
 
   private async all(): Promise<Map<string | undefined, Pod>> {
