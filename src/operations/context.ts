@@ -16,7 +16,7 @@ import { whyNoMaster } from "../cluster/view.ts";
 import { explain, UsageError, VedetteError } from "../errors.ts";
 import type { Access } from "../redis/access.ts";
 import { connect, type RedisConnection } from "../redis/client.ts";
-import type { ConnectionPool } from "../redis/pool.ts";
+import { ConnectionPool } from "../redis/pool.ts";
 import { readLostWrites } from "../runtimes/lost-writes.ts";
 import { readOldWay } from "../runtimes/old-way.ts";
 import { ROTATION } from "../runtimes/rotation-record.ts";
@@ -61,6 +61,8 @@ export interface Context {
   report: (line: string) => void;
   /** For those who look again and again. */
   pool?: ConnectionPool;
+  /** Connections that `withNode` uses in place of new ones: see `withLines`. */
+  lines?: ConnectionPool;
   /** What the topology file has otherwise, where `topology` is as the cluster runs. */
   unapplied?: string;
 }
@@ -222,11 +224,34 @@ export async function withNode<T>(
   use: (redis: RedisConnection) => Promise<T>,
   deadlineMs: number = askWithinMs(ctx),
 ): Promise<T> {
-  const redis = await connect({ ...dial(node), ...ctx.access, deadlineMs });
+  const options = { ...dial(node), ...ctx.access, deadlineMs };
+  if (ctx.lines !== undefined) return use((await ctx.lines.get(options)).connection);
+  const redis = await connect(options);
   try {
     return await use(redis);
   } finally {
     redis.close();
+  }
+}
+
+/**
+ * Connects to these nodes first, for work during which clients wait: TLS handshakes were half of it. Each call on such a connection has
+ * `deadlineMs`. A node that is not reached now is tried again when it is needed.
+ */
+export async function withLines<T>(
+  ctx: Context,
+  nodes: readonly Dialled[],
+  work: (ctx: Context) => Promise<T>,
+  deadlineMs?: number,
+): Promise<T> {
+  const lines = new ConnectionPool();
+  try {
+    await Promise.allSettled(
+      nodes.map((node) => withNode({ ...ctx, lines }, node, async () => {}, deadlineMs)),
+    );
+    return await work({ ...ctx, lines });
+  } finally {
+    lines.close();
   }
 }
 

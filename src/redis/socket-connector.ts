@@ -1,5 +1,10 @@
 import { connect as connectPlain, type Socket } from "node:net";
-import { connect as connectTls, type ConnectionOptions } from "node:tls";
+import {
+  connect as connectTls,
+  createSecureContext,
+  type ConnectionOptions,
+  type SecureContext,
+} from "node:tls";
 import { AbstractConnector } from "ioredis";
 
 /** Where a connection leads. */
@@ -13,6 +18,15 @@ export interface Destination {
   path?: string;
   /** Speaks TLS, with these options of node:tls; `{}` trusts the system's authorities. */
   tls?: ConnectionOptions | null;
+}
+
+const contexts = new WeakMap<ConnectionOptions, SecureContext>();
+
+/** Node.js would read certificates and key anew for each connection, which takes longer than its handshake; clients wait for a dozen in a switchover. */
+export function withContext(tls: ConnectionOptions): ConnectionOptions {
+  const secureContext = tls.secureContext ?? contexts.get(tls) ?? createSecureContext(tls);
+  contexts.set(tls, secureContext);
+  return { ...tls, secureContext };
 }
 
 /**
@@ -30,7 +44,7 @@ export class SocketConnector extends AbstractConnector {
   async connect(): Promise<Socket> {
     const { host, port, via = { host, port }, path, tls } = this.to;
     const at = path === undefined ? via : { path };
-    const socket = tls ? connectTls({ ...at, ...tls }) : connectPlain(at);
+    const socket = tls ? connectTls({ ...at, ...withContext(tls) }) : connectPlain(at);
     socket.on("error", (error) => (this.firstError ??= error));
     this.connecting = true;
     this.stream = socket;

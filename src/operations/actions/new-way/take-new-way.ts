@@ -8,7 +8,7 @@ import { BETWEEN_WAYS, OLD_WAY, usersLetIn, wayOf, type OldWay } from "../../../
 import { isWay } from "../../../runtimes/way-in.ts";
 import { dial, type NodeId, type RedisNode } from "../../../topology/model.ts";
 import { asInForce } from "../../as-it-runs.ts";
-import { ASK_DEADLINE_MS, requireNode, withNode, type Context } from "../../context.ts";
+import { ASK_DEADLINE_MS, requireNode, withLines, withNode, type Context } from "../../context.ts";
 import { persist } from "../persist.ts";
 import { assertObeyed } from "../promotion/pending-demotion.ts";
 import { valuesOf } from "../reconfigure.ts";
@@ -60,8 +60,17 @@ export async function takeNewWay(ctx: Context, id: NodeId): Promise<void> {
  * whoever says that he is master still is.
  */
 export async function followAnew(ctx: Context): Promise<void> {
+  const ids = await running(ctx);
+  await withLines(
+    ctx,
+    ids.map((id) => requireNode(ctx.topology, id)),
+    (ready) => followMaster(ready, ids),
+  );
+}
+
+async function followMaster(ctx: Context, ids: readonly NodeId[]): Promise<void> {
   const roles = new Map<NodeId, string | null>();
-  for (const id of await running(ctx)) roles.set(id, await roleOf(ctx, id));
+  for (const id of ids) roles.set(id, await roleOf(ctx, id));
   const [master, another] = [...roles].flatMap(([id, role]) => (role === "master" ? [id] : []));
   if (master === undefined || another !== undefined)
     throw new VedetteError(
@@ -91,7 +100,7 @@ async function goTo(ctx: Context, id: NodeId, master: NodeId): Promise<void> {
       const told = replicationInfo(parseInfo(String(await redis.call("INFO", "replication"))));
       return told.linkUp === true && told.masterPort === port;
     };
-    if (await until(isLinked, { deadlineMs: LINK_DEADLINE_MS, everyMs: 20, clock: ctx.clock })) return;
+    if (await until(isLinked, { deadlineMs: LINK_DEADLINE_MS, everyMs: 5, clock: ctx.clock })) return;
     throw new VedetteError(`${id} finds no way to ${master} at ${host}:${port}`, {
       next: `vedette logs ${id}; vedette up goes on from there`,
     });

@@ -8,13 +8,14 @@ import { accessAt } from "../../../redis/access.ts";
 import { connect, type RedisConnection } from "../../../redis/client.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, persistenceInfo, replicationInfo, serverInfo } from "../../../redis/info.ts";
-import { dialAt, findNode, type NodeId, type RedisNode } from "../../../topology/model.ts";
+import { dialAt, findNode, type ClusterNode, type NodeId, type RedisNode } from "../../../topology/model.ts";
 import { PROXY } from "../../../topology/proxy.ts";
 import { withoutOwnOperation } from "../../preconditions.ts";
 import { candidatesFor } from "../../history/promotion-choice.ts";
-import { look, requireNode, withNode, type Context } from "../../context.ts";
+import { look, requireNode, withLines, withNode, type Context } from "../../context.ts";
 import { behindProxy } from "../../inspect/proxied.ts";
 import { requestFailover } from "../promotion/request-failover.ts";
+import { COMMAND_DEADLINE_MS as TELL_MS } from "../promotion/spread.ts";
 import { fenceAgainstDetachment, fenceIfLate } from "./old-master-fence.ts";
 import { change, ownSwitchover, SWITCHOVER, type Moved } from "./switchover-record.ts";
 
@@ -59,7 +60,8 @@ export async function moveMaster(ctx: Context, move: Move): Promise<void> {
     const isProxied = await proxyRuns(ctx);
     // A PING to its replicas that the promoted one never got would cost a full copy.
     if (isProxied) await change(ctx, move.from, "repl-ping-replica-period", "3600");
-    const moved = await pauseAndMove(ctx, { ...move, line, open, to, now, isProxied });
+    const moving = { ...move, line, open, to, now, isProxied };
+    const moved = await withLines(ctx, toBeTold(ctx, now), (ready) => pauseAndMove(ready, moving), TELL_MS);
     await ctx.runtime.store.write(SWITCHOVER, { ...(await ownSwitchover(ctx)), moved });
     await agreed(ctx, move.from);
     if (moved.promoted === to.id) await untilFollowed(ctx, to);
@@ -86,6 +88,11 @@ function requireRedis(ctx: Context, id: NodeId): RedisNode {
   const node = requireNode(ctx.topology, id);
   if (node.kind === "redis") return node;
   throw new VedetteError(`switching over ${ctx.topology.name}: ${id} is a Sentinel`);
+}
+
+function toBeTold({ topology }: Context, { nodes, sentinels }: Snapshot): ClusterNode[] {
+  const answering = [...sentinels.filter(({ up }) => up), ...nodes.filter(({ role }) => role === "replica")];
+  return answering.flatMap(({ node }) => findNode(topology, node) ?? []);
 }
 
 interface Moving extends Omit<Move, "to"> {
@@ -125,7 +132,7 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
         try {
           if (isProxied) {
             late.abort();
-            await untilProxyMoved(ctx, from, line);
+            await untilProxyMoved(ctx, line);
           }
           demotion = { written: await demote(line, chosen), at };
         } catch (error) {
@@ -224,10 +231,10 @@ async function proxyRuns({ runtime }: Context): Promise<boolean> {
  * clients end: a write that is paused is refused all the same. So until then it stays what it is, writes wait (its fence would refuse
  * them, too), and whoever has come is sent away again and again: those that ask Sentinels find the new one at once.
  */
-async function untilProxyMoved(ctx: Context, from: NodeId, line: RedisConnection): Promise<void> {
+async function untilProxyMoved(ctx: Context, line: RedisConnection): Promise<void> {
   const { runId } = serverInfo(parseInfo(String(await line.call("INFO", "server"))));
   await line.call("CLIENT", "PAUSE", String(HELD_MS), "WRITE");
-  await change(ctx, from, "min-replicas-to-write", "0");
+  await line.call("CONFIG", "SET", "min-replicas-to-write", "0"); // what it was has been noted with the fence
   const moved = async () => {
     await line.call("CLIENT", "KILL", "TYPE", "normal");
     const found = await behindProxy(ctx);
