@@ -1,4 +1,5 @@
 import type { NodeId } from "../topology/model.ts";
+import type { TlsSettings } from "../topology/security.ts";
 
 /** What the last work by a schedule came to, and how far the schedule is. Times are wall clock ms. */
 export interface ScheduledSeen {
@@ -104,12 +105,22 @@ export interface GuestSeen {
   sentinels?: { host: string; port: number }[];
 }
 
+/** Where a node listened: the steward leads on from there. */
+export interface OldDoor {
+  node: NodeId;
+  host: string;
+  port: number;
+  /** Its clients speak plain text, though the nodes speak TLS. */
+  plain: boolean;
+  /** Its clients speak TLS with these settings, though the nodes speak plain text. */
+  tls?: TlsSettings | undefined;
+}
+
 /** How clients came in before the addresses, users or TLS of a running cluster were changed: they still can. */
 export interface OldWaySeen {
   /** Wall clock ms. */
   since: number;
-  /** Where nodes listened: the steward leads on from there. `plain`: in plain text, though the nodes speak TLS. */
-  doors: { node: NodeId; host: string; port: number; plain: boolean }[];
+  doors: OldDoor[];
   /** Who does so now: `HOST at NODE`. */
   clients: string[];
   /** When somebody was last seen to, or when it began: wall clock ms. */

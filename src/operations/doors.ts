@@ -1,9 +1,13 @@
+import { readFileSync } from "node:fs";
 import { connect as connectPlain, createServer, type Server, type Socket } from "node:net";
 import { Transform, type TransformCallback } from "node:stream";
-import { connect as connectTls } from "node:tls";
-import type { OldWaySeen } from "../cluster/upkeep-seen.ts";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
+import type { OldDoor } from "../cluster/upkeep-seen.ts";
 import { explain } from "../errors.ts";
-import { findNode, type Topology } from "../topology/model.ts";
+import { withContext } from "../redis/socket-connector.ts";
+import { translates } from "../runtimes/old-way.ts";
+import { findNode, isBridged, type Topology } from "../topology/model.ts";
+import { tlsFilesOf } from "../topology/security.ts";
 import type { Context } from "./context.ts";
 import { fileLimit } from "./examine/host.ts";
 
@@ -13,8 +17,8 @@ const AGAIN_MS = 10_000;
 const MOST_LED = 10_000;
 /** What a process may open at least, where the kernel does not tell. */
 const FEWEST_FILES = 256;
-
-type Way = OldWaySeen["doors"][number];
+/** Who is silent for so long only takes the place of another: ms. */
+const HANDSHAKE_MS = 5_000;
 
 interface Door {
   server: Server;
@@ -37,7 +41,7 @@ export class Doors {
   ) {}
 
   /** Opens these, and shuts all others. */
-  async keep(ways: readonly Way[]): Promise<void> {
+  async keep(ways: readonly OldDoor[]): Promise<void> {
     const wanted = new Map(ways.map((way) => [`${way.host}:${way.port}`, way]));
     for (const [address, door] of this.doors) if (!wanted.has(address)) this.shut(address, door);
     if (wanted.size === 0) return;
@@ -58,27 +62,33 @@ export class Doors {
     return all;
   }
 
-  private open(address: string, way: Way, all: readonly Way[]): void {
+  private open(address: string, way: OldDoor, all: readonly OldDoor[]): void {
     const { node, host, port } = way;
     const { clock, report } = this.ctx;
     if (clock.monotonic() - (this.failed.get(address) ?? -Infinity) < AGAIN_MS) return;
     const clients = new Map<Socket, string>();
+    let greet: (client: Socket) => void;
     const server = createServer((client) => {
       const name = `${client.remoteAddress ?? "somebody"} at ${node}`;
       this.came.add(name);
       if (this.isTooMuch()) return void client.destroy();
       clients.set(client, name);
       client.once("close", () => clients.delete(client));
-      this.lead(client, way, all);
+      greet(client);
     });
     const door = { server, clients };
     this.doors.set(address, door);
-    server.on("error", (error) => {
+    const fail = (error: unknown) => {
       if (!this.failed.has(address)) report(`cannot lead clients on from ${address}: ${explain(error)}`);
       this.failed.set(address, clock.monotonic());
       this.shut(address, door);
-    });
-    server.listen({ host, port }, () => this.failed.delete(address));
+    };
+    try {
+      greet = greeting(way, (client) => this.lead(client, way, all));
+      server.on("error", fail).listen({ host, port }, () => this.failed.delete(address));
+    } catch (error) {
+      fail(error);
+    }
   }
 
   private count(): number {
@@ -94,20 +104,23 @@ export class Doors {
   }
 
   /** As the client's own connection: what one end does the other one sees. */
-  private lead(client: Socket, { node: id, plain }: Way, all: readonly Way[]): void {
+  private lead(client: Socket, way: OldDoor, all: readonly OldDoor[]): void {
     const { topology, access } = this.ctx;
-    const node = findNode(topology, id);
+    const node = findNode(topology, way.node);
     if (node === null) return void client.destroy();
     const { host, port } = node.reach;
-    const there = plain ? connectTls({ host, port, ...access.tls }) : connectPlain({ host, port });
+    const there = way.plain
+      ? connectTls({ host, port, ...withContext(access.tls ?? {}) })
+      : connectPlain({ host, port });
     for (const [one, other] of [
       [client, there],
       [there, client],
     ] as const)
       one.on("error", () => other.destroy()).once("close", () => other.destroy());
     client.setNoDelay(true).pipe(there.setNoDelay(true));
-    // A Sentinel tells of addresses at which clients without TLS are not understood.
-    if (plain && node.kind === "sentinel") there.pipe(new OldAddresses(topology, all)).pipe(client);
+    // A Sentinel tells of addresses at which these clients are not understood.
+    if (translates(way) && node.kind === "sentinel")
+      there.pipe(new OldAddresses(topology, all, client.localAddress)).pipe(client);
     else there.pipe(client);
   }
 
@@ -118,6 +131,18 @@ export class Doors {
   }
 }
 
+/** Hands a client on, where it speaks TLS that the node does not any more after the handshake that the node would have had with it. */
+function greeting({ node, tls }: OldDoor, lead: (client: Socket) => void): (client: Socket) => void {
+  if (tls === undefined) return lead;
+  const { ca, cert, key } = tlsFilesOf(tls, node);
+  const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
+  const asks = { requestCert: tls.clients === "required", handshakeTimeout: HANDSHAKE_MS };
+  const server = createTlsServer({ ...files, ...asks }, lead).on("tlsClientError", (_, client) =>
+    client.destroy(),
+  );
+  return (client) => void server.emit("connection", client);
+}
+
 /** Two sockets each: half of the files stay for what the steward is there for. */
 async function mostClients(): Promise<number> {
   const files = (await fileLimit(process.pid, "/")) ?? FEWEST_FILES;
@@ -126,17 +151,22 @@ async function mostClients(): Promise<number> {
 
 const END = Buffer.from("\r\n");
 
-/** What a Sentinel answers, with the ports at which nodes listened before. Their hosts are the same. */
+/** What a Sentinel answers, with the addresses of doors in place of those of nodes. */
 export class OldAddresses extends Transform {
   private rest = Buffer.alloc(0);
   private before = "";
   private readonly ports = new Map<string, string>();
+  private readonly hosts = new Map<string, string>();
 
-  constructor(topology: Topology, doors: Readonly<OldWaySeen["doors"]>) {
+  /** @param here where the client has reached this machine: the door of a container is not at that one's own address */
+  constructor(topology: Topology, doors: readonly OldDoor[], here = "127.0.0.1") {
     super();
-    for (const { node, port, plain } of doors) {
+    for (const { node, port } of doors.filter(translates)) {
       const now = findNode(topology, node);
-      if (now !== null && plain) this.ports.set(`${now.host} ${now.port}`, String(port));
+      if (now === null) continue;
+      this.ports.set(`${now.host} ${now.port}`, String(port));
+      if (isBridged(topology) && now.announced?.from !== "file")
+        this.hosts.set(now.host, here.replace(/^::ffff:/, ""));
     }
   }
 
@@ -161,9 +191,10 @@ export class OldAddresses extends Transform {
     // A port has a string of its own behind that of its host, or stands in a message: `+switch-master NAME HOST PORT HOST PORT`.
     const told =
       this.ports.get(`${this.before} ${text}`) ??
-      text.replaceAll(/(\S+)([ :])(\d+)/g, (all, host: string, between: string, port: string) => {
+      this.hosts.get(text) ??
+      text.replaceAll(/(\S+)([ :])(\d+)(?!\S)/g, (all, host: string, between: string, port: string) => {
         const old = this.ports.get(`${host} ${port}`);
-        return old === undefined ? all : `${host}${between}${old}`;
+        return old === undefined ? all : `${this.hosts.get(host) ?? host}${between}${old}`;
       });
     // Between them, in the table of an instance, is the word `port`.
     if (text !== "port") this.before = text;

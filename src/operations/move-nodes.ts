@@ -1,21 +1,22 @@
 import { until } from "../clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain, UsageError, VedetteError } from "../errors.ts";
+import type { Access } from "../redis/access.ts";
 import { lookedForInBoth } from "../render/proxied-places.ts";
 import { BETWEEN_WAYS, OLD_WAY, type OldWay } from "../runtimes/old-way.ts";
 import type { PlacesAtStart } from "../runtimes/runtime.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
 import { findNode, isBridged, type NodeId, type Topology } from "../topology/model.ts";
 import { PROXY } from "../topology/proxy.ts";
-import { asItRuns } from "./as-it-runs.ts";
+import { asInForce } from "./as-it-runs.ts";
 import { look, underLease, type Context } from "./context.ts";
 import { leadsToMaster } from "./inspect/proxied.ts";
-import { atRest } from "./new-way.ts";
+import { atRest, shutsOut, stepsToNewWay } from "./new-way.ts";
 import { Doors } from "./doors.ts";
 import { handOver, whole } from "./one-by-one.ts";
 import { afterChange, beforeStop, STOP_DEADLINE_MS } from "./plans/plan-down.ts";
 import { doorsLeft, isCircle, nextToMove, nodesToMove, withMoved } from "./plans/plan-moves.ts";
-import { whyNotNow } from "./plans/plan-new-way.ts";
+import { planNewWay, whyNotBothTls, whyNotNow } from "./plans/plan-new-way.ts";
 import { assertRoomToMove } from "./preconditions.ts";
 import { run } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
@@ -25,10 +26,13 @@ const PROXY_DEADLINE_MS = 10_000;
 
 /** Nodes that get other addresses with a new start alone. */
 export interface Moves {
-  /** The cluster with every node where it is now. */
+  /** The cluster with every node where it is now, and with or without TLS as they are: that is switched once all have moved. */
   running: Topology;
+  access: Access;
   nodes: NodeId[];
   oldWay: OldWay;
+  /** What switches TLS then, as people are shown it. */
+  afterwards: Step[];
   at: PlacesAtStart["at"];
 }
 
@@ -37,12 +41,20 @@ export interface Moves {
  *
  * @throws UsageError when it cannot be done while clients go on, or some would be shut out whom nobody has asked
  */
-export async function planMoves(ctx: Context, finish: boolean): Promise<Moves | null> {
+export async function planMoves(
+  ctx: Context,
+  { steward, finish = false }: { steward: boolean; finish?: boolean },
+): Promise<Moves | null> {
   const { topology, runtime, clock } = ctx;
   const { newWay, store } = runtime;
   if (newWay?.placesAtStart == null || (await store.read(BETWEEN_WAYS)) !== null) return null;
-  const was = await asItRuns(ctx);
-  const running = was.topology;
+  const inForce = await runtime.inForce();
+  if (inForce === null) return null;
+  const { at } = newWay.placesAtStart;
+  const was = asInForce(ctx, inForce);
+  const beforeTls = (inForce.tls === null) !== (topology.security.tls === null);
+  const security = beforeTls ? { ...topology.security, tls: inForce.tls } : topology.security;
+  const running = { ...was.topology, security };
   const nodes = nodesToMove(topology, running);
   if (nodes.length === 0) return null;
   const snapshot = await atRest(was);
@@ -56,10 +68,11 @@ export async function planMoves(ctx: Context, finish: boolean): Promise<Moves | 
     throw new UsageError(`${doing}; they cannot get them one after the other: ${why}; nothing was touched`, {
       next: "vedette restart --all-at-once applies the change (nobody reads or writes for some seconds); to keep what runs, undo the edit",
     });
+  const moved = at({ ...topology, security });
   for (const { node, pid } of [...snapshot.nodes, ...snapshot.sentinels])
-    if (pid !== null && changesWayIn(await runtime.pending(node)))
+    if (pid !== null && changesWayIn(await moved.pending(node)))
       throw new UsageError(`${doing}, and \`security\` has changed as well; nothing was touched`, {
-        next: "one after the other: put `security` back, vedette up, then change it and type vedette up again; or vedette restart --all-at-once (nobody reads or writes for some seconds)",
+        next: "one after the other: put `security.auth` and passwords back, vedette up, then change them and type vedette up again; or vedette restart --all-at-once (nobody reads or writes for some seconds)",
       });
   const clients = finish ? [] : await newWay.placesAtStart.outOfReach();
   if (clients.length > 0)
@@ -71,12 +84,23 @@ export async function planMoves(ctx: Context, finish: boolean): Promise<Moves | 
     );
   await assertRoomToMove(ctx);
   const before = await store.read(OLD_WAY);
-  const doors = [
-    ...(before?.doors ?? []).filter((old) => isNobodys(topology, old)),
-    ...doorsLeft(topology, running),
-  ];
+  const left = doorsLeft(topology, running);
+  const doors = [...(before?.doors ?? []).filter((old) => isNobodys(topology, old)), ...left];
+  const ofThisChange = before?.beforeTls ? doors : left;
+  const notBoth = finish ? null : whyNotBothTls(topology, inForce.tls, steward ? ofThisChange : []);
+  if (notBoth !== null) throw shutsOut(ctx, doing, notBoth);
   const users = before?.users ?? { redis: [], sentinel: [] };
-  return { running, nodes, at: newWay.placesAtStart.at, oldWay: { since: clock.now(), doors, users } };
+  const oldWay = { since: clock.now(), doors, beforeTls, users };
+  return {
+    running,
+    nodes,
+    access: beforeTls ? was.access : ctx.access,
+    at,
+    oldWay,
+    afterwards: beforeTls
+      ? planNewWay(topology, { running: topology, snapshot }, finish ? null : oldWay)
+      : [],
+  };
 }
 
 function isNobodys(topology: Topology, { port }: OldWay["doors"][number]): boolean {
@@ -98,7 +122,7 @@ export function stepsOf({ nodes }: Moves): Step[] {
  * @returns who leads clients on from the old addresses of Sentinels until the steward does
  */
 export async function moveNodes(ctx: Context, moves: Moves, signal: AbortSignal): Promise<Doors> {
-  const doors = new Doors(ctx);
+  const doors = new Doors({ ...ctx, access: moves.access });
   try {
     await moveEach(ctx, moves, doors, signal);
     return doors;
@@ -114,13 +138,29 @@ export async function moveNodes(ctx: Context, moves: Moves, signal: AbortSignal)
   }
 }
 
+/** What switches TLS of nodes that have moved for that. */
+export async function stepsAfter(
+  ctx: Context,
+  { afterwards }: Moves,
+  options: { steward: boolean; finish?: boolean },
+): Promise<Step[]> {
+  try {
+    return afterwards.length === 0 ? [] : await stepsToNewWay(ctx, options);
+  } catch (cause) {
+    throw new VedetteError(
+      `the nodes of ${ctx.topology.name} have their new addresses, but TLS is not switched yet, and nobody leads on from the old ones`,
+      { cause, next: "vedette up goes on from there" },
+    );
+  }
+}
+
 async function moveEach(ctx: Context, moves: Moves, doors: Doors, signal: AbortSignal): Promise<void> {
   const { topology, report, runtime } = ctx;
   const doing = `moving the nodes of ${topology.name}`;
   const proxied = lookedForInBoth(moves.running, topology);
   const at = (places: Topology): Context => {
     const there = { ...places, proxied };
-    return { ...ctx, topology: there, runtime: moves.at(there) };
+    return { ...ctx, access: moves.access, topology: there, runtime: moves.at(there) };
   };
   let now = at(moves.running);
   await runtime.stopSteward(STOP_DEADLINE_MS); // it would look for all nodes where the file has them

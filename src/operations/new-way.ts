@@ -7,13 +7,14 @@ import { ROTATION } from "../runtimes/rotation-record.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
 import type { ClusterNode, Dialled } from "../topology/model.ts";
 import { usersNow } from "./actions/new-way/old-way.ts";
-import { asItRuns } from "./as-it-runs.ts";
+import { asInForce } from "./as-it-runs.ts";
 import { look, withNode, type Context } from "./context.ts";
 import {
   oldWayBeside,
   planNewWay,
   whatIsMissing,
   whyNotRunning,
+  type NotBoth,
   type OldWayFacts,
 } from "./plans/plan-new-way.ts";
 import { assertRoomToMove } from "./preconditions.ts";
@@ -38,7 +39,8 @@ export async function stepsToNewWay(
   const change = runtime.newWay === null ? null : await whatChanged(ctx);
   if (change === null) return [];
   const doing = `bringing cluster ${topology.name} up: ${change}`;
-  const was = await asItRuns(ctx);
+  const inForce = await runtime.inForce();
+  const was = asInForce(ctx, inForce);
   const between = await runtime.store.read(BETWEEN_WAYS);
   if (between !== null && between.to !== wayOf(topology))
     throw new UsageError(`${doing}, and vedette.yaml has been edited since; nothing was touched`, {
@@ -64,7 +66,7 @@ export async function stepsToNewWay(
   const facts: OldWayFacts = {
     running: was.topology,
     snapshot,
-    tls: was.access.tls !== null,
+    tls: inForce === null ? topology.security.tls : inForce.tls,
     users: {
       redis: await usersOf(was.topology.redis.nodes),
       sentinel: await usersOf(was.topology.sentinel.nodes),
@@ -81,11 +83,15 @@ export async function stepsToNewWay(
     });
   await assertRoomToMove(ctx);
   const oldWay = finish ? closed(before) : oldWayBeside(topology, facts);
-  if (oldWay !== null && "not" in oldWay)
-    throw new UsageError(`${doing}; ${oldWay.not}; nothing was touched`, {
-      next: `${oldWay.next}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "who is connected stays, and everybody else"} has to come in the new way; vedette connect-info prints it`,
-    });
+  if (oldWay !== null && "not" in oldWay) throw shutsOut(ctx, doing, oldWay);
   return planNewWay(topology, facts, oldWay);
+}
+
+/** The refusal of a change after which clients would not come in as before. */
+export function shutsOut({ runtime }: Context, doing: string, { not, next }: NotBoth): UsageError {
+  return new UsageError(`${doing}; ${not}; nothing was touched`, {
+    next: `${next}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "who is connected stays, and everybody else"} has to come in the new way; vedette connect-info prints it`,
+  });
 }
 
 /** Right after a start or a failover it takes some seconds until nothing is missing that comes by itself. */

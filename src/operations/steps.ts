@@ -68,6 +68,7 @@ export type Step =
   | { do: "settle-configuration"; node: NodeId }
   | { do: "begin-new-way"; oldWay: OldWay | null }
   | { do: "stop-briefly"; nodes: NodeId[]; deadlineMs: number }
+  | { do: "start-again"; nodes: NodeId[] }
   | { do: "take-new-way"; nodes: NodeId[] }
   | { do: "follow-anew" }
   | { do: "note-places" }
@@ -195,6 +196,8 @@ export function sentence(step: Step): string {
       return step.oldWay === null || step.oldWay.over
         ? "let clients come in the new way alone from now on"
         : "let clients come in the old way as well, for as long as some do";
+    case "start-again":
+      return `start ${step.nodes.join(", ")} again`;
     case "stop-briefly":
       return `stop ${step.nodes.join(", ")} for a moment`;
     case "take-new-way":

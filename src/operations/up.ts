@@ -11,13 +11,14 @@ import {
   refuseNeedlessForce,
 } from "./preconditions.ts";
 import { GUEST, PAUSE } from "../runtimes/notes.ts";
-import { BETWEEN_WAYS } from "../runtimes/old-way.ts";
+import { BETWEEN_WAYS, OLD_WAY } from "../runtimes/old-way.ts";
 import { ROTATION } from "../runtimes/rotation-record.ts";
 import { concludeSwitchover } from "./actions/switchover/conclude-switchover.ts";
 import { look, underLease, type Context } from "./context.ts";
+import { Doors } from "./doors.ts";
 import { evictionCost } from "./eviction-cost.ts";
 import { isOldWayOver, stepsToNewWay } from "./new-way.ts";
-import { moveNodes, planMoves, stepsOf } from "./move-nodes.ts";
+import { moveNodes, planMoves, stepsAfter, stepsOf } from "./move-nodes.ts";
 import { refuseUnread } from "./plans/refuse-unread.ts";
 import { planUp } from "./plans/plan-up.ts";
 import { assertReadable } from "./readable-data.ts";
@@ -37,8 +38,8 @@ export interface UpOptions {
 export async function stepsUp(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertWhole(ctx);
   await assertRehearsed(ctx);
-  const moves = await planMoves(ctx, options.finish === true);
-  if (moves !== null) return stepsOf(moves);
+  const moves = await planMoves(ctx, options);
+  if (moves !== null) return [...stepsOf(moves), ...moves.afterwards];
   const newWay = await stepsToNewWay(ctx, options);
   // What comes after it is planned from what is there then.
   return newWay.length > 0 ? newWay : stepsFromHere(ctx, options);
@@ -114,23 +115,25 @@ export async function up(
   signal = new AbortController().signal,
 ): Promise<Step[]> {
   await assertRehearsed(ctx); // beside the steward, which may have something to repair meanwhile
-  const moves = await planMoves(ctx, options.finish === true);
-  if (moves !== null) {
+  const moves = await planMoves(ctx, options);
+  if (moves !== null)
     ctx.report(
       "nodes get their new addresses one after the other, the master after another one has taken over",
     );
-    const doors = await moveNodes(ctx, moves, signal);
-    try {
-      const steps = await upFromHere(ctx, options, [], (step) => {
-        if (step.do === "start-steward") doors.close(); // which leads on from there
-      });
-      return [...stepsOf(moves), ...steps];
-    } finally {
-      doors.close();
-    }
+  // Old addresses lead on from here while no steward runs.
+  let doors = moves === null ? null : await moveNodes(ctx, moves, signal);
+  try {
+    const newWay = await (moves === null ? stepsToNewWay(ctx, options) : stepsAfter(ctx, moves, options));
+    const steps = await upFromHere(ctx, options, newWay, async (step) => {
+      if (step.do === "start-steward" || step.do === "start-again") doors?.close();
+      if (step.do !== "start-again") return;
+      doors = new Doors(ctx);
+      await doors.keep((await ctx.runtime.store.read(OLD_WAY))?.doors ?? []);
+    });
+    return [...(moves === null ? [] : stepsOf(moves)), ...steps];
+  } finally {
+    doors?.close();
   }
-  const newWay = await stepsToNewWay(ctx, options);
-  return upFromHere(ctx, options, newWay);
 }
 
 /** @param before told of each step */
@@ -138,15 +141,18 @@ async function upFromHere(
   ctx: Context,
   options: UpOptions,
   newWay: Step[],
-  before: (step: Step) => void = () => {},
+  before: (step: Step) => Promise<void>,
 ): Promise<Step[]> {
   return underLease(ctx, "up", newWay.length > 0 ? "new-way" : "change", async (lease) => {
     await assertWhole(ctx);
-    if (newWay.length > 0) await run(ctx, "up", lease, newWay);
+    if (newWay.length > 0) await run(ctx, "up", lease, newWay, before);
     const steps = await stepsFromHere(ctx, options);
     await run(ctx, "up", lease, steps, before);
     // Where all was stopped and started since, as after a reboot.
     if (newWay.length === 0) await ctx.runtime.store.write(BETWEEN_WAYS, null);
+    // The edit of TLS was undone on the way: from now on people give clients the new addresses.
+    const oldWay = await ctx.runtime.store.read(OLD_WAY);
+    if (oldWay?.beforeTls) await ctx.runtime.store.write(OLD_WAY, { ...oldWay, beforeTls: false });
     await concludeSwitchover(ctx); // one that was cut short, on a cluster that is whole now
     return [...newWay, ...steps];
   });

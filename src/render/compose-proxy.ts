@@ -1,6 +1,6 @@
 import type { Contained } from "../topology/companions.ts";
 import { INSIDE_TLS, TLS_INSIDE } from "../topology/container-view.ts";
-import { isBridged, type Topology } from "../topology/model.ts";
+import { isBridged, proxyTls, type Topology } from "../topology/model.ts";
 import { PROXY, proxyPorts } from "../topology/proxy.ts";
 import { besideNodes } from "./compose-companions.ts";
 import { CONFIG_DIR, escaped, hasPassword, publish, tlsMount, type Mapping } from "./compose-service.ts";
@@ -19,7 +19,7 @@ const USER = "99:99";
 export function proxyInside(topology: Topology): ProxyPlace {
   return {
     bind: isBridged(topology) ? ["0.0.0.0"] : null,
-    tls: topology.security.tls === null ? null : { ca: TLS_INSIDE.ca, own: TLS_INSIDE.cert },
+    tls: proxyTls(topology) === null ? null : { ca: TLS_INSIDE.ca, own: TLS_INSIDE.cert },
     gate: "/tmp/gate.sock",
     states: `${CONFIG}/${PROXY_STATES}`,
   };

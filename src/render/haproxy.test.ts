@@ -10,7 +10,7 @@ import { USERS, type Passwords } from "../topology/users.ts";
 import { renderHaproxy, type ProxyPlace } from "./haproxy.ts";
 import { lookedForInBoth } from "./proxied-places.ts";
 import { renderProxyAuth, withOpenGate } from "./proxy-files.ts";
-import { renderServerStates } from "./haproxy-states.ts";
+import { renderServerStates } from "./haproxy-checks.ts";
 
 const HAPROXY = lookUp("haproxy", process.env);
 const PLAIN: ProxyPlace = { bind: null, tls: null, gate: "gate.sock", states: "servers.state" };
@@ -42,6 +42,10 @@ function sectionOf(text: string, head: string): string[] {
   return found.split("\n  ").slice(1);
 }
 
+function rulesFor(text: string, master: string): string[] {
+  return sectionOf(text, "frontend gate").filter((rule) => rule.includes(`/master/${master} `));
+}
+
 function passwords(all: string): Passwords {
   return Object.fromEntries(USERS.map((user) => [user, all])) as Passwords;
 }
@@ -49,34 +53,25 @@ function passwords(all: string): Passwords {
 describe("haproxy.cfg", () => {
   it("lets a node be master only with its own word and that of a majority of the Sentinels", () => {
     const text = rendered(cluster("sentinel: { count: 5, quorum: 2 }"));
-    const master = sectionOf(text, "backend master");
-    const node = master.indexOf("tcp-check connect default");
-    const gate = master.indexOf("tcp-check connect addr unix@gate.sock");
-    expect(node).toBeGreaterThan(-1);
-    expect(master.slice(node, gate)).toContain('tcp-check expect min-recv 80 string "role:master"');
-    expect(master.slice(gate)).toContain('tcp-check expect min-recv 12 string " 200 "');
+    expect(sectionOf(text, "backend master")).toContain("tcp-check connect addr unix@gate.sock");
+    const rules = rulesFor(text, "redis-slave-1");
     // Three of five: with the quorum, two nodes could be named at the same time.
-    expect(sectionOf(text, "frontend gate")).toContain(
-      "http-request return status 200 if { path /redis-slave-1 } { nbsrv(named-redis-slave-1) ge 3 }",
-    );
-    const named = sectionOf(text, "backend named-redis-slave-1");
-    expect(named.join("\n")).toContain(String.raw`"*2\r\n\$9\r\n127.0.0.1\r\n\$4\r\n6380\r\n"`);
-    expect(named.filter((line) => line.startsWith("server "))).toHaveLength(5);
+    expect(rules.pop()).toMatch(/status 200 .*asks-redis-slave-1\) gt 0 .*"role:master" .* ge 3 }$/);
+    expect(new Set(rules).size).toBe(5);
+    for (const vote of rules) expect(vote).toContain(String.raw`"\$9\r\n127.0.0.1\r\n\$4\r\n6380\r\n"`);
   });
 
   it("asks no Sentinel while none runs, and the nodes as ever", () => {
     const text = rendered(cluster("sentinel: { count: 5 }"));
     const open = withOpenGate(text);
-    expect(sectionOf(open, "frontend gate")).toContain(
-      "http-request return status 200 if { path /redis-slave-1 } { nbsrv(named-redis-slave-1) ge 0 }",
-    );
+    expect(rulesFor(open, "redis-slave-1").pop()).toMatch(/"role:master" .* ge 0 }$/);
     expect(sectionOf(open, "backend master")).toEqual(sectionOf(text, "backend master"));
   });
 
   it("never sends writes elsewhere, and ends the sessions of a server that is not up", () => {
     const master = sectionOf(rendered(cluster()), "backend master");
     expect(master.join("\n")).not.toContain("backup");
-    expect(master).toContain("default-server on-marked-down shutdown-sessions");
+    expect(master.join("\n")).toContain("on-marked-down shutdown-sessions");
     expect(master).toContain("tcp-request content reject if { nbsrv(master) gt 1 }");
   });
 
@@ -117,7 +112,7 @@ describe("haproxy.cfg", () => {
   it("checks the certificate of every node and Sentinel against its name", () => {
     const text = rendered(cluster("security: { tls: on }"), { ...PLAIN, tls: TLS });
     const servers = text.split("\n").filter((line) => line.startsWith("  server "));
-    expect(servers).toHaveLength(4 + 4 + 4 * 3);
+    expect(servers).toHaveLength(4 + 4 + 7);
     for (const line of servers)
       expect(line).toMatch(/server (\S+) .* ssl verify required ca-file "\/t\/ca.crt" .* verifyhost \1$/);
   });
@@ -132,9 +127,7 @@ describe("haproxy.cfg", () => {
       "redis-slave-1:there 127.0.0.1:7001",
     ]);
     expect(servers[2]).toMatch(/verifyhost redis-master$/);
-    expect(sectionOf(text, "frontend gate")).toContain(
-      "http-request return status 200 if { path /redis-master:there } { nbsrv(named-redis-master:there) ge 2 }",
-    );
+    expect(rulesFor(text, "redis-master:there").pop()).toMatch(/ ge 2 }$/);
   });
 
   it("holds no password", () => {

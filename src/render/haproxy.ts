@@ -1,13 +1,15 @@
 import { COMPANION_HOST } from "../topology/companions.ts";
 import { bindAddress, isWildcard } from "../topology/names.ts";
 import {
+  allNodes,
   majority,
   maxClientsOf,
+  proxyTls,
   type ClusterNode,
-  type RedisNode,
   type Topology,
 } from "../topology/model.ts";
 import { checkPatienceMs, type ProxySettings } from "../topology/proxy.ts";
+import { answerCheck, backendAsking, gateCheck, gateRules } from "./haproxy-checks.ts";
 import { asProxied, nameToVerify } from "./proxied-places.ts";
 
 const HEADER =
@@ -25,10 +27,6 @@ export interface ProxyPlace {
   states: string;
 }
 
-/** In the environment of the configuration alone, never of another process: what the checks authenticate with. */
-export const AUTH = "VEDETTE_AUTH";
-/** Nothing shorter is an answer to INFO but an error: HAProxy then waits for more until its patience ends. */
-const INFO_BYTES = 80;
 /** What its server keeps free of proxied clients, so that replicas, Sentinels and checks always get in. */
 const CLIENT_SHARE = 0.9;
 /** In its environment where its start could tell: the clients for which it has files, and some left (assets/companion-start.sh). */
@@ -41,9 +39,9 @@ export const ENDS_BY_ITSELF = "hard-stop-after 10s";
 /**
  * haproxy.cfg. docs/decisions/proxy.md has the reasons.
  *
- * A backend for each node asks every Sentinel whether that node is the master. `gate` says whether a majority does. A node's
- * own check asks the node for its role and then, in the same check, `gate`: so both must be true for it to be up, and as
- * soon as one is not it goes down, and its sessions with it.
+ * One check asks each node and each Sentinel, and keeps the answer. `gate` says by these answers whether a node is master: in its own words
+ * and in those of a majority of the Sentinels. The backends of clients ask `gate` alone, and often: as soon as either is not true any more
+ * the node goes down there, and its sessions with it.
  */
 export function renderHaproxy(
   cluster: Topology,
@@ -58,9 +56,10 @@ export function renderHaproxy(
     gate(topology, place, majority(cluster)),
     ...frontends(topology, proxy, place),
     // First, for HAProxy begins with the checks in this order: a node is master at its first one only when these are done.
-    ...topology.redis.nodes.map((node) => named(topology, node, place, auth)),
-    master(topology, place, auth),
-    ...(proxy.readPort === null ? [] : [replicas(topology, place, auth)]),
+    ...allNodes(topology).map((node) => asking(topology, node, place, auth)),
+    // Two at once: for the moment until the one before has asked `gate` again. Then neither.
+    gated("master", "tcp-request content reject if { nbsrv(master) gt 1 }", topology, place),
+    ...(proxy.readPort === null ? [] : [gated("replicas", "balance leastconn", topology, place)]),
   ];
   return `${[HEADER, ...sections.map(section)].join("\n\n")}\n`;
 }
@@ -120,17 +119,10 @@ function defaults(topology: Topology, { checkMs }: ProxySettings): Section {
 }
 
 function gate(topology: Topology, place: ProxyPlace, votes: number): Section {
+  const bind = `bind unix@${place.gate} mode 600`;
   return {
     head: "frontend gate",
-    lines: [
-      "mode http",
-      `bind unix@${place.gate} mode 600`,
-      "timeout client 5s",
-      ...topology.redis.nodes.map(
-        ({ id }) => `http-request return status 200 if { path /${id} } { nbsrv(named-${id}) ge ${votes} }`,
-      ),
-      "http-request return status 503",
-    ],
+    lines: ["mode http", bind, "timeout client 5s", ...gateRules(topology, votes)],
   };
 }
 
@@ -154,8 +146,8 @@ function places({ readPort }: ProxySettings): string[] {
  * costs no node a connection. There is no limit for each address: all applications of a machine, or behind one router, have the
  * same.
  */
-function newcomers({ security, proxiesPlainText }: Topology): string[] {
-  if (security.auth === "off" && proxiesPlainText !== true) return [];
+function newcomers({ security, proxiesBothWays }: Topology): string[] {
+  if (security.auth === "off" && !proxiesBothWays) return [];
   return [
     `tcp-request inspect-delay ${NEWCOMER}`,
     "tcp-request content accept if { req.len gt 0 }",
@@ -170,7 +162,7 @@ function frontends(topology: Topology, proxy: ProxySettings, place: ProxyPlace):
   const forClients = (name: string, port: number, leads: string[]): Section[] => {
     const [head, tls] = [`frontend ${name}`, tlsOfBind(topology, place, true)];
     const rules = [...places(proxy), ...newcomers(topology)];
-    if (tls === "" || topology.proxiesPlainText !== true)
+    if (tls === "" || !topology.proxiesBothWays)
       return [{ head, lines: [...binds(proxy.bind, port, tls), ...rules, ...leads] }];
     // A port speaks TLS or does not. So a client that begins with a handshake (0x16) is led to this same frontend once more, by a socket that does.
     const socket = `unix@${place.gate}.${name}`;
@@ -201,71 +193,37 @@ function frontends(topology: Topology, proxy: ProxySettings, place: ProxyPlace):
 }
 
 /** Whoever must show a certificate to a node must show it here: to the node the proxy shows its own. */
-function tlsOfBind({ security }: Topology, { tls }: ProxyPlace, clients: boolean): string {
-  if (tls === null || security.tls === null) return "";
-  const asked = clients ? security.tls.clients : "off";
+function tlsOfBind(topology: Topology, { tls }: ProxyPlace, clients: boolean): string {
+  const settings = clients ? proxyTls(topology) : topology.security.tls;
+  if (tls === null || settings === null) return "";
+  const asked = clients ? settings.clients : "off";
   const verify = asked === "off" ? "" : ` ca-file ${quoted(tls.ca)} verify ${asked}`;
   return ` ssl crt ${quoted(tls.own)}${verify}`;
 }
 
-function master(topology: Topology, place: ProxyPlace, auth: boolean): Section {
+function gated(name: "master" | "replicas", rule: string, topology: Topology, place: ProxyPlace): Section {
   return {
-    head: "backend master",
+    head: `backend ${name}`,
     lines: [
       "log global",
-      // Two at once: for the moment in which the Sentinels change their mind one after the other. Then neither.
-      "tcp-request content reject if { nbsrv(master) gt 1 }",
-      ...asks(auth, "INFO replication", INFO_BYTES, ["role:master"]),
-      `tcp-check connect addr unix@${place.gate}`,
-      String.raw`tcp-check send-lf "GET /%[srv_name] HTTP/1.0\r\n\r\n"`,
-      'tcp-check expect min-recv 12 string " 200 "',
-      "default-server on-marked-down shutdown-sessions",
+      rule,
+      ...gateCheck(place.gate),
       ...topology.redis.nodes.map((node) => server(topology, node, place)),
     ],
   };
 }
 
-function replicas(topology: Topology, place: ProxyPlace, auth: boolean): Section {
+function asking(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: boolean): Section {
   return {
-    head: "backend replicas",
-    lines: [
-      "log global",
-      "balance leastconn",
-      ...asks(auth, "INFO replication", INFO_BYTES, ["role:slave", "master_link_status:up"]),
-      "default-server on-marked-down shutdown-sessions",
-      ...topology.redis.nodes.map((node) => server(topology, node, place)),
-    ],
+    head: `backend ${backendAsking(node)}`,
+    lines: ["log global", ...answerCheck(topology, node, auth), server(topology, node, place)],
   };
-}
-
-/** Up are the Sentinels that name the node. */
-function named(topology: Topology, node: RedisNode, place: ProxyPlace, auth: boolean): Section {
-  const bulk = (text: string) => String.raw`\$${Buffer.byteLength(text)}\r\n${text}\r\n`;
-  const answer = String.raw`*2\r\n${bulk(node.host)}${bulk(String(node.port))}`;
-  return {
-    head: `backend named-${node.id}`,
-    lines: [
-      ...asks(auth, `SENTINEL get-master-addr-by-name ${topology.name}`, 5, [answer]),
-      ...topology.sentinel.nodes.map((sentinel) => server(topology, sentinel, place)),
-    ],
-  };
-}
-
-/** With `min-recv` an answer that is another one counts at once; without, HAProxy would wait for more of it. */
-function asks(auth: boolean, command: string, bytes: number, answers: readonly string[]): string[] {
-  return [
-    "option tcp-check",
-    "tcp-check connect default",
-    ...(auth ? [`tcp-check send-binary "\${${AUTH}}"`, "tcp-check expect min-recv 3 string +OK"] : []),
-    String.raw`tcp-check send "${command}\r\n"`,
-    ...answers.map((text) => `tcp-check expect min-recv ${bytes} string "${text}"`),
-  ];
 }
 
 function server(topology: Topology, node: ClusterNode, { tls }: ProxyPlace): string {
   const limit = node.kind === "redis" ? ` maxconn ${Math.floor(maxClientsOf(node) * CLIENT_SHARE)}` : "";
   const secured =
-    tls === null
+    tls === null || topology.security.tls === null
       ? ""
       : ` ssl verify required ca-file ${quoted(tls.ca)} crt ${quoted(tls.own)}${nameToVerify(topology, node)}`;
   return `server ${node.id} ${at(node.host, node.port)}${limit}${secured}`;

@@ -1,8 +1,8 @@
 import type { Topology } from "../topology/model.ts";
 import type { Passwords } from "../topology/users.ts";
 import type { CompanionFile } from "./companion-files.ts";
-import { renderHaproxy, AUTH, type ProxyPlace } from "./haproxy.ts";
-import { renderServerStates } from "./haproxy-states.ts";
+import { renderHaproxy, type ProxyPlace } from "./haproxy.ts";
+import { AUTH, renderServerStates } from "./haproxy-checks.ts";
 
 export const PROXY_CONFIG = "haproxy.cfg";
 /** How its servers are before they are checked. */
@@ -25,7 +25,7 @@ export function proxyFiles(topology: Topology, place: ProxyPlace): CompanionFile
  * until they are back.
  */
 export function withOpenGate(config: string): string {
-  return config.replaceAll(/(nbsrv\(named-[^)]+\)) ge \d+/g, "$1 ge 0");
+  return config.replaceAll(/(return status 200 .*) ge \d+/g, "$1 ge 0");
 }
 
 export function proxyAuthFile(topology: Topology, passwords: Passwords | null): CompanionFile[] {

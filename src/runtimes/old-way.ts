@@ -1,18 +1,34 @@
 import * as z from "zod";
-import type { OldWaySeen } from "../cluster/upkeep-seen.ts";
+import type { OldDoor, OldWaySeen } from "../cluster/upkeep-seen.ts";
 import { formatLine } from "../render/conf-syntax.ts";
 import { directiveName } from "../render/merge-conf.ts";
 import { allNodes, type ClusterNode, type Topology } from "../topology/model.ts";
+import { CLIENT_CERTIFICATES } from "../topology/security.ts";
 import type { ClusterStore, Note } from "./cluster-store.ts";
 
 /** A user as a configuration has it: its name, then its rules. */
 const User = z.array(z.string());
 
+const Tls = z.object({
+  clients: z.enum(CLIENT_CERTIFICATES),
+  own: z.object({ ca: z.string(), cert: z.string(), key: z.string() }).nullable(),
+  dir: z.string(),
+});
+
+const Door: z.ZodType<OldDoor> = z.object({
+  node: z.string(),
+  host: z.string(),
+  port: z.number(),
+  plain: z.boolean(),
+  tls: Tls.optional(),
+});
+
 const OldWayShape = z.object({
   /** Wall clock ms. */
   since: z.number(),
-  /** Addresses at which nodes listen no more, and which lead to them; `plain`: in plain text, though the nodes speak TLS. */
-  doors: z.array(z.object({ node: z.string(), host: z.string(), port: z.number(), plain: z.boolean() })),
+  doors: z.array(Door),
+  /** Nodes leave those for TLS to be switched on or off, which is yet to come: no client's configuration has their new addresses. */
+  beforeTls: z.boolean().optional(),
   /** Users that may come in as before, whatever the topology says of them. */
   users: z.object({ redis: z.array(User), sentinel: z.array(User) }),
   /** Nobody is to come that way any more; nodes may still have its users, until each has been told. */
@@ -53,9 +69,9 @@ export function closed(way: OldWay | null): OldWay | null {
   return way === null ? null : { ...way, doors: [], over: true };
 }
 
-/** Whether clients may still come without TLS, which the nodes speak. */
-export function takesPlainText(way: Pick<OldWay, "doors"> | null): boolean {
-  return way?.doors.some(({ plain }) => plain) === true;
+/** Whether its clients speak TLS where the nodes do not, or the other way round. */
+export function translates({ plain, tls }: OldDoor): boolean {
+  return plain || tls !== undefined;
 }
 
 /** Who may come in as before. */

@@ -2,12 +2,15 @@ import type { Access } from "../redis/access.ts";
 import { directiveName, type ConfChange } from "../render/merge-conf.ts";
 import { parseConf } from "../topology/conf-lines.ts";
 import type { Dialled, NodeId } from "../topology/model.ts";
+import type { TlsSettings } from "../topology/security.ts";
 import { passwordHash } from "./auth-lines.ts";
 
 /** Where running nodes are reached and how they let us in, which an edited topology file no longer tells. */
 export interface InForce {
   nodes: ReadonlyMap<NodeId, Dialled>;
   access: Access;
+  /** Null where they speak plain text. */
+  tls: TlsSettings | null;
 }
 
 /**
@@ -36,12 +39,13 @@ const LOGIN = new Set([
 ]);
 
 /** Without these replicas and Sentinels do not find one another's doors open. */
-const TLS = new Set(["tls-port", "tls-replication", "tls-ca-cert-file"]);
+const TLS = new Set(["tls-replication", "tls-ca-cert-file"]);
 
 /** Where a node listens, and what it tells others of that. */
 const PLACE = new Set([
   "bind",
   "port",
+  "tls-port",
   "replica-announce-ip",
   "replica-announce-port",
   "tls-cert-file",

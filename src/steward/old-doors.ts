@@ -3,13 +3,13 @@ import type { OldWaySeen } from "../cluster/upkeep-seen.ts";
 import type { Context } from "../operations/context.ts";
 import { Doors } from "../operations/doors.ts";
 import { clientsOfOldUsers } from "../operations/security/old-clients.ts";
-import { OLD_CLIENTS, takesPlainText } from "../runtimes/old-way.ts";
+import { OLD_CLIENTS, translates } from "../runtimes/old-way.ts";
 
 /** Who comes under an old name is asked for so often: ms. */
 const USERS_EVERY_MS = 30_000;
 /** More are not told by name. */
 const MOST_TOLD = 20;
-/** The proxy leads them on with TLS, like all others: so only a person can say that none is left. */
+/** The proxy leads them on like all others: so only a person can say that none is left. */
 const AT_THE_PROXY = "possibly clients of the proxy";
 
 /**
@@ -41,7 +41,7 @@ export class OldDoors {
       this.usersAt = clock.monotonic();
       this.users = await clientsOfOldUsers(this.ctx);
     }
-    const unseen = topology.proxy !== null && takesPlainText(way) ? [AT_THE_PROXY] : [];
+    const unseen = topology.proxy !== null && way.doors.some(translates) ? [AT_THE_PROXY] : [];
     const clients = [...new Set([...unseen, ...this.doors.clients(), ...this.users])]
       .toSorted()
       .slice(0, MOST_TOLD);

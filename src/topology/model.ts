@@ -121,8 +121,8 @@ export interface Topology {
   proxy: ProxySettings | null;
   /** Where the proxy looks for nodes, if that is not where they are: while they move one after the other, in both places. */
   proxied?: Pick<Topology, "redis"> & { sentinel: Pick<Topology["sentinel"], "nodes"> };
-  /** The proxy takes plain text beside TLS: while clients may still come in the old way. */
-  proxiesPlainText?: boolean;
+  /** The proxy takes both plain text and this TLS: while clients may still come in the old way. */
+  proxiesBothWays?: SecuritySettings["tls"];
   /** The page for the browser; null without one. */
   console: ConsoleSettings | null;
   /** What watches the cluster; null when nothing is to. */
@@ -203,4 +203,9 @@ export function isAlone(topology: Topology): boolean {
 /** Votes a Sentinel needs to lead a failover. */
 export function majority(topology: Topology): number {
   return majorityOf(topology.sentinel.nodes.length);
+}
+
+/** With which clients of the proxy may come; null for plain text alone. */
+export function proxyTls({ security, proxiesBothWays }: Topology): SecuritySettings["tls"] {
+  return security.tls ?? proxiesBothWays ?? null;
 }

@@ -35,7 +35,7 @@ interface Change {
 }
 
 const BASE =
-  "redis: { port: BASE, replicas: 2, config: { maxmemory: 200mb } }\nsecurity: { auth: off, tls: off }\nproxy: { writePort: PROXY, check: 250ms }\n";
+  "redis: { port: BASE, replicas: 2, config: { maxmemory: 200mb } }\nsecurity: { auth: off, tls: off }\nproxy: { writePort: PROXY }\n";
 const SETTLED_MS = 120_000;
 
 /**
@@ -124,7 +124,7 @@ class Changing {
     await this.typed(["up", "--finish"]); // the next clients know the new way
     await this.typed(["health", "--serving", "--wait", "10s"]);
     const [gapMs = 0, proxiedMs = 0] = writers.map((writer) => writer.longestGap(from));
-    const what = `${change.what}${killed ? ", killed on its way" : ""}`;
+    const what = `${change.what}${before.topology.security.tls === null ? "" : " (with TLS)"}${killed ? ", killed on its way" : ""}`;
     this.result.changes.push({ what, gapMs, proxiedMs, redMs });
     return `${number + 1}. ${what}: no write for ${gapMs} ms, through the proxy ${proxiedMs} ms, not serving for ${redMs} ms`;
   }
@@ -170,6 +170,11 @@ class Changing {
       { what: "switchover", command: ["switchover"] },
       { what: "other ports", edit: elsewhere, command: ["up"] },
       { what: "users on or off", edit: toggled("auth", "off", "acl"), command: ["up"] },
+      {
+        what: "TLS on or off",
+        edit: (text) => elsewhere(toggled("tls", "off", "on")(text)),
+        command: ["up"],
+      },
       { what: "memory", edit: toggled("maxmemory", "200mb", "300mb"), command: ["up"] },
       // The last one goes, and a master cannot.
       ...(master === "redis-slave-3"
@@ -179,11 +184,7 @@ class Changing {
         ? [{ what: "passwords", command: ["rotate", "password"], resume: ["rotate", "finish"] }]
         : []),
     ];
-    if (topology.runtime === "local") {
-      const withTls = (text: string) => elsewhere(text.replace("tls: off", "tls: on"));
-      const tls = { what: "TLS on", before: () => this.withoutTls(), edit: withTls, command: ["up"] };
-      changes.push(tls, this.upgrade(topology), this.adoption());
-    }
+    if (topology.runtime === "local") changes.push(this.upgrade(topology), this.adoption());
     // Each gets its turn before any comes again.
     const times = ({ what }: Change) => this.drawn.filter((each) => each === what).length;
     const least = Math.min(...changes.map(times));
@@ -214,7 +215,7 @@ class Changing {
     return { what: "from an adopted server", before, command: ["switchover"], after };
   }
 
-  /** The one change after which no client comes in as before. */
+  /** The old server speaks none. */
   private async withoutTls(): Promise<void> {
     this.edit((text) => text.replace("tls: on", "tls: off"));
     await this.typed(["up", "--finish"]);

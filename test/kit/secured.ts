@@ -1,6 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectTcp } from "node:net";
+import { until } from "../../src/clock.ts";
+import { OPEN } from "../../src/redis/access.ts";
 import { connect, type ConnectOptions } from "../../src/redis/client.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
 import { dial, type ClusterNode, type Dialled } from "../../src/topology/model.ts";
@@ -46,4 +48,25 @@ export function secretsOf({ topology }: LiveCluster): string[] {
       .map((name) => readFileSync(join(topology.stateDir, dir, name), "utf8").trim());
   const keys = read("tls", /\.key$/).map((pem) => pem.split("\n")[1] ?? "");
   return [...read("secrets", /./), ...keys];
+}
+
+/** Where the Sentinel at this address says that the master is. */
+export async function toldAt(
+  { reach }: Dialled,
+  name: string,
+  access = OPEN,
+): Promise<{ host: string; port: number }> {
+  const sentinel = await connect({ ...access, ...reach, deadlineMs: 3_000 });
+  const reply = await sentinel
+    .call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
+    .finally(() => sentinel.close());
+  const [host, port] = reply as [string, string];
+  return { host, port: Number(port) };
+}
+
+/** Resolves once the steward leads on from an old address. */
+export async function isLedOn(node: Dialled, access = OPEN): Promise<void> {
+  const answers = async () => (await answerTo(node, access)) === "PONG";
+  if (await until(answers, { deadlineMs: 20_000, everyMs: 100 })) return;
+  throw new Error(`nobody leads on from ${node.port}: ${await answerTo(node, access)}`);
 }

@@ -36,8 +36,8 @@ export class ServingWatch {
   private async watch(open: ReturnType<typeof openAtEachLook>): Promise<void> {
     let redSince: number | null = null;
     while (!this.stopped) {
-      const ctx = await open();
-      const snapshot = await look(ctx, this.pool);
+      const ctx = { ...(await open()), ...(this.pool && { pool: this.pool }) };
+      const snapshot = await look(ctx);
       const { observedAt } = snapshot;
       const isWell = servingChecks(snapshot, await askWrites(ctx, snapshot)).every(({ ok }) => ok);
       if (!isWell) redSince ??= observedAt;

@@ -9,7 +9,7 @@ import type { ClusterNode } from "../../src/topology/model.ts";
 import { PROXY } from "../../src/topology/proxy.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
-import { answerTo } from "../kit/secured.ts";
+import { answerTo, isLedOn, toldAt } from "../kit/secured.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
 
@@ -46,21 +46,6 @@ async function killedAt(line: string, ...args: string[]): Promise<void> {
   });
   await ended;
   expect(killed.signalCode).toBe("SIGKILL");
-}
-
-/** What the Sentinel at this address tells a client without a name. */
-async function toldAt({ host, port }: ClusterNode, name: string): Promise<{ host: string; port: number }> {
-  const sentinel = await connect({ ...OPEN, host, port, deadlineMs: 3_000 });
-  const reply = await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name);
-  sentinel.close();
-  const [to, at] = reply as [string, string];
-  return { host: to, port: Number(at) };
-}
-
-/** Once the steward leads on from there. */
-async function isLedOn(node: ClusterNode): Promise<void> {
-  const answers = async () => (await answerTo(node, OPEN)) === "PONG";
-  expect(await until(answers, { deadlineMs: 20_000, everyMs: 100 }), `${node.id} at ${node.port}`).toBe(true);
 }
 
 it("takes other ports without a client that notices, and leads on from the old ones until it is told to end that", async () => {
@@ -187,8 +172,18 @@ it("takes users and TLS in the same way: who comes as before is let in, and led 
   expect(await atProxy({ ...application, tls: null })).toMatch(/^refused/);
 
   edit((text) => text.replace("auth: acl, tls: on", "auth: off"));
-  await typed("up", "--finish");
+  await otherPorts();
+  await typed("up");
   const open = cluster();
   await open.settled();
   for (const node of open.topology.redis.nodes) expect(await answerTo(node, OPEN)).toBe("PONG");
+  const [oldSentinel] = last.topology.sentinel.nodes;
+  await isLedOn(oldSentinel, application);
+  const door = await toldAt(oldSentinel, open.topology.name, application);
+  expect(await answerTo({ ...door, reach: door }, application, ["GET", "stays"])).toBe("1");
+  expect(await answerTo({ ...door, reach: door }, OPEN)).toMatch(/^refused/);
+  expect([await atProxy(OPEN), await atProxy(application)]).toEqual(["1", "1"]);
+  expect(await typed("status")).toContain("may still come in with TLS");
+  await typed("up", "--finish");
+  expect([await atProxy(OPEN), await atProxy(application)]).toEqual(["1", expect.stringMatching(/^refused/)]);
 });

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
+import type { OldWay } from "../../runtimes/old-way.ts";
 import { parseTopology } from "../../topology/load.ts";
 import type { Topology } from "../../topology/model.ts";
 import { oldWayBeside, planNewWay, whyNotRunning, type OldWayFacts } from "./plan-new-way.ts";
@@ -14,7 +15,7 @@ function facts(more: Partial<OldWayFacts> = {}): OldWayFacts {
   return {
     running: read(""),
     snapshot: seedCluster().snapshot,
-    tls: false,
+    tls: null,
     users: of(OPEN),
     next: of(OPEN),
     steward: true,
@@ -82,5 +83,30 @@ it("needs a port of its own for each way where TLS is switched on, and says so",
     doors: Array.from({ length: 7 }, () => ({ plain: true })),
   });
   expect(oldWayBeside(others, facts({ steward: false }))).toHaveProperty("not");
-  expect(oldWayBeside(read(""), facts({ tls: true }))).toHaveProperty("not");
+});
+
+it("has each door go on speaking what its clients do, however often TLS is switched", () => {
+  const secured = read("security: { tls: on }");
+  const { tls } = secured.security;
+  expect(oldWayBeside(read(""), facts({ tls }))).toMatchObject({
+    not: expect.stringContaining("would find plain text"),
+  });
+  const door = { node: "redis-master", host: "127.0.0.1", port: 5000 };
+  const before = { since: 1, doors: [{ ...door, plain: true }], users: of() };
+  const elsewhere = "redis: { port: 7000 }\nsentinel: { port: 27000 }\n";
+  const off = oldWayBeside(read(elsewhere), facts({ tls, before })) as OldWay;
+  expect([off.doors[0], off.doors.at(-1)]).toEqual([
+    { ...door, port: 6379, plain: false, tls },
+    { ...door, plain: false },
+  ]);
+
+  // Clients may have been given the ports of now, unless nodes took them for this very change.
+  const again = read(`${elsewhere}security: { tls: on, auth: off }`);
+  expect(oldWayBeside(again, facts({ running: again, before: off }))).toHaveProperty("not");
+  const on = oldWayBeside(again, facts({ running: again, before: { ...off, beforeTls: true } })) as OldWay;
+  expect([on.doors[0], on.doors.at(-1)]).toEqual([
+    { ...door, port: 6379, plain: false },
+    { ...door, plain: true },
+  ]);
+  expect(on.beforeTls).toBeUndefined();
 });

@@ -1,9 +1,11 @@
 import { mentions, unsettled } from "../../cluster/settled.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { OldDoor } from "../../cluster/upkeep-seen.ts";
 import type { OldWay } from "../../runtimes/old-way.ts";
 import { companions } from "../../topology/companions.ts";
 import { allNodes, findNode, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { PROXY } from "../../topology/proxy.ts";
+import type { TlsSettings } from "../../topology/security.ts";
 import { USERS } from "../../topology/users.ts";
 import type { Step } from "../steps.ts";
 import { STOP_DEADLINE_MS } from "./plan-down.ts";
@@ -14,8 +16,8 @@ export interface OldWayFacts {
   running: Topology;
   /** As it was seen there. */
   snapshot: Snapshot;
-  /** Whether its nodes speak TLS now. */
-  tls: boolean;
+  /** The TLS that its nodes speak now; null for plain text. */
+  tls: TlsSettings | null;
   /** Its users now, as a configuration has them: at data nodes, and at Sentinels. */
   users: OldWay["users"];
   /** The same as the topology has them. */
@@ -70,24 +72,24 @@ function movingOrder({ redis }: Topology, running: Topology): NodeId[] | null {
   return order;
 }
 
+/** Why there cannot be both ways, and the beginning of a sentence that says how there can. */
+export interface NotBoth {
+  not: string;
+  next: string;
+}
+
 /**
  * The way in that stays open beside the new one, so that clients can be told one after the other: old addresses lead on, and users come in
  * as before. Otherwise why there cannot be both.
  */
-export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | { not: string; next: string } {
+export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | NotBoth {
   const { running, tls, users, steward, before, now } = facts;
   const { security } = topology;
-  const speaksTls = security.tls !== null;
-  const doors = steward ? oldAddresses(topology, running, !tls && speaksTls) : [];
-  if (tls && !speaksTls) return { not: "who comes with TLS would find plain text", next: "" };
-  if (!tls && speaksTls && doors.length < allNodes(topology).length)
-    return {
-      not: "who comes in plain text would find TLS at the same ports",
-      next:
-        topology.runtime === "docker"
-          ? ""
-          : "give redis.port and sentinel.port other numbers as well, and the old ones lead on until nobody needs them; or ",
-    };
+  const left = steward ? oldAddresses(topology, running) : [];
+  // Who comes in the way before the last one goes on, too: their users are among those of now.
+  const kept = (before?.doors ?? []).filter((door) => isFree(topology, door));
+  const why = whyNotBothTls(topology, tls, steward && before?.beforeTls ? kept : left);
+  if (why !== null) return why;
   const everybody = users.redis.find(([name]) => name === "default");
   const wasOpen = everybody?.includes("nopass") === true;
   // Redis refuses a password of who need not say any (authCommand), and the other way round.
@@ -98,19 +100,43 @@ export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | {
     };
   if (security.auth === "off" && everybody?.includes("on") === true && !wasOpen)
     return { not: "who comes with a password would be turned away", next: "" };
-  // Who comes in the way before the last one goes on, too: their users are among those of now.
-  const kept = (before?.doors ?? []).filter((door) => isFree(topology, door));
-  return { since: now, doors: [...doors, ...kept], users: stillValid(topology, facts) };
+  const doors = [...left, ...kept].map((door) => turned(door, tls, security.tls));
+  return { since: now, doors, users: stillValid(topology, facts) };
+}
+
+/** A port speaks TLS or does not: where that is switched, each node has to leave a door behind. */
+export function whyNotBothTls(
+  topology: Topology,
+  was: TlsSettings | null,
+  doors: readonly OldDoor[],
+): NotBoth | null {
+  if ((was === null) === (topology.security.tls === null)) return null;
+  if (allNodes(topology).every(({ id }) => doors.some(({ node }) => node === id))) return null;
+  return {
+    not: `who comes ${was === null ? "in plain text would find TLS" : "with TLS would find plain text"} at the same ports`,
+    next: "give redis.port and sentinel.port other numbers as well, and the old ones lead on until nobody needs them; or ",
+  };
+}
+
+/** Its clients go on speaking what they do, whatever the nodes spoke (`was`) and will. */
+function turned(
+  { plain, tls, ...place }: OldDoor,
+  was: TlsSettings | null,
+  will: TlsSettings | null,
+): OldDoor {
+  const theirs = plain ? null : (tls ?? was);
+  if (theirs === null) return { ...place, plain: will !== null };
+  return { ...place, plain: false, ...(will === null && { tls: theirs }) };
 }
 
 /** Where nodes were, and nobody is to be. */
-function oldAddresses(topology: Topology, running: Topology, plain: boolean): OldWay["doors"] {
+function oldAddresses(topology: Topology, running: Topology): OldDoor[] {
   return allNodes(running)
-    .map(({ id, host, port }) => ({ node: id, host, port, plain }))
+    .map(({ id, host, port }) => ({ node: id, host, port, plain: false }))
     .filter((door) => isFree(topology, door));
 }
 
-function isFree(topology: Topology, { node, port }: OldWay["doors"][number]): boolean {
+function isFree(topology: Topology, { node, port }: OldDoor): boolean {
   const all = [...allNodes(topology), ...companions(topology)];
   return findNode(topology, node) !== null && all.every((each) => each.port !== port);
 }
@@ -143,8 +169,10 @@ export function planNewWay(
   const isThere = (id: NodeId) => nodes.some(({ node, pid }) => node === id && pid !== null);
   const order = (movingOrder(topology, running) ?? []).filter(isThere);
   // One waits for another only where it is to have that one's port.
-  const moves = order.some((id) => findNode(running, id)?.port !== findNode(topology, id)?.port);
-  const together = moves ? order.map((id) => [id]) : [order];
+  const waits = topology.redis.nodes.some(({ id, port }) =>
+    running.redis.nodes.some((other) => other.id !== id && other.port === port),
+  );
+  const together = waits ? order.map((id) => [id]) : [order];
   const proxyRuns = beside.some(({ node, pid }) => node === PROXY && pid !== null);
   const held: Step[] = proxyRuns ? [{ do: "hold-proxy" }] : [];
   return [
@@ -159,7 +187,7 @@ export function planNewWay(
     // It may have to come in otherwise now.
     ...(proxyRuns ? [{ do: "prepare-companions" } as const] : []),
     ...held,
-    ...sentinels.map((node): Step => ({ do: "start", node, force: false })),
+    { do: "start-again", nodes: sentinels },
     // Here and not with all that `up` does next: where it has retired nobody new comes in before.
     ...(proxyRuns ? [{ do: "release-proxy" } as const] : []),
     { do: "end-new-way" },

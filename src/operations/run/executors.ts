@@ -122,6 +122,9 @@ export const executors: Executors = {
     await Promise.all(step.nodes.map(one));
     ctx.report(`${step.nodes.join(", ")} stopped for a moment`);
   },
+  "start-again": async (ctx, step) => {
+    await Promise.all(step.nodes.map((node) => executors.start(ctx, { do: "start", node, force: false })));
+  },
   "take-new-way": async (ctx, step) => {
     await Promise.all(step.nodes.map(async (node) => takeNewWay(ctx, node)));
   },

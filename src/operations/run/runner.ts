@@ -18,7 +18,7 @@ export async function run(
   operation: string,
   lease: Lease,
   steps: Step[],
-  before: (step: Step) => void = () => {},
+  before: (step: Step) => void | Promise<void> = () => {},
 ): Promise<void> {
   const { store } = ctx.runtime;
   const deletes = steps.some((step) => step.do === "delete");
@@ -36,7 +36,7 @@ export async function run(
   try {
     if (!deletes) await writeJournal(store, journal);
     for (const entry of journal.steps) {
-      before(entry);
+      await before(entry);
       const carryOut = () => attempt(ctx, operation, entry);
       await (onlyWaits(entry) ? lease.waiting(carryOut) : carryOut());
       entry.done = true;

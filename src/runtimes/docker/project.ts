@@ -11,7 +11,7 @@ import { renderDockerBundle } from "../../render/docker-bundle.ts";
 import { renderPlaces } from "../../render/start-facts.ts";
 import { PROXY_AUTH, PROXY_CONFIG, renderProxyAuth, withOpenGate } from "../../render/proxy-files.ts";
 import { PROXY } from "../../topology/proxy.ts";
-import { allNodes, type NodeId, type Topology } from "../../topology/model.ts";
+import { allNodes, proxyTls, type NodeId, type Topology } from "../../topology/model.ts";
 import { tlsFilesOf, type TlsSettings } from "../../topology/security.ts";
 import { authLines } from "../auth-lines.ts";
 import { throughProxy } from "../through-proxy.ts";
@@ -136,7 +136,8 @@ export class ComposeProject {
     const { topology } = this;
     const { passwords } = this.secrets;
     openDir(this.dir, OPEN_DIR);
-    if (topology.security.tls !== null) this.writeCertificates(topology.security.tls);
+    const tls = proxyTls(withProxyForNow(topology));
+    if (tls !== null) this.writeCertificates(tls);
     if (topology.monitoring?.alertmanager != null) {
       const password = alertmanagerPassword(topology.stateDir);
       this.mounted(ALERTMANAGER_SECRETS.password.beside, password);

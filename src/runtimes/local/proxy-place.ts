@@ -2,9 +2,9 @@ import { join } from "node:path";
 import type { CompanionFile } from "../../render/companion-files.ts";
 import type { ProxyPlace } from "../../render/haproxy.ts";
 import { proxyAuthFile, proxyFiles, PROXY_STATES } from "../../render/proxy-files.ts";
-import type { Topology } from "../../topology/model.ts";
+import { proxyTls, type Topology } from "../../topology/model.ts";
 import { PROXY } from "../../topology/proxy.ts";
-import { tlsFilesOf } from "../../topology/security.ts";
+import { tlsFilesOf, type TlsSettings } from "../../topology/security.ts";
 import type { Secrets } from "../secrets.ts";
 import { readText } from "../state/files.ts";
 import { withProxyForNow } from "../state/proxy-for-now.ts";
@@ -13,14 +13,16 @@ const PEM = "tls.pem";
 
 /** All files of the proxy. `dir` is its own directory, in which it is started. */
 export function proxyFilesHere(topology: Topology, { passwords }: Secrets, dir: string): CompanionFile[] {
+  const forNow = withProxyForNow(topology);
+  const tls = proxyTls(forNow);
   return [
-    ...proxyFiles(withProxyForNow(topology), proxyPlace(topology, dir)),
+    ...proxyFiles(forNow, proxyPlace(tls, dir)),
     ...proxyAuthFile(topology, passwords),
-    ...proxyPem(topology),
+    ...proxyPem(tls),
   ];
 }
 
-function proxyPlace({ security: { tls } }: Topology, dir: string): ProxyPlace {
+function proxyPlace(tls: TlsSettings | null, dir: string): ProxyPlace {
   return {
     bind: null,
     tls: tls === null ? null : { ca: tlsFilesOf(tls, PROXY).ca, own: join(dir, PEM) },
@@ -30,7 +32,7 @@ function proxyPlace({ security: { tls } }: Topology, dir: string): ProxyPlace {
 }
 
 /** HAProxy wants a certificate and its key in one file, or beside each other under names that the user's need not have. */
-function proxyPem({ security: { tls } }: Topology): CompanionFile[] {
+function proxyPem(tls: TlsSettings | null): CompanionFile[] {
   if (tls === null) return [];
   const { cert, key } = tlsFilesOf(tls, PROXY);
   const content = [cert, key].map((file) => `${(readText(file) ?? "").trimEnd()}\n`).join("");

@@ -1,7 +1,9 @@
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { ASKED } from "../../render/tls-lines.ts";
+import { parseConf } from "../../topology/conf-lines.ts";
 import type { Topology } from "../../topology/model.ts";
-import { tlsFilesOf, type TlsFiles } from "../../topology/security.ts";
+import { CLIENT_CERTIFICATES, tlsFilesOf, type TlsFiles, type TlsSettings } from "../../topology/security.ts";
 import { loginIn, type InForce } from "../way-in.ts";
 import { readText } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
@@ -23,7 +25,19 @@ export function readInForce(
   });
   const login = loginIn(conf, knownPasswords(topology, paths));
   const tls = files && tlsFrom(files).options;
-  return { nodes: new Map(nodes), access: { ...login, tls, owners: serverOwners(topology) } };
+  const access = { ...login, tls, owners: serverOwners(topology) };
+  return { nodes: new Map(nodes), access, tls: files && tlsSettings(topology, files, conf) };
+}
+
+/** What the topology file said of TLS, by the files with which Vedette comes in. */
+function tlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
+  const asked = parseConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
+  const clients = CLIENT_CERTIFICATES.find((each) => ASKED[each] === asked) ?? "required";
+  return {
+    clients,
+    own: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
+    dir: dirname(files.cert),
+  };
 }
 
 /** As noted; where the topology has them when none were noted, or when they were moved together with the state directory. */

@@ -1,0 +1,102 @@
+import { allNodes, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
+import { isIp } from "../topology/names.ts";
+import type { ProxySettings } from "../topology/proxy.ts";
+import { asProxied } from "./proxied-places.ts";
+
+// How the proxy finds out who is master: lines of haproxy.cfg. docs/decisions/proxy.md has the reasons.
+
+/** In the environment of the configuration alone, never of another process: what the checks authenticate with. */
+export const AUTH = "VEDETTE_AUTH";
+/** Nothing shorter is an answer to INFO but an error: HAProxy then waits for more until its patience ends. */
+const INFO_BYTES = 80;
+
+export function backendAsking({ id }: ClusterNode): string {
+  return `asks-${id}`;
+}
+
+/** The variable with what it has answered last. */
+function answerOf({ id }: ClusterNode): string {
+  return `proc.${id.replaceAll("-", "_").replace(":", ".")}`;
+}
+
+/** Asks a node for its role, a Sentinel for the master. With `min-recv` an error counts at once; without, HAProxy would wait for more of it. */
+export function answerCheck({ name }: Topology, node: ClusterNode, auth: boolean): string[] {
+  const [command, bytes, answer] =
+    node.kind === "redis"
+      ? ["INFO replication", INFO_BYTES, "role:"]
+      : [`SENTINEL get-master-addr-by-name ${name}`, 5, "*2"];
+  return [
+    "option tcp-check",
+    "tcp-check connect default",
+    ...(auth ? [`tcp-check send-binary "\${${AUTH}}"`, "tcp-check expect min-recv 3 string +OK"] : []),
+    String.raw`tcp-check send "${command}\r\n"`,
+    `tcp-check expect min-recv ${bytes} string "${answer}"`,
+    `tcp-check set-var(${answerOf(node)}) res.payload(0,0)`,
+  ];
+}
+
+/** A condition: it answers, and with these words. */
+function says(node: ClusterNode, ...words: string[]): string {
+  const has = words.map((each) => `{ var(${answerOf(node)}) -m sub "${each}" }`);
+  return [`{ nbsrv(${backendAsking(node)}) gt 0 }`, ...has].join(" ");
+}
+
+/** Answers `/master/NODE` and `/replicas/NODE` with 200 where clients of that backend may be led there. */
+export function gateRules({ redis, sentinel }: Topology, votes: number): string[] {
+  const bulk = (text: string) => String.raw`\$${Buffer.byteLength(text)}\r\n${text}\r\n`;
+  const rulesOf = (node: RedisNode) => {
+    const [asMaster, address] = [`{ path /master/${node.id} }`, bulk(node.host) + bulk(String(node.port))];
+    return [
+      ...sentinel.nodes.map(
+        (each) => `set-var(txn.votes) var(txn.votes),add(1) if ${asMaster} ${says(each, address)}`,
+      ),
+      `return status 200 if ${asMaster} ${says(node, "role:master")} { var(txn.votes) -m int ge ${votes} }`,
+      `return status 200 if { path /replicas/${node.id} } ${says(node, "role:slave", "master_link_status:up")}`,
+    ];
+  };
+  const rules = ["set-var(txn.votes) int(0)", ...redis.nodes.flatMap(rulesOf), "return status 503"];
+  return rules.map((rule) => `http-request ${rule}`);
+}
+
+/** Has the servers of a backend be up while `gate` says so. It does not leave the process, and so may come often. */
+export function gateCheck(socket: string): string[] {
+  return [
+    "option tcp-check",
+    `tcp-check connect addr unix@${socket}`,
+    String.raw`tcp-check send-lf "GET /%[be_name]/%[srv_name] HTTP/1.0\r\n\r\n"`,
+    'tcp-check expect min-recv 12 string " 200 "',
+    "default-server inter 100ms fastinter 10ms on-marked-down shutdown-sessions",
+  ];
+}
+
+/**
+ * How every server is at the start: down. HAProxy takes all of them for up until a check has failed, and would send the
+ * first clients anywhere. The file's form is that of `show servers state`; a check that has not been made has status 1.
+ */
+export function renderServerStates(topology: Topology, { readPort }: ProxySettings): string {
+  const proxied = asProxied(topology);
+  const { redis, security } = proxied;
+  const ssl = security.tls === null ? 0 : 1; // wins over the configuration's
+  const backends: [string, readonly ClusterNode[]][] = [
+    ["master", redis.nodes],
+    ...(readPort === null ? [] : [["replicas", redis.nodes] as [string, readonly ClusterNode[]]]),
+    ...allNodes(proxied).map((node): [string, readonly ClusterNode[]] => [backendAsking(node), [node]]),
+  ];
+  const rows = backends.flatMap(([backend, nodes]) =>
+    nodes.map(({ id, host, port }, i) =>
+      [0, backend, i + 1, id, isIp(host) ? host : "-", ...DOWN, "-", port, "-", ssl, 0, "-", "-", 0].join(
+        " ",
+      ),
+    ),
+  );
+  return `${["1", `# ${STATE_FIELDS}`, ...rows].join("\n")}\n`;
+}
+
+const STATE_FIELDS =
+  "be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight " +
+  "srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state " +
+  "bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr " +
+  "srv_agent_port";
+
+/** srv_op_state to srv_f_forced_id: stopped, not in maintenance, weight 1, checks configured and enabled. */
+const DOWN = [0, 0, 1, 1, 0, 1, 0, 0, 6, 0, 0, 0];
