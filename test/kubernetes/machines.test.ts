@@ -57,7 +57,6 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
     expect([outside.confirmedLost, confirmedLost]).toEqual([0, 0]);
     expect(outside.longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
     expect(inside.writes.findLast(({ master }) => master === first)?.at).toBeLessThan(replacedAt);
-    expect(await cluster.master()).not.toBe(old);
 
     // What it took until it knew is not gone.
     expect(lost).toBeGreaterThan(0);
@@ -65,6 +64,7 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
       await cluster.whole();
       expect(cluster.dropped.at(-1)).toBeGreaterThanOrEqual(lost);
     }, 30_000);
+    expect(await cluster.master()).not.toBe(old);
   });
 
   it("all machines lose their power, and the master's comes back last", async () => {
