@@ -2,11 +2,15 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
+import { requireNode } from "../../src/operations/context.ts";
 import { drill } from "../../src/operations/drill/drill.ts";
+import { Partition } from "../../src/operations/drill/partition.ts";
 import { SCENARIOS } from "../../src/operations/drill/scenarios.ts";
 import type { ScenarioId } from "../../src/operations/drill/scenario.ts";
 import { runDrills } from "../../src/operations/drill/suite.ts";
+import { connect } from "../../src/redis/client.ts";
 import { historyFile, readHistory } from "../../src/runtimes/history.ts";
+import { dial, type RedisNode } from "../../src/topology/model.ts";
 import { cutShort, expectNothingLeft, named, practise } from "../kit/drills.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
@@ -75,6 +79,17 @@ describe("a drill", () => {
 
 describe("a drill that is cut short", () => {
   // `make soak` cuts every scenario short.
+  it("lets no replica in half way through its handshake when a partition ends", async () => {
+    const master = requireNode(cluster.topology, await cluster.master()) as RedisNode;
+    const partition = new Partition(cluster.ctx, master);
+    await partition.begin();
+    const replica = await connect({ ...dial(master), deadlineMs: 3_000 });
+    await expect(replica.call("PSYNC", "?", -1)).rejects.toThrow(/NOAUTH/);
+    await partition.end();
+    await expect(replica.call("PING").finally(() => replica.close())).rejects.toThrow(/closed/);
+    await expectNothingLeft(cluster);
+  });
+
   it.each<ScenarioId>(["hang", "partition", "full-restart"])("heals what it has done (%s)", async (id) => {
     await cutShort(cluster, id);
     await expectNothingLeft(cluster);

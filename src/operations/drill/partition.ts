@@ -4,7 +4,7 @@ import { connect, type RedisConnection } from "../../redis/client.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
 import type { User } from "../../topology/users.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
-import { PENDING_DEMOTION_NAME } from "../actions/promotion/pending-demotion.ts";
+import { assertObeyed, PENDING_DEMOTION_NAME } from "../actions/promotion/pending-demotion.ts";
 
 /** ACL users of those that a partition keeps away. */
 const LOCKED_OUT: readonly User[] = ["replication", "sentinel"];
@@ -53,7 +53,7 @@ export class Partition {
 
   private async unlock(redis: RedisConnection): Promise<void> {
     const { username, password } = this.ctx.access;
-    if (username === null) await redis.call("CONFIG", "SET", "requirepass", password ?? "");
+    if (username === null) await setPassword(redis, password ?? "");
     else {
       await redis.call("ACL", "SETUSER", username, "resetpass", `>${password}`);
       for (const user of LOCKED_OUT) await redis.call("ACL", "SETUSER", user, "on");
@@ -72,6 +72,20 @@ export class Partition {
       redis.close();
     }
   }
+}
+
+/**
+ * Replicas knock all the time, and without a password one is let in half way through its handshake. It would go on by SYNC (syncWithMaster), after
+ * which it acknowledges nothing, for good, and Sentinels know it at port 0. So these begin anew.
+ */
+async function setPassword(redis: RedisConnection, password: string): Promise<void> {
+  const replies = await redis.callAll([
+    ["CONFIG", "SET", "requirepass", password],
+    ["CLIENT", "LIST"],
+  ]);
+  assertObeyed(replies);
+  const halfWay = [...String(replies[1]).matchAll(/^id=(\d+) .* cmd=(?:replconf|psync|sync) /gm)];
+  await redis.callAll(halfWay.map(([, id = ""]) => ["CLIENT", "KILL", "ID", id] as const));
 }
 
 /** The ids of whoever carries decisions or data in a CLIENT LIST. Sentinel names its connections (sentinelSetClientName). */
