@@ -1,5 +1,6 @@
 import { systemClock, until } from "../src/clock.ts";
-import { look, requireNode, type Context } from "../src/operations/context.ts";
+import { requireNode, type Context } from "../src/operations/context.ts";
+import { look } from "../src/operations/look.ts";
 import { writeGap } from "../src/operations/drill/failover-marks.ts";
 import { DrillObserver } from "../src/operations/drill/observer.ts";
 import { connect, type RedisConnection } from "../src/redis/client.ts";

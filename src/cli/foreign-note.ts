@@ -1,5 +1,6 @@
 import { foreignNodes, foreignSentence } from "../cluster/foreign.ts";
-import { look, type Context } from "../operations/context.ts";
+import type { Context } from "../operations/context.ts";
+import { look } from "../operations/look.ts";
 import type { Io } from "./io.ts";
 
 /** For commands that show whatever answers at the nodes' addresses: says so where that is another cluster. */

@@ -3,7 +3,8 @@ import { findings } from "../cluster/findings.ts";
 import type { Finding } from "../cluster/finding.ts";
 import { unsettled } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { ASK_DEADLINE_MS, look, type Context } from "../operations/context.ts";
+import { ASK_DEADLINE_MS, type Context } from "../operations/context.ts";
+import { look } from "../operations/look.ts";
 import { askWrites, type Writes } from "../operations/inspect/writes.ts";
 import { allNodes, type ClusterNode, type NodeId } from "../topology/model.ts";
 

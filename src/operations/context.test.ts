@@ -6,7 +6,8 @@ import { FakeRedis } from "../../test/kit/fake-redis.ts";
 import type { NodeProcess } from "../cluster/snapshot.ts";
 import { NO_COMPANIONS } from "../runtimes/companion-host.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
-import { context, look, underLease } from "./context.ts";
+import { context, underLease } from "./context.ts";
+import { look } from "./look.ts";
 import { memoryStore } from "../../test/kit/memory-store.ts";
 
 /** Answers on the only node's port, as process 7. */

@@ -4,7 +4,8 @@ import type { Dismissed } from "../cluster/upkeep-seen.ts";
 import { findings } from "../cluster/findings.ts";
 import { UsageError, VedetteError } from "../errors.ts";
 import { DISMISSED } from "../runtimes/notes.ts";
-import { look, type Context } from "./context.ts";
+import type { Context } from "./context.ts";
+import { look } from "./look.ts";
 import type { Verb } from "./verb.ts";
 
 const CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_CODES];

@@ -1,6 +1,7 @@
 import type { OwnedResource } from "../runtimes/runtime.ts";
 import { assertKept, assertOursToStop, lookToStop } from "./preconditions.ts";
-import { look, underLease, type Context } from "./context.ts";
+import { underLease, type Context } from "./context.ts";
+import { look } from "./look.ts";
 import { keptBy, planDown } from "./plans/plan-down.ts";
 import { refuseLoss } from "./plans/refuse-loss.ts";
 import { run } from "./run/runner.ts";

@@ -1,7 +1,8 @@
 import prettyBytes from "pretty-bytes";
 import { newlyEvicted } from "../cluster/eviction.ts";
 import { asItRuns } from "./as-it-runs.ts";
-import { look, type Context } from "./context.ts";
+import type { Context } from "./context.ts";
+import { look } from "./look.ts";
 
 /** What a start with less memory than the keys take costs: Redis deletes until it fits. Null where all stays. */
 export async function evictionCost(ctx: Context): Promise<string | null> {

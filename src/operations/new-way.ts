@@ -8,7 +8,8 @@ import { changesWayIn } from "../runtimes/way-in.ts";
 import type { ClusterNode, Dialled } from "../topology/model.ts";
 import { usersNow } from "./actions/new-way/old-way.ts";
 import { asInForce } from "./as-it-runs.ts";
-import { look, withNode, type Context } from "./context.ts";
+import { withNode, type Context } from "./context.ts";
+import { look } from "./look.ts";
 import {
   oldWayBeside,
   planNewWay,

@@ -12,7 +12,8 @@ import {
   refuseNeedlessForce,
 } from "./preconditions.ts";
 import { asItRuns } from "./as-it-runs.ts";
-import { look, requireNode, underLease, type Context } from "./context.ts";
+import { requireNode, underLease, type Context } from "./context.ts";
+import { look } from "./look.ts";
 import { keepOthers } from "./plans/plan-up.ts";
 import { refuseLoss } from "./plans/refuse-loss.ts";
 import { refuseUnread } from "./plans/refuse-unread.ts";

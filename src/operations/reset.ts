@@ -1,6 +1,7 @@
 import { VedetteError } from "../errors.ts";
 import { assertCan, assertOurs, withoutOwnOperation } from "./preconditions.ts";
-import { look, underLease, type Context } from "./context.ts";
+import { underLease, type Context } from "./context.ts";
+import { look } from "./look.ts";
 import { planReset, RESET_SPACING_MS, staleOf, type Stale } from "./plans/plan-reset.ts";
 import { run } from "./run/runner.ts";
 import type { NodeId } from "../topology/model.ts";

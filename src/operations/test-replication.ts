@@ -4,7 +4,8 @@ import { explain } from "../errors.ts";
 import { connect, type RedisConnection } from "../redis/client.ts";
 import { dial, type NodeId, type RedisNode } from "../topology/model.ts";
 import { assertCan, namedMaster } from "./preconditions.ts";
-import { ASK_DEADLINE_MS, look, withNode, type Context } from "./context.ts";
+import { ASK_DEADLINE_MS, withNode, type Context } from "./context.ts";
+import { look } from "./look.ts";
 import { assertRoom } from "./inspect/memory-headroom.ts";
 import { PRACTICE } from "./lost-writes/written-keys.ts";
 

@@ -4,7 +4,8 @@ import type { NodeProcess, OperationSeen, Snapshot } from "../cluster/snapshot.t
 import { explain } from "../errors.ts";
 import type { Candidate } from "../runtimes/history.ts";
 import { candidatesFor } from "../operations/history/promotion-choice.ts";
-import { glance, type Context } from "../operations/context.ts";
+import type { Context } from "../operations/context.ts";
+import { glance } from "../operations/look.ts";
 import { requestFailover, type Promotion } from "../operations/actions/promotion/request-failover.ts";
 import { refreshReplicaInfo } from "../operations/actions/promotion/refresh-replica-info.ts";
 import { RedisError } from "../redis/redis-error.ts";

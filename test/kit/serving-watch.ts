@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { openAtEachLook } from "../../src/cli/open.ts";
-import { look } from "../../src/operations/context.ts";
+import { look } from "../../src/operations/look.ts";
 import { askWrites, servingChecks } from "../../src/operations/inspect/writes.ts";
 import { ConnectionPool } from "../../src/redis/pool.ts";
 import { silentIo } from "./cli.ts";

@@ -16,7 +16,7 @@ import { findings } from "../../src/cluster/findings.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistory } from "../../src/runtimes/history.ts";
 import { restartNode, startNode } from "../../src/operations/one-node.ts";
-import { look } from "../../src/operations/context.ts";
+import { look } from "../../src/operations/look.ts";
 import { ConnectionPool } from "../../src/redis/pool.ts";
 import { silentAtFirst } from "../kit/late-answers.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";

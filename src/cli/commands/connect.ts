@@ -1,6 +1,7 @@
 import { UsageError } from "../../errors.ts";
 import { chooseNode, type NodeRequest } from "../../operations/inspect/choose-node.ts";
-import { look, requireNode } from "../../operations/context.ts";
+import { requireNode } from "../../operations/context.ts";
+import { look } from "../../operations/look.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";

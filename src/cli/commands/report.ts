@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { monthReport } from "../../console/month-report.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import { look } from "../../operations/context.ts";
+import { look } from "../../operations/look.ts";
 import { judgeMonth, monthJson, monthOf, monthSpan } from "../../operations/history/month.ts";
 import { readFailovers } from "../../operations/history/read-failovers.ts";
 import type { Invocation } from "../command.ts";

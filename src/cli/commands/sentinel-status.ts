@@ -1,5 +1,5 @@
 import { findings } from "../../cluster/findings.ts";
-import { look } from "../../operations/context.ts";
+import { look } from "../../operations/look.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
 import { openToLook } from "../open.ts";

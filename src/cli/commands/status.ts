@@ -1,7 +1,8 @@
 import { findings } from "../../cluster/findings.ts";
 import { isHealthy } from "../../cluster/finding.ts";
 import { statusJson } from "../../cluster/status-json.ts";
-import { look, type Context } from "../../operations/context.ts";
+import type { Context } from "../../operations/context.ts";
+import { look } from "../../operations/look.ts";
 import { askWrites, writesJson } from "../../operations/inspect/writes.ts";
 import { UsageError } from "../../errors.ts";
 import type { Invocation } from "../command.ts";

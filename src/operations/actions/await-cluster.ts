@@ -3,7 +3,8 @@ import { Pace } from "../../cluster/pace.ts";
 import { atWork } from "../../cluster/progress.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/pool.ts";
-import { look, type Context } from "../context.ts";
+import type { Context } from "../context.ts";
+import { look } from "../look.ts";
 import { WaitTeller } from "./wait-teller.ts";
 
 export interface Awaited {

@@ -2,7 +2,8 @@ import { can } from "../../cluster/can.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { withoutOwnOperation } from "../preconditions.ts";
-import { look, requireNode, withNode, type Context } from "../context.ts";
+import { requireNode, withNode, type Context } from "../context.ts";
+import { look } from "../look.ts";
 
 /** Looks once more before each Sentinel: the world may have moved in the half minute since the last one. */
 export async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {

@@ -8,7 +8,8 @@ import { userBehind } from "../../redis/peer.ts";
 import { authLines } from "../../runtimes/auth-lines.ts";
 import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
 import { isIp } from "../../topology/names.ts";
-import { ASK_DEADLINE_MS, look, withGuest, type Context } from "../context.ts";
+import { ASK_DEADLINE_MS, withGuest, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { admissionTo, admitting, dismissing, obeyed, usersOf } from "./users-there.ts";
 import { nameOf, sumOf, type ServerSeen } from "./why-not.ts";
 

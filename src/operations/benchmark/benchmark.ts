@@ -16,7 +16,8 @@ import {
   type BenchTest,
   BENCH_PREFIX,
 } from "./benchmark-plan.ts";
-import { look, requireMaster, withNode, type Context } from "../context.ts";
+import { withNode, type Context } from "../context.ts";
+import { look, requireMaster } from "../look.ts";
 import { assertRoom } from "../inspect/memory-headroom.ts";
 import type { Program } from "../../runtimes/runtime.ts";
 import { runProgram } from "../programs.ts";

@@ -3,7 +3,8 @@ import { pauseSentence } from "../../cluster/pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import { assertCan, withoutOwnOperation, namedMaster } from "../preconditions.ts";
-import { look, requireNode, underLease, withNode, type Context } from "../context.ts";
+import { requireNode, underLease, withNode, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { endPause } from "../actions/sentinel-timing/end-pause.ts";
 import { leadsToMaster } from "../inspect/proxied.ts";
 import {

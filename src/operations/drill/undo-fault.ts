@@ -2,7 +2,8 @@ import { until } from "../../clock.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { explain, VedetteError } from "../../errors.ts";
 import type { ClusterNode, RedisNode } from "../../topology/model.ts";
-import { look, withNode, type Context } from "../context.ts";
+import { withNode, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { assertObeyed, demotionCommands, PendingDemotion } from "../actions/promotion/pending-demotion.ts";
 
 /** A SHUTDOWN waits up to shutdown-timeout (10 s) for replicas, and then saves for as long as that comes further: ms. */

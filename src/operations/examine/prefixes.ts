@@ -1,4 +1,5 @@
-import { look, requireNode, withNode, type Context } from "../context.ts";
+import { requireNode, withNode, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { chooseNode } from "../inspect/choose-node.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { sampleKeys, type SampledDatabase } from "./big-keys.ts";

@@ -7,7 +7,8 @@ import {
   type LostWrites,
 } from "../../runtimes/lost-writes.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { requireMaster, requireNode, underLease, withNode, type Context } from "../context.ts";
+import { requireNode, underLease, withNode, type Context } from "../context.ts";
+import { requireMaster } from "../look.ts";
 import type { Verb } from "../verb.ts";
 import { partsOf, statesOf } from "./key-states.ts";
 import { keptCommands, unitsOf, type Unit } from "./kept-commands.ts";

@@ -1,7 +1,8 @@
 import { ask } from "../../cluster/ask.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
-import { ASK_DEADLINE_MS, look, type Context } from "../context.ts";
+import { ASK_DEADLINE_MS, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { parseInfo } from "../../redis/info.ts";
 
 /** Counters of a node, as rates per second. */

@@ -6,7 +6,8 @@ import type { RestoreRecord } from "../../runtimes/restore-record.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { totalOf } from "../backup/manifest.ts";
-import { look, requireNode, underLease, withNode, type Context } from "../context.ts";
+import { requireNode, underLease, withNode, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { parseConf } from "../../topology/conf-lines.ts";
 import { readBy } from "../plans/data-files.ts";
 import {

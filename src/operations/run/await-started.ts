@@ -3,7 +3,8 @@ import { findings } from "../../cluster/findings.ts";
 import type { RedisSeen, SentinelSeen, Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { look, type Context } from "../context.ts";
+import type { Context } from "../context.ts";
+import { look } from "../look.ts";
 
 /** A server that cannot start says so within a moment, once the Sentinels have told it what to start as: ms. */
 const PATIENCE_MS = 5_000;

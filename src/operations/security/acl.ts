@@ -1,7 +1,8 @@
 import { UsageError } from "../../errors.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { nodeRules, sentinelRules, USERS, userName, type User } from "../../topology/users.ts";
-import { look, requireNode, withNode, type Context } from "../context.ts";
+import { requireNode, withNode, type Context } from "../context.ts";
+import { look } from "../look.ts";
 
 /** Whether a node lets a user do something: as `ACL DRYRUN` says, which carries nothing out. */
 export interface Permission {

@@ -1,6 +1,7 @@
 import { UsageError, VedetteError } from "../../errors.ts";
 import type { CertificateSeen } from "../../runtimes/certificate-seen.ts";
-import { look, underLease, type Context } from "../context.ts";
+import { underLease, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { planRenew, secretReaders } from "../plans/plan-renew.ts";
 import { run } from "../run/runner.ts";
 import type { Step } from "../steps.ts";

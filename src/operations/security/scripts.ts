@@ -1,5 +1,6 @@
 import { SCRIPTS_REFUSED } from "../../runtimes/notes.ts";
-import { look, underLease, type Context } from "../context.ts";
+import { underLease, type Context } from "../context.ts";
+import { look } from "../look.ts";
 import { assertOurs } from "../preconditions.ts";
 import { run } from "../run/runner.ts";
 import type { Verb } from "../verb.ts";

@@ -3,7 +3,8 @@ import { noStrangerFirst } from "../../../cluster/conditions.ts";
 import { viewOf } from "../../../cluster/view.ts";
 import { VedetteError, explain } from "../../../errors.ts";
 import type { RedisNode, NodeId } from "../../../topology/model.ts";
-import { look, requireNode, withNode, type Context } from "../../context.ts";
+import { requireNode, withNode, type Context } from "../../context.ts";
+import { look } from "../../look.ts";
 
 /** Sentinel prefers the lowest priority above 0. */
 const FIRST_CHOICE = "1";

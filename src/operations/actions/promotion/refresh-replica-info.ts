@@ -3,7 +3,8 @@ import { judgeChoice } from "../../../cluster/sentinel-choice.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { explain } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";
-import { glance, requireNode, withNode, type Context } from "../../context.ts";
+import { requireNode, withNode, type Context } from "../../context.ts";
+import { glance } from "../../look.ts";
 import { COMMAND_DEADLINE_MS } from "./spread.ts";
 
 /** Short enough that the next of Sentinel's ticks polls every replica: ms. */

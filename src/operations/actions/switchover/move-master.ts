@@ -12,7 +12,8 @@ import { dialAt, findNode, type ClusterNode, type NodeId, type RedisNode } from 
 import { PROXY } from "../../../topology/proxy.ts";
 import { withoutOwnOperation } from "../../preconditions.ts";
 import { candidatesFor } from "../../history/promotion-choice.ts";
-import { look, requireNode, withLines, withNode, type Context } from "../../context.ts";
+import { requireNode, withLines, withNode, type Context } from "../../context.ts";
+import { look } from "../../look.ts";
 import { behindProxy } from "../../inspect/proxied.ts";
 import { requestFailover } from "../promotion/request-failover.ts";
 import { COMMAND_DEADLINE_MS as TELL_MS } from "../promotion/spread.ts";

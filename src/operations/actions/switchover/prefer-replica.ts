@@ -1,7 +1,8 @@
 import { until } from "../../../clock.ts";
 import { VedetteError } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";
-import { look, type Context } from "../../context.ts";
+import type { Context } from "../../context.ts";
+import { look } from "../../look.ts";
 import { notConvinced, preferredPriorities } from "../../plans/plan-switchover.ts";
 import { shortenInfoPeriod } from "../sentinel-timing/sentinel-periods.ts";
 import { change } from "./switchover-record.ts";
