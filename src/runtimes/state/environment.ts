@@ -1,8 +1,11 @@
 import type { Topology } from "../../topology/model.ts";
 import type { SecretSource } from "../../topology/security.ts";
 
-/** Variables that servers may see. Nothing else of the caller's environment reaches them, secrets least of all. */
-const PASSED_ON = ["PATH", "HOME", "LANG", "LC_ALL", "TZ", "TMPDIR", "USER"];
+/**
+ * Variables that servers may see. Nothing else of the caller's environment reaches them, secrets least of all. Without `OPENSSL_CONF` a
+ * policy for TLS would hold for commands, and not for the nodes that they start.
+ */
+const PASSED_ON = ["PATH", "HOME", "LANG", "LC_ALL", "TZ", "TMPDIR", "USER", "OPENSSL_CONF"];
 
 /** What the docker programs find their engine by; a Redis server has no use for it. */
 const FOR_DOCKER = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "XDG_RUNTIME_DIR"];
