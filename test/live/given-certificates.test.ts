@@ -45,7 +45,8 @@ it("what ran starts again with a renewed one that is for servers alone and has l
     const renewed = await run("certs", "renew");
     expect(renewed.code, renewed.err).toBe(0);
   }
-  expect((await run("down")).code).toBe(0);
+  const down = await run("down");
+  expect(down.code, down.err).toBe(0);
   const up = await run("up");
   expect(up.code, up.err).toBe(0);
   expect(up.err).toContain("not good for 127.0.0.1");

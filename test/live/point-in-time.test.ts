@@ -51,7 +51,9 @@ describe("a steward that archives", () => {
 
   it("undoes a FLUSHALL: the last command before it is there again, and none after it", async () => {
     const master = await cluster.master();
-    for (const name of ["a", "b", "c"]) await cluster.call(master, "SET", name, name);
+    // It reaches back no further than its first base, and its times are those at which a replica has had a write.
+    expect(await archived(second())).toBe(true);
+    for (const name of ["a", "b", "c"]) await cluster.write(name, name);
     const before = await nextSecond();
     await cluster.call(master, "FLUSHALL");
     await cluster.call(master, "SET", "after", "1");
