@@ -9,6 +9,7 @@ export const SELDOM = [
   "test/docker/drills.test.ts",
   "test/docker/errors.test.ts",
   "test/docker/monitoring.test.ts",
+  "test/docker/node-host.test.ts",
   "test/docker/secured.test.ts",
   "test/live/alertmanager.test.ts",
   "test/live/backup-bucket.test.ts",

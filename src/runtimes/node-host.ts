@@ -40,7 +40,7 @@ export interface InitialMaster {
 
 /**
  * What one machine does for the nodes that run there. Arguments and results are JSON, so that it may be another machine than the one on
- * which somebody types; test/live/node-host.test.ts has a cluster live on one behind JSON.
+ * which somebody types. test/kit/host-contract.ts has what any has to do, and is run over processes and containers behind JSON.
  *
  * No method decides who is master. Start always goes through safe start: a node that is started becomes a replica of the master that the
  * Sentinels name, or that master itself, or waits.
