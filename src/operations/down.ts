@@ -56,7 +56,7 @@ export const cleanVerb: Verb<{ wasStarted: boolean }, CleanPlan, { deleted: Owne
 export async function stepsDown(ctx: Context, force: boolean): Promise<Step[]> {
   const snapshot = await lookToStop(ctx);
   assertOursToStop(ctx, snapshot);
-  if (!force && ctx.runtime.kind === "local") refuseLoss(ctx.topology, snapshot, await ctx.runtime.records());
+  if (!force && ctx.runtime.runsHere) refuseLoss(ctx.topology, snapshot, await ctx.runtime.records());
   if (!force)
     await assertKept(
       ctx,

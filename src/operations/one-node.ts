@@ -143,7 +143,7 @@ async function planStop(
   requireNode(ctx.topology, id);
   if (!force) await assertKept(ctx, snapshot, [id]);
   const isLast = snapshot.nodes.every(({ node, state }) => node === id || state !== "up");
-  if (!force && isLast && ctx.runtime.kind === "local")
+  if (!force && isLast && ctx.runtime.runsHere)
     refuseLoss(ctx.topology, snapshot, await ctx.runtime.records());
   return [
     { do: "want", nodes: [id], up },

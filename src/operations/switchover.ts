@@ -150,7 +150,7 @@ async function refuseFullDisk(
   { from, to }: SwitchoverPlan,
   doing: string,
 ): Promise<void> {
-  if (runtime.kind !== "local") return; // a container would have to be started to look
+  if (!runtime.runsHere) return; // a container would have to be started to look
   const then = await runtime.data.room(to);
   if (then.freeBytes >= LEAST_ROOM) return;
   const isOurs = findNode(topology, from) !== null; // it may be a foreign server that was promoted

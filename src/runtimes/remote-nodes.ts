@@ -10,6 +10,7 @@ import { ControlPlane } from "./state/control-plane.ts";
  * is left here, and how far a process has come nobody can see.
  */
 export abstract class RemoteNodes extends ControlPlane {
+  readonly runsHere = false;
   readonly newWay = null;
   readonly companions = NO_COMPANIONS;
 

@@ -1,6 +1,6 @@
 import type { OperationKind, StewardSeen } from "../cluster/snapshot.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
-import type { ClusterNode, NodeId, RuntimeKind, Topology } from "../topology/model.ts";
+import type { ClusterNode, NodeId, Topology } from "../topology/model.ts";
 import type { User } from "../topology/users.ts";
 import type { CertificateSeen } from "./certificate-seen.ts";
 import type { ClusterStore, Lease, LeaseWait } from "./cluster-store.ts";
@@ -82,7 +82,11 @@ export type Wish = boolean | "down-for-now";
 
 /** Where a cluster runs: its nodes, what stands beside them, and what all share who work on it. */
 export interface Runtime extends NodeHost {
-  readonly kind: RuntimeKind;
+  /**
+   * Its nodes and programs are processes of this machine: its paths, process ids and free memory are theirs, and a look at their files
+   * costs nothing. Elsewhere that takes a container, or a command in a pod.
+   */
+  readonly runsHere: boolean;
   /**
    * Whether a node that ends by itself is started again without the steward, and before it can look; `always`: whoever has ended it.
    */

@@ -97,7 +97,7 @@ interface FromOutside {
 
 /** Volumes are read at the start of a container alone. */
 async function filesOf({ runtime }: Context): Promise<ReadonlyMap<NodeId, boolean>> {
-  if (runtime.kind !== "local") return new Map();
+  if (!runtime.runsHere) return new Map();
   const { redis } = await runtime.records();
   return new Map(redis.map(({ node, hasData }) => [node, hasData]));
 }

@@ -94,7 +94,7 @@ async function closer(
   // A list of thousands holds the server: only where somebody is in it who should not.
   const isWrittenTo = rated !== null && rated.readOnlyErrors > 0;
   const normal = isWrittenTo ? await redis.call("CLIENT", "LIST", "TYPE", "normal") : "";
-  const local = ctx.runtime.kind === "local";
+  const { runsHere } = ctx.runtime;
   const { settings, masterLogin } = settingsOf(config, ctx);
   return {
     node: node.id,
@@ -109,8 +109,8 @@ async function closer(
     replicaBuffers: bufferedReplicas(clients),
     clockAheadMs,
     log: await tailOf(ctx, node.id),
-    fileLimit: local && pid !== null ? await fileLimit(pid, root) : null,
-    disk: local ? await diskOf(node.dataDir) : null,
+    fileLimit: runsHere && pid !== null ? await fileLimit(pid, root) : null,
+    disk: runsHere ? await diskOf(node.dataDir) : null,
     files,
     masterLogin,
     pendingUsers: await pendingUsers(ctx, node.id),
@@ -121,7 +121,7 @@ async function closer(
 
 /** What a container was started with is in its volume, which is read at its start alone. */
 async function pendingUsers({ runtime }: Context, id: NodeId): Promise<string[]> {
-  const pending = runtime.kind === "local" ? await runtime.pending(id) : [];
+  const pending = runtime.runsHere ? await runtime.pending(id) : [];
   return pending.flatMap(({ name }) => /^user (.+)$/.exec(name)?.[1] ?? []);
 }
 

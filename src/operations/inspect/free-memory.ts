@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { freemem } from "node:os";
-import type { RuntimeKind } from "../../topology/model.ts";
 import { freeMemoryIn, type FreeMemory, type Leaving } from "../../runtimes/free-memory.ts";
+import type { Runtime } from "../../runtimes/runtime.ts";
 
 /** For processes that we start; containers have groups of their own. */
-export function freeMemory(runtime: RuntimeKind, leaving: readonly Leaving[] = []): FreeMemory {
-  return freeMemoryIn(runtime === "local" ? readBelowRoot : () => null, freemem(), leaving);
+export function freeMemory({ runsHere }: Runtime, leaving: readonly Leaving[] = []): FreeMemory {
+  return freeMemoryIn(runsHere ? readBelowRoot : () => null, freemem(), leaving);
 }
 
 function readBelowRoot(path: string): string | null {

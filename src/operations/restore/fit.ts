@@ -20,7 +20,7 @@ export async function assertFits(
     pid === null || memoryBytes === null ? [] : [{ pid, bytes: memoryBytes }],
   );
   const machine = {
-    memory: freeMemory(runtime.kind, leaving),
+    memory: freeMemory(runtime, leaving),
     rooms: new Map(rooms.flatMap(({ id, room }) => (room === null ? [] : [[id, room] as const]))),
   };
   const problems = capacityProblems(nodes, machine, size);

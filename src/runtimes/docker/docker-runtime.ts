@@ -54,7 +54,7 @@ import { readForNow } from "../for-now.ts";
  * assets/node-start.sh.
  */
 export class DockerRuntime extends ControlPlane implements Runtime {
-  readonly kind = "docker";
+  readonly runsHere = false;
   readonly restartsByItself = true;
   readonly newWay: NewWay;
   readonly companions: CompanionHost;

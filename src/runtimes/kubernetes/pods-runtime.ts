@@ -53,7 +53,6 @@ const START_MS = 5_000;
  * decided in the pod, by assets/node-start.sh.
  */
 export class PodsRuntime extends RemoteNodes implements Runtime {
-  readonly kind = "kubernetes";
   readonly restartsByItself = "always";
   override readonly store: ObjectStore;
   readonly data: NodeData;

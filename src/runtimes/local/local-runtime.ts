@@ -51,7 +51,7 @@ const NEWBORN_MS = 30_000;
 
 /** Nodes as plain processes of this machine, which outlive whoever started them. */
 export class LocalRuntime extends ControlPlane implements Runtime {
-  readonly kind = "local";
+  readonly runsHere = true;
   readonly restartsByItself = false;
   private readonly endings = new Map<NodeId, string>();
   readonly data: NodeData = new LocalData(this.topology, this.paths);

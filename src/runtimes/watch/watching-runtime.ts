@@ -1,6 +1,6 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
-import { allNodes, type NodeId, type RuntimeKind } from "../../topology/model.ts";
+import { allNodes, type NodeId } from "../../topology/model.ts";
 import { NO_DATA, type NodeData } from "../node-data.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
 import { unknownRedis, unknownSentinel } from "../read-records.ts";
@@ -14,7 +14,6 @@ import { readPositions } from "../state/positions.ts";
  * no process, so nothing is evidence of a death, and it can start and stop none.
  */
 export class WatchingRuntime extends RemoteNodes implements Runtime {
-  readonly kind: RuntimeKind = "docker";
   readonly restartsByItself: Runtime["restartsByItself"] = true;
   readonly data: NodeData = NO_DATA;
 

@@ -75,7 +75,7 @@ export async function withScratch<T>(
   try {
     const redis = await loaded(server, join(short, "d", SOCKET), use, said);
     try {
-      return await work(redis, join(ctx.runtime.kind === "local" ? join(short, "d") : dir, SOCKET));
+      return await work(redis, join(ctx.runtime.runsHere ? join(short, "d") : dir, SOCKET));
     } finally {
       redis.close();
     }

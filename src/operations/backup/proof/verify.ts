@@ -47,7 +47,7 @@ export async function verifyRdb(ctx: Context, use: ScratchUse, request: VerifyRe
 
 /** Where memory runs out somebody is killed, and that may be the master. */
 export function assertMemory({ runtime }: Context, doing: string, bytes: number): void {
-  const free = freeMemory(runtime.kind);
+  const free = freeMemory(runtime);
   if (free.bytes >= bytes * 1.1) return;
   throw new NoMemory(`${doing}: it takes about ${prettyBytes(bytes)} of memory, and ${freeWords(free)}`);
 }
