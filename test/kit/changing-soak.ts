@@ -47,6 +47,8 @@ export async function changingSoak(options: {
   rounds: number;
   /** Clients write for at least so long in each round: ms. */
   roundMs: number;
+  /** The share of commands that are killed on their way: 0 to 1. */
+  kills: number;
   say: (line: string) => void;
   runtime: "local" | "docker";
 }): Promise<ChangingSoak> {
@@ -57,7 +59,7 @@ export async function changingSoak(options: {
     ? dockerCluster(yaml)
     : LiveCluster.started(yaml, { steward: true }));
   const open = () => LiveCluster.open(first.dir, runtime);
-  const changing = new Changing(first.dir, open, proxy, generator(options.seed));
+  const changing = new Changing(first.dir, open, proxy, generator(options.seed), options.kills);
   try {
     while (changing.result.changes.length < options.rounds)
       options.say(await changing.round(options.roundMs));
@@ -88,6 +90,7 @@ class Changing {
     private readonly open: () => LiveCluster,
     private readonly proxy: number,
     private readonly random: () => number,
+    private readonly kills: number,
   ) {}
 
   async round(leastMs: number): Promise<string> {
@@ -103,7 +106,7 @@ class Changing {
     const serving = new ServingWatch(this.dir, change.edit === undefined && change.command[0] !== "rotate");
     const from = performance.now();
     if (change.edit !== undefined) this.edit(change.edit);
-    const killed = this.random() < 0.25;
+    const killed = this.random() < this.kills;
     if (killed) await this.typed(change.command, this.random() * 3_000);
     if (killed && change.resume !== undefined) await this.resumed(change.resume);
     else await this.typed(change.command);

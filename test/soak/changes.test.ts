@@ -5,6 +5,7 @@ import { dockerPlace } from "../kit/docker-place.ts";
 
 const rounds = Number(process.env["SOAK_CHANGES"] ?? 0);
 const roundMs = Number(process.env["SOAK_EVERY"] ?? 0) * 1_000;
+const kills = Number(process.env["SOAK_KILLS"] ?? 25) / 100;
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
 const runtime = process.env["SOAK_RUNTIME"] === "docker" ? "docker" : "local";
@@ -14,13 +15,13 @@ if (rounds > 0 && runtime === "docker") {
 }
 
 // Instead of the random kills of everything: `make soak SOAK_CHANGES=60`, in containers with SOAK_RUNTIME=docker, one a minute with
-// SOAK_EVERY=60.
+// SOAK_EVERY=60. SOAK_KILLS of a hundred commands are killed on their way.
 it.runIf(rounds > 0)(
   `loses no acknowledged write in ${rounds} changes of a running cluster (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
     const say = (line: string) => void process.stdout.write(`${line}\n`);
-    const { acknowledged, changes } = await changingSoak({ seed, rounds, roundMs, say, runtime });
+    const { acknowledged, changes } = await changingSoak({ seed, rounds, roundMs, kills, say, runtime });
     const worst = (of: "gapMs" | "proxiedMs" | "redMs") => Math.max(...changes.map((each) => each[of]));
     say(
       `${acknowledged} writes acknowledged and none lost; no write for ${worst("gapMs")} ms, through the proxy ${worst("proxiedMs")} ms; not serving for ${worst("redMs")} ms`,
