@@ -16,6 +16,7 @@ export const COMMANDS: readonly CommandSpec[] = [
       ["--force-master <node>", "start with this node as master, whatever the records say"],
       ["--no-steward", "do not start the steward"],
       ["--finish", "let clients come in the way of before no more, though some may"],
+      ["--stand-in", "only unless the cluster was stopped (an up that is cut short has this called)"],
       DRY_RUN,
       JSON_OPTION,
     ],

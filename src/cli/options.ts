@@ -57,6 +57,7 @@ export interface Options {
   /** Of `adopt`. */
   back?: boolean;
   finish?: boolean;
+  standIn?: boolean;
   runs?: string;
   report?: string;
   sandbox?: boolean;

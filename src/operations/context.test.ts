@@ -61,7 +61,7 @@ it("whoever waits for the lease is told for what", async () => {
   const lines: string[] = [];
   const runtime: Partial<Runtime> = {
     lease: async (name, _, wait) => {
-      wait?.onWait?.("restart of redis-slave-2");
+      wait?.onWait?.("the steward, which is at work: restart of redis-slave-2");
       return leaseOf(name);
     },
   };

@@ -128,7 +128,7 @@ export async function underLease<T>(
   work: (lease: Lease) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  const onWait = (holder: string) => ctx.report(`waiting for the steward, which is at work: ${holder} ...`);
+  const onWait = (holder: string) => ctx.report(`waiting for ${holder} ...`);
   const lease = await ctx.runtime.lease(name, kind, { onWait, ...(signal && { signal }) });
   try {
     return await work(lease);

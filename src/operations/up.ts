@@ -33,6 +33,8 @@ export interface UpOptions {
   steward: boolean;
   /** Ends the way in which clients came before it was changed, though some may still do. */
   finish?: boolean;
+  /** Goes on for one that was cut short, and that nobody has typed again: what a person has stopped since stays down. */
+  standIn?: boolean;
 }
 
 /** What `up` would do now. Throws when something stands in the way; nothing was touched then. */
@@ -123,9 +125,13 @@ export async function up(
     );
   // Old addresses lead on from here while no steward runs.
   let doors = moves === null ? null : await moveNodes(ctx, moves, signal);
+  let dismissStandIn: (() => void) | undefined;
   try {
-    const newWay = await (moves === null ? stepsToNewWay(ctx, options) : stepsAfter(ctx, moves, options));
+    const newWay = moves === null ? await wayAhead(ctx, options) : await stepsAfter(ctx, moves, options);
     const steps = await upFromHere(ctx, options, newWay, async (step) => {
+      // Sentinels and steward are about to rest: Ctrl-C now would leave a cluster in which no client finds the master, and nobody replaces it.
+      if ((step.do === "hold-proxy" || step.do === "stop-briefly") && options.standIn !== true)
+        dismissStandIn ??= ctx.runtime.newWay?.standIn(options.steward);
       if (step.do === "start-steward" || step.do === "start-again") doors?.close();
       if (step.do !== "start-again") return;
       doors = new Doors(ctx);
@@ -133,19 +139,31 @@ export async function up(
     });
     return [...(moves === null ? [] : stepsOf(moves)), ...steps];
   } finally {
+    dismissStandIn?.();
     doors?.close();
   }
 }
 
-/** @param before told of each step */
+/** Null for a change that was cut short: a person and a stand-in may both go on with it, and the second finds nothing left to do. */
+async function wayAhead(ctx: Context, options: UpOptions): Promise<Step[] | null> {
+  const goesOn = options.standIn === true || (await ctx.runtime.store.read(BETWEEN_WAYS)) !== null;
+  return goesOn ? null : stepsToNewWay(ctx, options);
+}
+
+/**
+ * @param planned the way to other addresses, users or TLS; null where it is planned under the lease
+ * @param before told of each step
+ */
 async function upFromHere(
   ctx: Context,
   options: UpOptions,
-  newWay: Step[],
+  planned: Step[] | null,
   before: (step: Step) => Promise<void>,
 ): Promise<Step[]> {
-  return underLease(ctx, "up", newWay.length > 0 ? "new-way" : "change", async (lease) => {
+  return underLease(ctx, "up", planned?.length === 0 ? "change" : "new-way", async (lease) => {
+    if (options.standIn === true && !(await ctx.runtime.inspect()).some(({ wanted }) => wanted)) return [];
     await assertWhole(ctx);
+    const newWay = planned ?? (await stepsToNewWay(ctx, options));
     if (newWay.length > 0) await run(ctx, "up", lease, newWay, before);
     const steps = await stepsFromHere(ctx, options);
     await run(ctx, "up", lease, steps, before);

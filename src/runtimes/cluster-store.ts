@@ -20,7 +20,7 @@ export interface Lease extends Exclusive {
 
 /** While somebody waits for the lease. */
 export interface LeaseWait {
-  /** Told once which work of the steward it is, when it takes longer. */
+  /** Told once for whom, and for what work of his, when it takes longer. */
   onWait?: (holder: string) => void;
   /** Ends the waiting with its reason. */
   signal?: AbortSignal;
@@ -43,7 +43,7 @@ export interface Note<T> {
  * JSON, so that they may be kept anywhere.
  */
 export interface ClusterStore {
-  /** Takes the cluster's operation lease, or throws naming who has it. The steward's own repairs are waited for. */
+  /** Takes the cluster's operation lease, or throws naming who has it. What ends by itself is waited for: the steward's repairs, and a `new-way`. */
   lease(name: string, kind: OperationKind, wait?: LeaseWait): Promise<Lease>;
   /** The operation that holds the lease now, or null. */
   operation(): Promise<OperationSeen | null>;

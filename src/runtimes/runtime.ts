@@ -66,6 +66,12 @@ export interface NewWay {
   readonly placesAtStart: PlacesAtStart | null;
   /** Why running nodes cannot take it, as the end of a sentence; null when they can. */
   obstacle(): Promise<string | null>;
+  /**
+   * Has another `up` go on should this process end, in whatever way, before it has called what is returned.
+   *
+   * @param steward whether that one starts the steward
+   */
+  standIn(steward: boolean): () => void;
   /** Reads ahead what `toTake` tells, where that takes long: later each moment counts. */
   foresee(nodes: readonly NodeId[]): Promise<void>;
   toTake(node: NodeId): Promise<ToTake>;

@@ -38,11 +38,16 @@ async function typed(...args: string[]): Promise<string> {
   return out + err;
 }
 
-async function killedAt(line: string, ...args: string[]): Promise<void> {
+/** @param whom the command `alone`, or `all`: its stand-in, too, as whoever ends their control group does */
+async function killedAt(line: string, whom: "alone" | "all", ...args: string[]): Promise<void> {
   const killed = vedetteRunning(shared().dir, ...args);
   const ended = once(killed, "exit");
   killed.stderr?.on("data", (chunk: Buffer) => {
-    if (String(chunk).includes(line)) killed.kill("SIGKILL");
+    if (!String(chunk).includes(line) || killed.killed) return;
+    killed.kill("SIGSTOP");
+    const children = readFileSync(`/proc/${killed.pid}/task/${killed.pid}/children`, "utf8").match(/\d+/g);
+    if (whom === "all") for (const pid of children ?? []) process.kill(Number(pid), "SIGKILL");
+    killed.kill("SIGKILL");
   });
   await ended;
   expect(killed.signalCode).toBe("SIGKILL");
@@ -93,7 +98,7 @@ it("goes on where it was killed, back to the ports of before, too, and refuses t
   const before = readFileSync(file, "utf8");
   await otherPorts();
   const wanted = readFileSync(file, "utf8");
-  await killedAt("redis-master listens", "up");
+  await killedAt("redis-master listens", "all", "up");
   writeFileSync(file, before);
   const undone = await vedetteInline(shared().dir, "up");
   expect(undone).toMatchObject({ code: 2, err: expect.stringMatching(/others not[^]*nothing was touched/) });
@@ -107,6 +112,18 @@ it("goes on where it was killed, back to the ports of before, too, and refuses t
   writeFileSync(file, before);
   await typed("up");
   await cluster().settled();
+  await typed("up", "--finish");
+});
+
+it("gets its Sentinels and its steward back though it is killed while they rest, and nobody types anything", async () => {
+  const before = cluster();
+  await before.settled();
+  await otherPorts();
+  await killedAt("stopped for a moment", "alone", "up");
+  const now = cluster();
+  await now.eventually("it is done", ({ steward, operation }) => steward.running && operation === null);
+  await now.settled();
+  await isLedOn(before.topology.sentinel.nodes[0]);
   await typed("up", "--finish");
 });
 
@@ -161,7 +178,7 @@ it("takes users and TLS in the same way: who comes as before is let in, and led 
   await typed("switchover", "--yes");
   await typed("stop", "redis-master", "--yes");
   await otherPorts();
-  await killedAt("redis-slave-1 listens", "up", "--finish");
+  await killedAt("redis-slave-1 listens", "alone", "up", "--finish");
   await typed("up");
   const last = cluster();
   await last.settled();
@@ -186,4 +203,10 @@ it("takes users and TLS in the same way: who comes as before is let in, and led 
   expect(await typed("status")).toContain("may still come in with TLS");
   await typed("up", "--finish");
   expect([await atProxy(OPEN), await atProxy(application)]).toEqual(["1", expect.stringMatching(/^refused/)]);
+});
+
+it("stays down where somebody was quicker than the stand-in", async () => {
+  await typed("down");
+  await typed("up", "--stand-in");
+  expect((await cluster().runtime.inspect()).filter(({ pid }) => pid !== null)).toEqual([]);
 });

@@ -13,9 +13,10 @@ import { viaMake } from "../with-make.ts";
 export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const note = (line: string) => io.note(line);
-  const ctx = options.dryRun ? open(io, options, note) : await openToStart(io, options, note);
+  const { finish = false, standIn = false } = options;
+  const ctx = options.dryRun || standIn ? open(io, options, note) : await openToStart(io, options, note);
   const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
-  const request = { force, steward: options.steward !== false, finish: options.finish === true };
+  const request = { force, steward: options.steward !== false, finish, standIn };
   if (!options.dryRun && request.steward && hasPassingCredentials(ctx.topology, process.env))
     io.note(
       "the credentials with AWS_SESSION_TOKEN end within hours, and then each scheduled backup fails: give `vedette up` lasting ones, such as those of a user for backups alone, or the machine's role",

@@ -4,6 +4,7 @@ import { allNodes, isBridged, type NodeId, type Topology } from "../../topology/
 import type { NewWay, PlacesAtStart, ToTake } from "../runtime.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { readMarker, type StateMarker } from "../state/state-dir.ts";
+import { startStandIn } from "../state/stand-in.ts";
 import type { ContainerTable } from "./container-table.ts";
 import type { Engine } from "./engine.ts";
 import { inspectNetwork } from "./network.ts";
@@ -38,6 +39,7 @@ export function dockerNewWay(
         return (network?.containers ?? []).filter((name) => !own.has(name));
       },
     },
+    standIn: (steward) => startStandIn(topology, paths, steward),
     obstacle: async () => {
       if (isInAnotherNetwork(topology, readMarker(paths)))
         return "a network has the addresses with which Docker has made it, and in two networks nodes do not find one another";

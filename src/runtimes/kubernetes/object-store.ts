@@ -83,7 +83,7 @@ export class ObjectStore extends FileStore {
   private async awaitTakenOver(operation: string, { onWait, signal }: LeaseWait): Promise<void> {
     const isOurs = async () => existsSync(this.paths.marker) && this.podLease.isOurs();
     if (await isOurs()) return;
-    onWait?.("taking over from the pod before it");
+    onWait?.("the steward, which takes over from the pod before it");
     const patience = {
       deadlineMs: TAKEN_WITHIN_MS,
       everyMs: 500,

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import { until, type Clock } from "../../clock.ts";
+import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../topology/model.ts";
 import { claim, isClaim } from "../state/claims.ts";
 import { identify } from "../state/identity.ts";
@@ -207,8 +208,15 @@ describe("the lease", () => {
     const lease = await runtime.lease("up", "change", {
       onWait: (holder) => told.push(`${holder} after ${time.now()} ms`),
     });
-    expect(told).toEqual(["restart of redis-slave-2 after 1000 ms"]);
+    expect(told).toEqual(["the steward, which is at work: restart of redis-slave-2 after 1000 ms"]);
     await lease.release();
+  });
+
+  it("is waited for while an `up` changes the way in, for that may be the stand-in of one that was killed", async () => {
+    const end = heldElsewhere("up", "command", "new-way");
+    waiting((ms) => ms > 20_000 && end());
+    await expect(runtime.lease("restart of redis-slave-2", "repair")).rejects.toThrow("`up` (pid");
+    await (await runtime.lease("down", "stop")).release();
   });
 
   it("is refused where the steward never ends", async () => {
@@ -282,7 +290,7 @@ describe("the lease", () => {
   }
 
   /** Another process that has the lease, be it the steward; gives what releases the lease. */
-  function heldElsewhere(operation: string, by: "steward" | "command"): () => void {
+  function heldElsewhere(operation: string, by: "steward" | "command", kind?: OperationKind): () => void {
     const holder = spawn("sleep", ["60"]);
     const identity = { ...identify(holder.pid ?? 0), since: 0, released: false };
     for (const [dir, name] of [
@@ -290,7 +298,7 @@ describe("the lease", () => {
       [runtime.paths.claims("operation"), operation],
     ] as const) {
       mkdirSync(dir, { recursive: true });
-      writeFileSync(join(dir, "00000001.json"), JSON.stringify({ token: 1, name, ...identity }));
+      writeFileSync(join(dir, "00000001.json"), JSON.stringify({ token: 1, name, kind, ...identity }));
     }
     return () => {
       rmSync(join(runtime.paths.claims("operation"), "00000001.json"), { force: true });

@@ -7,6 +7,7 @@ import type { Secrets } from "../secrets.ts";
 import { findBinaries, withPrograms } from "../state/binaries.ts";
 import { replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
+import { startStandIn } from "../state/stand-in.ts";
 import { startEnv } from "./start-env.ts";
 import { installScript } from "./spawn-claimed.ts";
 import { expectNewPlace, markTaken } from "./working-copy.ts";
@@ -48,6 +49,7 @@ export function newWay(
   return {
     placesAtStart: null,
     obstacle: async () => null,
+    standIn: (steward) => startStandIn(topology, paths, steward),
     foresee: async () => {},
     toTake,
     begin: async (id) => expectNewPlace(node(id), paths),

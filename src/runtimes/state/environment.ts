@@ -36,6 +36,15 @@ export function outwardEnvironment({ backup, monitoring }: Topology): Record<str
   );
 }
 
+/** All that the steward has, and a command that may start one. */
+export function stewardEnvironment(topology: Topology): Record<string, string> {
+  return {
+    ...helperEnvironment(),
+    ...outwardEnvironment(topology),
+    ...passwordEnvironment(topology.security.password),
+  };
+}
+
 /** Whether the steward gets credentials that end within hours, and would make backups with them for as long as it runs. */
 export function hasPassingCredentials({ backup }: Topology, environment: NodeJS.ProcessEnv): boolean {
   const byItself = backup.schedule !== null || backup.pointInTime;

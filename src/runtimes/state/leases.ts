@@ -35,13 +35,13 @@ export async function takeLease(
   for (;;) {
     const held = (operation.kind === "repair" ? claimRepair : claimOperation)(paths, operation, clock.now());
     if (isClaim(held)) return leaseOf(topology, paths, operation.name, clock, held);
-    const steward = isOtherSteward(held, paths);
+    const awaited = worthWaitingFor(held, operation, paths);
     const waited = clock.monotonic() - begun;
-    if (waited >= (steward ? PATIENCE_WITH_STEWARD_MS : PATIENCE_MS))
+    if (waited >= (awaited === null ? PATIENCE_MS : PATIENCE_WITH_STEWARD_MS))
       throw busy(topology, operation.name, held);
-    if (steward && waited >= WORTH_TELLING_MS && !told) {
+    if (awaited !== null && waited >= WORTH_TELLING_MS && !told) {
       told = true;
-      onWait?.(held.name);
+      onWait?.(awaited);
     }
     await clock.sleep(50, signal);
     signal?.throwIfAborted();
@@ -96,9 +96,14 @@ function busy({ name }: Topology, operation: string, holder: ClaimRecord): Vedet
   );
 }
 
-/** The steward itself looks again soon, and must not wait for its own other hand. */
-function isOtherSteward({ pid }: ClaimRecord, paths: StatePaths): boolean {
-  return pid !== process.pid && pid === stewardClaim(paths)?.pid;
+/** The holder in words, where no person may know of it and it ends by itself; else null. */
+function worthWaitingFor(holder: ClaimRecord, { kind }: Operation, paths: StatePaths): string | null {
+  // The steward itself looks again soon, and must not wait for its own other hand.
+  if (holder.pid === process.pid) return null;
+  if (holder.pid === stewardClaim(paths)?.pid) return `the steward, which is at work: ${holder.name}`;
+  // It may be the stand-in of one that was killed.
+  const isChanging = holder.kind === "new-way" && kind !== "repair";
+  return isChanging ? `\`${holder.name}\` (pid ${holder.pid}), which changes how clients come in` : null;
 }
 
 /** The one place of a work beside operations, or an error that names who has it. */

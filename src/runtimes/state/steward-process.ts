@@ -6,12 +6,7 @@ import type { Topology } from "../../topology/model.ts";
 import type { Secrets } from "../secrets.ts";
 import { currentClaim, endClaim, type ClaimRecord } from "./claims.ts";
 import { lookUp, withPrograms } from "./binaries.ts";
-import {
-  helperEnvironment,
-  lastingEnvironment,
-  outwardEnvironment,
-  passwordEnvironment,
-} from "./environment.ts";
+import { lastingEnvironment, outwardEnvironment, stewardEnvironment } from "./environment.ts";
 import { makeDir, readText } from "./files.ts";
 import { isOfOriginal } from "./other-clusters.ts";
 import { spawnDetached } from "./detached-process.ts";
@@ -105,11 +100,7 @@ function launch(topology: Topology, paths: StatePaths): { text: string | null } 
   const child = spawnDetached(process.execPath, [...NODE_FLAGS, packageFile(PROGRAM), ...where], {
     cwd: topology.baseDir,
     stdio: ["ignore", log, log],
-    env: {
-      ...helperEnvironment(),
-      ...outwardEnvironment(topology),
-      ...passwordEnvironment(topology.security.password),
-    },
+    env: stewardEnvironment(topology),
   });
   closeSync(log);
   const end: { text: string | null } = { text: null };
