@@ -13,13 +13,14 @@ import {
 import { GUEST, PAUSE } from "../runtimes/notes.ts";
 import { BETWEEN_WAYS, OLD_WAY } from "../runtimes/old-way.ts";
 import { ROTATION } from "../runtimes/rotation-record.ts";
+import type { StandIn } from "../runtimes/runtime.ts";
 import { concludeSwitchover } from "./actions/switchover/conclude-switchover.ts";
 import { underLease, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { Doors } from "./doors.ts";
 import { evictionCost } from "./eviction-cost.ts";
 import { isOldWayOver, stepsToNewWay } from "./new-way.ts";
-import { moveNodes, planMoves, stepsAfter, stepsOf } from "./move-nodes.ts";
+import { moveNodes, planMoves, stepsAfter, stepsOf, type Moves } from "./move-nodes.ts";
 import { refuseUnread } from "./plans/refuse-unread.ts";
 import { planUp } from "./plans/plan-up.ts";
 import { assertReadable } from "./readable-data.ts";
@@ -33,7 +34,7 @@ export interface UpOptions {
   steward: boolean;
   /** Ends the way in which clients came before it was changed, though some may still do. */
   finish?: boolean;
-  /** Goes on for one that was cut short, and that nobody has typed again: what a person has stopped since stays down. */
+  /** Goes on for one that was cut short, and that nobody has typed again: a cluster that a person has stopped since stays down. */
   standIn?: boolean;
 }
 
@@ -125,13 +126,13 @@ export async function up(
     );
   // Old addresses lead on from here while no steward runs.
   let doors = moves === null ? null : await moveNodes(ctx, moves, signal);
-  let dismissStandIn: (() => void) | undefined;
+  let standIn: StandIn | undefined;
   try {
-    const newWay = moves === null ? await wayAhead(ctx, options) : await stepsAfter(ctx, moves, options);
-    const steps = await upFromHere(ctx, options, newWay, async (step) => {
-      // Sentinels and steward are about to rest: Ctrl-C now would leave a cluster in which no client finds the master, and nobody replaces it.
-      if ((step.do === "hold-proxy" || step.do === "stop-briefly") && options.standIn !== true)
-        dismissStandIn ??= ctx.runtime.newWay?.standIn(options.steward);
+    const isNewWay = await hasNewWay(ctx, moves, options);
+    const steps = await upFromHere(ctx, options, isNewWay, async (step) => {
+      // From here until that wait steward and Sentinels rest: an end would leave a cluster whose master no client finds, and nobody replaces.
+      if (step.do === "stop-steward" && !options.standIn) standIn = ctx.runtime.newWay?.standIn(options);
+      if (step.do === "await") standIn?.dismiss();
       if (step.do === "start-steward" || step.do === "start-again") doors?.close();
       if (step.do !== "start-again") return;
       doors = new Doors(ctx);
@@ -139,31 +140,31 @@ export async function up(
     });
     return [...(moves === null ? [] : stepsOf(moves)), ...steps];
   } finally {
-    dismissStandIn?.();
+    standIn?.call();
     doors?.close();
   }
 }
 
-/** Null for a change that was cut short: a person and a stand-in may both go on with it, and the second finds nothing left to do. */
-async function wayAhead(ctx: Context, options: UpOptions): Promise<Step[] | null> {
-  const goesOn = options.standIn === true || (await ctx.runtime.store.read(BETWEEN_WAYS)) !== null;
-  return goesOn ? null : stepsToNewWay(ctx, options);
+/**
+ * Whether running nodes may have other addresses, users or TLS to take. It waits for them to be at rest, which the steward sees to as long as
+ * we have no lease. The steps are planned under that: a person and a stand-in may both be on their way, and the second has nothing left to do.
+ */
+async function hasNewWay(ctx: Context, moves: Moves | null, options: UpOptions): Promise<boolean> {
+  if (options.standIn === true || (await ctx.runtime.store.read(BETWEEN_WAYS)) !== null) return true;
+  return (await (moves === null ? stepsToNewWay(ctx, options) : stepsAfter(ctx, moves, options))).length > 0;
 }
 
-/**
- * @param planned the way to other addresses, users or TLS; null where it is planned under the lease
- * @param before told of each step
- */
+/** @param before told of each step */
 async function upFromHere(
   ctx: Context,
   options: UpOptions,
-  planned: Step[] | null,
+  isNewWay: boolean,
   before: (step: Step) => Promise<void>,
 ): Promise<Step[]> {
-  return underLease(ctx, "up", planned?.length === 0 ? "change" : "new-way", async (lease) => {
+  return underLease(ctx, "up", isNewWay ? "new-way" : "change", async (lease) => {
     if (options.standIn === true && !(await ctx.runtime.inspect()).some(({ wanted }) => wanted)) return [];
     await assertWhole(ctx);
-    const newWay = planned ?? (await stepsToNewWay(ctx, options));
+    const newWay = isNewWay ? await stepsToNewWay(ctx, options) : [];
     if (newWay.length > 0) await run(ctx, "up", lease, newWay, before);
     const steps = await stepsFromHere(ctx, options);
     await run(ctx, "up", lease, steps, before);

@@ -60,18 +60,21 @@ export interface ToTake {
   inForce: InForce | null;
 }
 
+/** An `up` that waits in a process of its own. Of its two methods the first that is called counts. */
+export interface StandIn {
+  dismiss(): void;
+  /** Has it go on now. */
+  call(): void;
+}
+
 /** Keeps the notes of nodes that take other addresses, or another way in, while they run. */
 export interface NewWay {
   /** Null where running nodes take other addresses as they are. */
   readonly placesAtStart: PlacesAtStart | null;
   /** Why running nodes cannot take it, as the end of a sentence; null when they can. */
   obstacle(): Promise<string | null>;
-  /**
-   * Has another `up` go on should this process end, in whatever way, before it has called what is returned.
-   *
-   * @param steward whether that one starts the steward
-   */
-  standIn(steward: boolean): () => void;
+  /** Has another `up` with these options go on should this process end, in whatever way, before it has dismissed that. */
+  standIn(options: { steward: boolean; finish?: boolean }): StandIn;
   /** Reads ahead what `toTake` tells, where that takes long: later each moment counts. */
   foresee(nodes: readonly NodeId[]): Promise<void>;
   toTake(node: NodeId): Promise<ToTake>;

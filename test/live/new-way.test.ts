@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
+import { up } from "../../src/operations/up.ts";
 import { OPEN, type Access } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import type { ClusterNode } from "../../src/topology/model.ts";
@@ -115,17 +116,32 @@ it("goes on where it was killed, back to the ports of before, too, and refuses t
   await typed("up", "--finish");
 });
 
-it("gets its Sentinels and its steward back though it is killed while they rest, and nobody types anything", async () => {
-  const before = cluster();
-  await before.settled();
-  await otherPorts();
-  await killedAt("stopped for a moment", "alone", "up");
-  const now = cluster();
-  await now.eventually("it is done", ({ steward, operation }) => steward.running && operation === null);
-  await now.settled();
-  await isLedOn(before.topology.sentinel.nodes[0]);
-  await typed("up", "--finish");
-});
+/** As a node does that answers too late once. */
+async function failsOnItsWay(): Promise<void> {
+  const { ctx } = cluster();
+  const report = (line: string) => {
+    if (line.includes("redis-master listens")) throw new Error("too late");
+  };
+  await expect(up({ ...ctx, report }, { force: null, steward: true })).rejects.toThrow("could not");
+}
+
+it.each([
+  ["is killed", () => killedAt("stopped for a moment", "alone", "up")],
+  ["fails", failsOnItsWay],
+])(
+  "gets its Sentinels and its steward back though it %s while they rest, and nobody types anything",
+  async (_, ends) => {
+    const before = cluster();
+    await before.settled();
+    await otherPorts();
+    await ends();
+    const now = cluster();
+    await now.eventually("it is done", ({ steward, operation }) => steward.running && operation === null);
+    await now.settled();
+    await isLedOn(before.topology.sentinel.nodes[0]);
+    await typed("up", "--finish");
+  },
+);
 
 it("takes users and TLS in the same way: who comes as before is let in, and led to where he is understood", async () => {
   const proxy = { host: "127.0.0.1", port: await freePorts(2) };

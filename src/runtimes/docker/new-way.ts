@@ -39,7 +39,7 @@ export function dockerNewWay(
         return (network?.containers ?? []).filter((name) => !own.has(name));
       },
     },
-    standIn: (steward) => startStandIn(topology, paths, steward),
+    standIn: (options) => startStandIn(topology, paths, options),
     obstacle: async () => {
       if (isInAnotherNetwork(topology, readMarker(paths)))
         return "a network has the addresses with which Docker has made it, and in two networks nodes do not find one another";

@@ -49,7 +49,7 @@ export function newWay(
   return {
     placesAtStart: null,
     obstacle: async () => null,
-    standIn: (steward) => startStandIn(topology, paths, steward),
+    standIn: (options) => startStandIn(topology, paths, options),
     foresee: async () => {},
     toTake,
     begin: async (id) => expectNewPlace(node(id), paths),
