@@ -11,6 +11,7 @@ export const SELDOM = [
   "test/docker/monitoring.test.ts",
   "test/docker/node-host.test.ts",
   "test/docker/secured.test.ts",
+  "test/docker/upgrade.test.ts",
   "test/live/alertmanager.test.ts",
   "test/live/backup-bucket.test.ts",
   "test/live/clocks.test.ts",

@@ -29,6 +29,11 @@ export function runsOther(
   });
 }
 
+/** False where one does not tell. */
+export function isOlder({ version: one }: Build, { version: other }: Build): boolean {
+  return one !== null && other !== null && one.localeCompare(other, "en", { numeric: true }) < 0;
+}
+
 /** `7.0.15`, or `7.0.15 (build d81b8ff71cfb150e)` beside another build of the same version. */
 export function buildName({ version, build }: Build, beside: Build): string {
   return version === beside.version ? `${version} (build ${build})` : `${version}`;

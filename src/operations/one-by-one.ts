@@ -15,12 +15,16 @@ import { beforeSwitchover, switchover } from "./switchover.ts";
 /**
  * Every restart is an operation of its own and looks before it acts: should one of them fail, the others serve, and a second call
  * begins anew. `signal` ends it between two nodes.
+ *
+ * @param masterMoves `last`: before its own turn. `first`: to the first data node that is done, for nodes that get an older server than it
+ *   has, and might not read what it sends
  */
 export async function oneByOne(
   ctx: Context,
   doing: string,
   nodes: readonly NodeId[],
   signal: AbortSignal,
+  masterMoves: "first" | "last" = "last",
 ): Promise<NodeId[]> {
   const due = new Set(nodes);
   const restarted: NodeId[] = [];
@@ -29,8 +33,10 @@ export async function oneByOne(
       const snapshot = await whole(ctx, doing, signal);
       const next = restartOrder(snapshot).find((id) => due.has(id));
       if (next === undefined) return restarted;
-      if (next === snapshot.master?.node) {
-        await handOver(ctx, next, signal);
+      const master = snapshot.master?.node ?? "";
+      const early = masterMoves === "first" ? snapshot.nodes.find(({ node }) => !due.has(node)) : undefined;
+      if (next === master || (early !== undefined && due.has(master))) {
+        await handOver(ctx, master, signal, early?.node ?? null);
         continue;
       }
       await restartNode(ctx, next);
@@ -47,12 +53,17 @@ export async function oneByOne(
 }
 
 /** Right after another move the Sentinels need a moment before the next one is allowed. */
-export async function handOver(ctx: Context, from: NodeId, signal: AbortSignal): Promise<void> {
-  const request = { to: null, reason: `${from} is to be restarted`, by: "vedette restart" };
+export async function handOver(
+  ctx: Context,
+  from: NodeId,
+  signal: AbortSignal,
+  to: NodeId | null = null,
+): Promise<void> {
+  const request = { to, reason: `${from} is to be restarted`, by: "vedette restart" };
   const move = () => switchover(ctx, request, signal);
   // What one look allows the next may refuse: a Sentinel doubts a replica for as long as it connects to it anew.
   const attempt = async () => {
-    const isAllowed = await beforeSwitchover(ctx, null).then(
+    const isAllowed = await beforeSwitchover(ctx, to).then(
       () => true,
       () => false,
     );

@@ -1,6 +1,6 @@
-import { cpSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { upgradeVerb } from "../../src/operations/upgrade.ts";
 import { findBinary } from "../../src/runtimes/state/binaries.ts";
 import { silentAtFirst } from "../kit/late-answers.ts";
@@ -51,7 +51,7 @@ it("has every node run what is installed by now, and nobody else, while clients 
       expect.not.stringContaining(next),
     ]);
     const later = await silentAtFirst(cluster, "redis-slave-2");
-    const { plan } = await upgradeVerb.propose(later, {}, true);
+    const { plan } = await upgradeVerb.propose(later, { back: false }, true);
     expect(plan.order).toContain("redis-slave-2");
     const done = await vedetteInline(cluster.dir, "upgrade", "--json");
     expect(done, done.err).toMatchObject({ code: 0 });
@@ -75,6 +75,8 @@ it("goes back, and to programs that lie elsewhere, and the file says so from the
   });
   const back = await vedetteInline(cluster.dir, "upgrade", "--back", "--yes");
   expect(back.code, back.err).toBe(0);
+  // Older replicas are not left to a newer master: it moves after the three Sentinels and one of them.
+  expect(back.err).toMatch(/\(4 of 6\)(?:(?!5 of 6)[^])*is master now/);
   expect(readFileSync(file, "utf8")).toBe(
     `${before}programs: ${dirname(findBinary("redis-server", { PATH }))}\n`,
   );
@@ -83,10 +85,44 @@ it("goes back, and to programs that lie elsewhere, and the file says so from the
   await cluster.kill("redis-slave-1");
   expect((await vedetteInline(cluster.dir, "up", "--no-steward")).code).toBe(0);
   expect(await versions()).not.toContain(newer);
-  const installed = await vedetteInline(cluster.dir, "upgrade", "--back", "--yes");
+  // Who types it again does not know whether it has come to its end.
+  const again = await vedetteInline(cluster.dir, "upgrade", "--back", "--yes");
+  expect(again).toMatchObject({ code: 0, out: expect.stringContaining("all nodes run") });
+  const installed = await vedetteInline(
+    cluster.dir,
+    "upgrade",
+    "--to",
+    join(cluster.dir, "installed"),
+    "--yes",
+  );
   expect(installed.code, installed.err).toBe(0);
   expect(readFileSync(file, "utf8")).toBe(before);
   expect(await versions()).toEqual([newer, newer, newer]);
+});
+
+it("ends with a node that does not come back while all others serve, and goes back from there", async () => {
+  const [before, master] = [await versions(), await cluster.master()];
+  const replica = cluster.redis().find((id) => id !== master) ?? "";
+  const broken = join(cluster.dir, "broken");
+  installNextVersion(broken);
+  // As one that stumbles over the data of a node, and passes every trial without that.
+  renameSync(join(broken, "redis-server"), join(broken, "real-server"));
+  const stumbles = `case $1 in ${cluster.topology.stateDir}/*/${replica}/*) echo "1:M 01 Jan 2030 00:00:00.000 # Fatal error loading the DB: Invalid argument. Exiting."; exit 1; esac`;
+  writeFileSync(join(broken, "redis-server"), `#!/bin/sh\n${stumbles}\nexec ${broken}/real-server "$@"\n`, {
+    mode: 0o755,
+  });
+
+  const failed = await vedetteInline(cluster.dir, "upgrade", "--to", broken, "--yes");
+  expect(failed).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(`${replica}: it has ended again[^]*upgrade --back`),
+  });
+  expect(await cluster.call(master, "SET", "serves", "1")).toBe("OK");
+  const back = await vedetteInline(cluster.dir, "upgrade", "--back", "--yes");
+  expect(back.code, back.err).toBe(0);
+  expect((await cluster.settled()).master?.node).toBe(master);
+  expect(await versions()).toEqual(before);
+  expect(await doctor()).not.toContain("UPGRADE_DUE");
 });
 
 it("keeps the server that a package has replaced, for the way back", async () => {
@@ -98,4 +134,22 @@ it("keeps the server that a package has replaced, for the way back", async () =>
   const kept = (await runtime.ranBy("redis-master")) ?? "";
   expect(kept).toContain(cluster.topology.stateDir);
   expect(readFileSync(join(kept, "redis-server")).equals(readFileSync(path))).toBe(true);
+});
+
+// The directory of a Redis or Valkey of a later feature version: TEST_NEWER_REDIS=/opt/redis-8/bin make test-live ARGS=test/live/upgrade.test.ts
+const NEWER = process.env["TEST_NEWER_REDIS"];
+
+describe.runIf(NEWER)("another feature version", () => {
+  it("is asked for, since the way back is a backup, and takes no write with it", async () => {
+    const asked = await vedetteInline(cluster.dir, "upgrade", "--to", NEWER ?? "");
+    expect(asked).toMatchObject({ code: 2, err: expect.stringContaining("there is no verified backup") });
+    const writer = new Writer(cluster).start();
+    await writer.wroteAgain();
+    const done = await vedetteInline(cluster.dir, "upgrade", "--to", NEWER ?? "", "--yes", "--json");
+    await writer.wroteAgain();
+    await writer.stop();
+    expect(done.code, done.err).toBe(0);
+    expect(new Set(await versions())).toEqual(new Set([JSON.parse(done.out).to.version]));
+    expect(await writer.lost(true)).toEqual([]);
+  });
 });

@@ -20,7 +20,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = await openToStart(io, options);
   const screens = { plan, result, atInterrupt: () => "waits for the node under way, and restarts no other" };
   if (options.to === undefined && options.back !== true)
-    return carryOut(invocation, ctx, upgradeVerb, {}, screens);
+    return carryOut(invocation, ctx, upgradeVerb, { back: false }, screens);
   refuseBoth(options);
   const { file, text, topology } = withServer(ctx.topology, await programs(ctx, options));
   const verb: typeof upgradeVerb = {
@@ -31,7 +31,13 @@ export async function run(invocation: Invocation): Promise<number> {
       return upgradeVerb.run(...given);
     },
   };
-  return carryOut(invocation, contextOf(io, options, topology), verb, {}, screens);
+  return carryOut(
+    invocation,
+    contextOf(io, options, topology),
+    verb,
+    { back: options.back === true },
+    screens,
+  );
 }
 
 export function refuseBoth({ to, back }: Options): void {
@@ -41,14 +47,27 @@ export function refuseBoth({ to, back }: Options): void {
 /** What the file is to name: a directory of programs, or an image. Null: what is on PATH. */
 async function programs(ctx: Context, { to }: Options): Promise<string | null> {
   const { topology, runtime } = ctx;
-  if (to !== undefined) return topology.runtime === "docker" ? to : directoryOf(to);
+  if (to !== undefined)
+    return topology.runtime === "docker" ? imageOf(topology, to) : unlessOnPath(directoryOf(to));
   const before = await runtime.store.read(RAN_BEFORE);
   if (before === null)
     throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
       next: "install the old package, or put the old image back, then vedette upgrade",
     });
+  return unlessOnPath(before.by);
+}
+
+function unlessOnPath(programs: string): string | null {
   const installed = lookUp("redis-server", process.env);
-  return installed !== null && dirname(installed) === before.by ? null : before.by;
+  return installed !== null && dirname(installed) === programs ? null : programs;
+}
+
+/** As in a tag: `8`, `8.0.1`, `8.0-alpine`. */
+const VERSION = /^\d+(?:\.\d+){0,2}(?:-[\w.-]+)?$/;
+
+/** A version means that tag of the image that the topology has. */
+export function imageOf({ docker }: Topology, to: string): string {
+  return VERSION.test(to) ? `${docker.images.redis.replace(/:[^/:]+$/, "")}:${to}` : to;
 }
 
 function directoryOf(to: string): string {
@@ -57,7 +76,7 @@ function directoryOf(to: string): string {
   const directory = stat?.isDirectory() === false ? dirname(path) : path;
   if (lookUp("redis-server", { PATH: directory }) !== null) return directory;
   throw new UsageError(`upgrading to ${to}: there is no redis-server`, {
-    next: "name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to",
+    next: `${VERSION.test(to) ? "install that version, then vedette upgrade; or " : ""}name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to`,
   });
 }
 
@@ -77,8 +96,11 @@ export function withServer(
   };
 }
 
-function plan({ from, to, handsOver }: UpgradePlan): string {
-  const lines = from.map((each) => `${each.node}  ${buildName(each, to)} → ${buildName(to, each)}`);
+function plan({ from, to, away, handsOver }: UpgradePlan): string {
+  const lines = [
+    ...away.map((node) => `${node}  does not run → ${to.version}`),
+    ...from.map((each) => `${each.node}  ${buildName(each, to)} → ${buildName(to, each)}`),
+  ];
   if (handsOver !== null) lines.push(`before the turn of ${handsOver} another node takes over as master`);
   return lines.join("\n");
 }
