@@ -35,7 +35,11 @@ export const COMMANDS: readonly CommandSpec[] = [
     group: "Lifecycle",
     summary: "restart one node after the other while clients go on, or one node",
     options: [
-      ["--all-at-once", "stop everything first: for other addresses, or security switched on or off"],
+      ["--all-at-once", "stop everything first: nobody reads or writes for some seconds"],
+      [
+        "--wait <duration>",
+        "fail unless the node is in sync after so long (else: as long as it comes further)",
+      ],
       DRY_RUN,
       JSON_OPTION,
     ],
@@ -46,7 +50,10 @@ export const COMMANDS: readonly CommandSpec[] = [
     group: "Lifecycle",
     summary: "have the nodes run the Redis that is installed by now, while clients go on",
     options: [
-      ["--to <programs>", "a directory with redis-server, or an image; vedette.yaml says so from then on"],
+      [
+        "--to <programs>",
+        "a directory with redis-server, an image, or its version; vedette.yaml says so from then on",
+      ],
       ["--back", "what they ran before the last upgrade"],
       DRY_RUN,
       JSON_OPTION,

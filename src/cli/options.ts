@@ -1,3 +1,6 @@
+import { UsageError } from "../errors.ts";
+import { parseDuration } from "../topology/units.ts";
+
 /** All options of all commands, as commander names them. A command reads only those it declares. */
 export interface Options {
   file?: string;
@@ -95,4 +98,11 @@ export interface Options {
   values?: boolean;
   export?: string;
   forget?: boolean;
+}
+
+/** `--wait`: ms; null without it. @throws UsageError for what is no duration */
+export function waitMsOf({ wait }: Options): number | null {
+  const ms = wait === undefined ? null : parseDuration(wait);
+  if (wait === undefined || ms !== null) return ms;
+  throw new UsageError(`reading --wait ${wait}: it is no duration`, { next: "such as --wait 60s" });
 }

@@ -25,6 +25,8 @@ export interface RestartRequest {
   node: NodeId | null;
   /** Stops everything before anything is started: for what cannot be changed node by node. */
   allAtOnce: boolean;
+  /** How long a single node may take from its start until it is in sync: ms. Null: as long as it comes further. */
+  waitMs: number | null;
 }
 
 export interface Restarted {
@@ -45,10 +47,10 @@ export const restartVerb: Verb<RestartRequest, RestartPlan, Restarted> = {
   doing: doingOf,
   propose: (ctx, request) =>
     request.node === null ? proposeAll(ctx, request) : proposeOne(ctx, request.node),
-  run: async (ctx, { node }, plan, signal) => {
+  run: async (ctx, { node, waitMs }, plan, signal) => {
     const begun = ctx.clock.monotonic();
     const restarted =
-      node === null ? await restartAll(ctx, plan, signal) : await restartOne(ctx, node, plan, signal);
+      node === null ? await restartAll(ctx, plan, signal) : await restartOne(ctx, node, plan, waitMs, signal);
     const master = masterName(await look(ctx));
     const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
     return { restarted, master, seconds };
@@ -179,18 +181,21 @@ async function restartOne(
   ctx: Context,
   id: NodeId,
   plan: RestartPlan,
+  waitMs: number | null,
   signal: AbortSignal,
 ): Promise<NodeId[]> {
   if (plan.handsOver !== null) await handOver(ctx, id, signal);
   await restartNode(ctx, id);
+  const over = ctx.clock.monotonic() + (waitMs ?? Infinity);
   let isAlone = false;
   const [missing] = await awaitCluster(ctx, {
     missing: (snapshot) => unsettledNode(ctx.topology, snapshot, id),
     hopeless: ({ master, nodes }) => {
       const hasMaster = nodes.some(({ node, state }) => node === master?.node && state === "up");
-      return (isAlone = master?.node !== id && !hasMaster);
+      isAlone = master?.node !== id && !hasMaster;
+      return isAlone || ctx.clock.monotonic() >= over;
     },
-    patienceMs: SETTLE_DEADLINE_MS,
+    patienceMs: waitMs ?? SETTLE_DEADLINE_MS,
     signal,
     tell: true,
   });

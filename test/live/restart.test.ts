@@ -119,6 +119,20 @@ it("has another node take over before a master is restarted, and returns when it
   expect(await writer.lost(true)).toEqual([]);
 });
 
+it("fails for a node that is not in sync within the time that it was given", async () => {
+  await cluster.settled();
+  const master = await cluster.master();
+  const replica = cluster.redis().find((id) => id !== master) ?? "";
+  const user = cluster.topology.security.auth === "acl" ? "replication" : "default";
+  await cluster.call(master, "ACL", "SETUSER", user, "-psync", "-sync");
+  const late = await vedetteInline(cluster.dir, "restart", replica, "--wait", "1s");
+  await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync");
+  expect(late).toMatchObject({ code: 1, err: expect.stringContaining("it runs again, but") });
+  expect(late.err).not.toContain("waiting:"); // which it says after ten seconds
+  expect(await vedetteInline(cluster.dir, "restart", "--wait", "1s")).toMatchObject({ code: 2 });
+  await cluster.settled();
+});
+
 it("is refused while a node is down, and touches nothing", async () => {
   await cluster.settled();
   const master = await cluster.master();

@@ -2,20 +2,19 @@ import { findings } from "../../cluster/findings.ts";
 import { isHealthy } from "../../cluster/finding.ts";
 import { healthChecks, type HealthCheck } from "../../cluster/health.ts";
 import { until } from "../../clock.ts";
-import { UsageError } from "../../errors.ts";
 import type { Context } from "../../operations/context.ts";
 import { look } from "../../operations/look.ts";
 import { askWrites, servingChecks } from "../../operations/inspect/writes.ts";
-import { parseDuration } from "../../topology/units.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
 import { openAtEachLook } from "../open.ts";
+import { waitMsOf } from "../options.ts";
 import { printHealth } from "../print/health.ts";
 
 const EVERY_MS = 500;
 
 export async function run({ io, options }: Invocation): Promise<number> {
-  const waitMs = options.wait === undefined ? 0 : lengthOf(options.wait);
+  const waitMs = waitMsOf(options) ?? 0;
   const again = openAtEachLook(io, options);
   const check = async () => (options.serving === true ? serving : whole)(await again());
   let found = await check();
@@ -44,10 +43,4 @@ async function serving(ctx: Context): Promise<Health> {
   const snapshot = await look(ctx);
   const checks = servingChecks(snapshot, await askWrites(ctx, snapshot));
   return { cluster: ctx.topology.name, healthy: checks.every(({ ok }) => ok), checks };
-}
-
-function lengthOf(text: string): number {
-  const ms = parseDuration(text);
-  if (ms !== null) return ms;
-  throw new UsageError(`reading --wait ${text}: it is no duration`, { next: "such as --wait 60s" });
 }

@@ -4,6 +4,7 @@ import type { RestartPlan } from "../../operations/plans/plan-restart.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { openToStart } from "../open.ts";
+import { waitMsOf } from "../options.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
@@ -11,8 +12,13 @@ export async function run(invocation: Invocation): Promise<number> {
     throw new UsageError("reading the command line: --all-at-once restarts every node", {
       next: `leave it out to restart ${args[0]} alone`,
     });
+  const waitMs = waitMsOf(options);
+  if (args.length === 0 && waitMs !== null)
+    throw new UsageError("reading the command line: --wait is for the restart of one node", {
+      next: "name it, or leave --wait out: each node is waited for as long as it comes further",
+    });
   const ctx = await openToStart(io, options);
-  const request = { node: args[0] ?? null, allAtOnce: options.allAtOnce === true };
+  const request = { node: args[0] ?? null, allAtOnce: options.allAtOnce === true, waitMs };
   return carryOut(invocation, ctx, restartVerb, request, {
     plan,
     result,
