@@ -1,24 +1,10 @@
 import prettyMs from "pretty-ms";
-import * as z from "zod";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import { askWrites, type Writes } from "../operations/inspect/writes.ts";
-import type { Note } from "../runtimes/cluster-store.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
-
-/** A time without writes that goes on: wall clock ms. */
-interface Outage {
-  since: number;
-  /** When it was last seen to be so. */
-  seenAt: number;
-}
-
-/** Kept while it goes on: a steward that finds it here knows until when its predecessor saw it. */
-const OUTAGE: Note<Outage> = {
-  name: "run/outage",
-  shape: z.object({ since: z.number(), seenAt: z.number() }),
-};
+import { OUTAGE, type Outage } from "../runtimes/notes.ts";
 
 /** Nobody who was away for longer says that it was one and the same: ms. */
 const AWAY_MS = 60_000;

@@ -119,6 +119,7 @@ it("counts a time in which the master lived and took no writes", async () => {
   const [master, begun] = [await shared().master(), Date.now()];
   await shared().call(master, "CLIENT", "PAUSE", "60000", "WRITE");
   expect(await isNoted("writes-stopped")).toBe(true);
+  expect((await vedetteInline(shared().dir, "status")).out).toMatch(/NO WRITES for \d/);
   await shared().call(master, "CLIENT", "UNPAUSE");
   expect(await isNoted("writes-again")).toBe(true);
   const { out } = await vedetteInline(shared().dir, "report", "--json");

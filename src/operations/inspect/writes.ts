@@ -5,6 +5,7 @@ import { isGuest } from "../../cluster/guest.ts";
 import type { HealthCheck } from "../../cluster/health.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { whyNoMaster } from "../../cluster/view.ts";
+import { OUTAGE } from "../../runtimes/notes.ts";
 import { findNode, type NodeId } from "../../topology/model.ts";
 import { withGuest, type Context } from "../context.ts";
 
@@ -14,7 +15,7 @@ export interface Writes {
   ok: boolean | null;
   /** Why not, as a clause. */
   reason: string | null;
-  /** Since when the master is down: wall clock ms; null where nobody has noted it. */
+  /** Since when: wall clock ms; null where nobody has noted it. */
   since: number | null;
   /** How long the master took to answer: ms; null where it did not. */
   tookMs: number | null;
@@ -71,11 +72,26 @@ export async function askWrites(ctx: Context, snapshot: Snapshot): Promise<Write
   if ("replies" in answer) return { ok: true, reason: null, since: null, tookMs: clock.monotonic() - begun };
   const said = answer.error.reply;
   if (said === null)
-    return { ok: false, reason: `the master ${id} does not answer`, since: null, tookMs: null };
+    return {
+      ok: false,
+      reason: `the master ${id} does not answer`,
+      since: await stoppedSince(ctx, snapshot),
+      tookMs: null,
+    };
   const why = REFUSALS[said];
   if (why === undefined)
     return { ok: null, reason: "the master does not let us ask", since: null, tookMs: null };
-  return { ok: false, reason: `the master ${id} refuses them: ${why}`, since: null, tookMs: null };
+  return {
+    ok: false,
+    reason: `the master ${id} refuses them: ${why}`,
+    since: await stoppedSince(ctx, snapshot),
+    tookMs: null,
+  };
+}
+
+/** As the steward has noted it; without one nobody would have noted the end. */
+async function stoppedSince({ runtime }: Context, { steward }: Snapshot): Promise<number | null> {
+  return steward.running ? ((await runtime.store.read(OUTAGE))?.since ?? null) : null;
 }
 
 async function downSince({ runtime }: Context, id: NodeId): Promise<number | null> {
