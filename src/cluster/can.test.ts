@@ -179,6 +179,12 @@ describe("can reset", () => {
     expect(reset(two.sentinelDown("redis-sentinel-3"))).toContain("redis-sentinel-3 is not well");
   });
 
+  it("allows it where there is no quorum because Sentinels that are gone still count", () => {
+    const built = () => cluster().master("redis-master").replica("redis-slave-1");
+    expect(reset(built().sentinels(3, { quorumOk: false, otherSentinels: 5 }))).toBeNull();
+    expect(reset(built().sentinels(3, { quorumOk: false }))).toContain("cannot reach a quorum");
+  });
+
   it("refuses it during a failover and without a quorum", () => {
     const built = () => cluster().master("redis-master").replica("redis-slave-1");
     expect(reset(built().sentinels(3, { flags: ["master", "failover_in_progress"] }))).toContain("under way");

@@ -16,6 +16,7 @@ import {
   oneMaster,
   ours,
   quorum,
+  quorumButForTheGone,
   sentinelsListen,
   source,
   writable,
@@ -76,7 +77,15 @@ const CONDITIONS: Record<
   flushAll: [noOtherOperation, namedMasterUp, oneMaster, writable, noFailover],
   benchmark: [noOtherOperation, namedMasterUp, oneMaster, writable, noFailover],
   pause: [noOtherOperation, sentinelsListen, masterUpUnlessPaused, noFailover],
-  reset: [noOtherOperation, notPaused, quorum, namedMasterUp, oneMaster, noFailover, nobodyMissing],
+  reset: [
+    noOtherOperation,
+    notPaused,
+    quorumButForTheGone,
+    namedMasterUp,
+    oneMaster,
+    noFailover,
+    nobodyMissing,
+  ],
 };
 
 const ABOUT_NODE: Record<Extract<Intent, { node: NodeId }>["operation"], (node: NodeId) => Condition[]> = {

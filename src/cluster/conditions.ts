@@ -5,7 +5,7 @@ import { judgeElsewhere } from "./judge/foreign.ts";
 import { forbid, judgeForeignReplicas } from "./judge/foreign-replicas.ts";
 import { judgeRestore } from "./judge/restore.ts";
 import type { Refusal } from "./refusal.ts";
-import type { RedisSeen } from "./snapshot.ts";
+import type { RedisSeen, SentinelSeen } from "./snapshot.ts";
 import { rivals } from "./stale.ts";
 import { isFull } from "./trouble.ts";
 import { listed, type View } from "./view.ts";
@@ -104,6 +104,14 @@ export function quorum({ snapshot }: View): Refusal | null {
       ? `${reachable} of ${snapshot.sentinels.length} Sentinels answer and ${needed} must agree on a failover`
       : `${refusing.node} cannot reach a quorum: ${refusing.quorumMessage ?? "no reason given"}`;
   return { reason, next: "vedette up, then vedette health" };
+}
+
+/** Sentinels that are gone count as voters until they are forgotten: as many as ours, and there is no majority, which a reset alone mends. */
+export function quorumButForTheGone(view: View): Refusal | null {
+  const { quorum: own, sentinels } = view.snapshot;
+  const countsOthers = ({ quorumOk, otherSentinels }: SentinelSeen) =>
+    quorumOk !== false || (otherSentinels ?? 0) >= sentinels.length;
+  return own.reachable >= own.needed && sentinels.every(countsOthers) ? null : quorum(view);
 }
 
 export function namedMasterUp({ snapshot, master }: View): Refusal | null {

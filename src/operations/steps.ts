@@ -13,7 +13,9 @@ export type Condition =
   /** Every Sentinel answers. */
   | "sentinels-answer"
   /** One master that takes writes, every replica linked and promotable, every Sentinel knows and agrees. */
-  | "settled";
+  | "settled"
+  /** The same, but that a Sentinel may see no quorum: one that is yet to be reset counts those who are gone. */
+  | "rediscovered";
 
 /**
  * Every change of the world, as data: planned by pure functions, shown, journaled, and run by one runner.
@@ -91,7 +93,7 @@ export type StepOf<K extends StepKind> = Extract<Step, { do: K }>;
  * before the data nodes have been started: those are nobody else's to start then.
  */
 export function onlyWaits(step: Step): boolean {
-  if (step.do === "await") return step.condition === "settled";
+  if (step.do === "await") return step.condition !== "sentinels-answer";
   return ["rest", "await-started", "await-synced", "await-companions"].includes(step.do);
 }
 
@@ -223,7 +225,7 @@ export function sentence(step: Step): string {
     case "restore-settings":
       return "give every node its own settings back";
     case "await":
-      return step.condition === "settled"
+      return step.condition !== "sentinels-answer"
         ? "wait until every replica is in sync and all Sentinels agree"
         : "wait until every Sentinel answers";
     case "delete":

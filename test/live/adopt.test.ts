@@ -1,5 +1,7 @@
 import { once } from "node:events";
-import { afterEach, expect, it } from "vitest";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import { OPEN } from "../../src/redis/access.ts";
 import { connect } from "../../src/redis/client.ts";
@@ -252,3 +254,40 @@ seldom("an old server that was stopped is forgotten by all, and by the Sentinels
     expect(await sentinel.call("SENTINEL", "MASTERS").finally(() => sentinel.close())).toEqual([]);
   }
 });
+
+seldom(
+  "a cluster of ours moves into another one while its clients write, and is needed no more",
+  async () => {
+    const from = await LiveCluster.started(OPEN_DOORS, { steward: true });
+    onTestFinished(() => from.destroy());
+    const sameName = (dir: string) => {
+      const file = join(dir, "vedette.yaml");
+      writeFileSync(file, readFileSync(file, "utf8").replace(/^name: .*/, `name: ${from.topology.name}`));
+    };
+    const to = (cluster = await LiveCluster.create(OPEN_DOORS, 10, "local", sameName));
+    await to.up({ steward: true });
+    const type = async (dir: string, ...args: string[]) => {
+      const done = await vedetteInline(dir, ...args, "--yes");
+      expect(done.code, done.err).toBe(0);
+    };
+    const [{ host, port }] = from.topology.redis.nodes;
+    const writer = new Writer(from).start(); // it knows the old Sentinels alone
+    try {
+      await writer.wroteAgain();
+      // As docs/runbooks/replace-a-machine.md has it.
+      await type(to.dir, "adopt", `${host}:${port}`);
+      for (const replica of from.redis().slice(1)) await type(from.dir, "stop", replica);
+      await type(to.dir, "switchover");
+      await writer.wroteAgain();
+    } finally {
+      await writer.stop();
+    }
+    await type(from.dir, "down");
+    await to.eventually("three of six are no majority", ({ sentinels }) =>
+      sentinels.every(({ quorumOk }) => quorumOk === false),
+    );
+    await type(to.dir, "adopt", "--finish");
+    await to.settled();
+    expect(await writer.lost(true, to)).toEqual([]);
+  },
+);

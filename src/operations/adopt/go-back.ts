@@ -139,7 +139,8 @@ export async function finish(ctx: Context, typed: Login): Promise<null> {
   await assertGone(ctx, guest);
   await dismissSentinels(ctx, guest, await loginOf(ctx, typed));
   // Last, for a reset may be refused: then the same command goes on.
-  await reset(ctx, { all: false });
+  // Each as soon as the one before knows all again: until then old Sentinels that are gone may leave no majority for a failover.
+  await reset(ctx, { all: false, spacingMs: 0 });
   await forgetServer(ctx);
   return null;
 }

@@ -80,7 +80,7 @@ export function whyNot(
   if (isLoopback(topology.redis.nodes[0].host) && !isLoopback(server.host))
     return {
       reason: "the nodes are on the loopback address, where it could not reach them",
-      next: "give them the machine's address in vedette.yaml: redis.host",
+      next: "put the machine's address into vedette.yaml (bind, announce), vedette up, and this again",
     };
   return null;
 }

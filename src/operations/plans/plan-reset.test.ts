@@ -45,7 +45,7 @@ describe("a reset", () => {
     const steps = planReset(["s1", "s2"], RESET_SPACING_MS);
     expect(steps).toMatchObject([
       { do: "reset-sentinel", node: "s1" },
-      { do: "await", condition: "settled" },
+      { do: "await", condition: "rediscovered" },
       { do: "rest", ms: 30_000 },
       { do: "reset-sentinel", node: "s2" },
       { do: "await", condition: "settled" },

@@ -38,6 +38,10 @@ export function planReset(nodes: readonly NodeId[], spacingMs: number): Step[] {
   return nodes.flatMap((node, i): Step[] => [
     ...(i > 0 && spacingMs > 0 ? [{ do: "rest", ms: spacingMs } as const] : []),
     { do: "reset-sentinel", node },
-    { do: "await", condition: "settled", patienceMs: REDISCOVERY_DEADLINE_MS },
+    {
+      do: "await",
+      condition: i < nodes.length - 1 ? "rediscovered" : "settled",
+      patienceMs: REDISCOVERY_DEADLINE_MS,
+    },
   ]);
 }

@@ -40,6 +40,10 @@ export async function waitFor(ctx: Context, condition: Condition, patienceMs: nu
 
 function missingFor(ctx: Context, condition: Condition, snapshot: Snapshot): string[] {
   if (condition === "settled") return unsettled(ctx.topology, snapshot);
+  if (condition === "rediscovered") {
+    const sentinels = snapshot.sentinels.map((each) => ({ ...each, quorumOk: null }));
+    return unsettled(ctx.topology, { ...snapshot, sentinels });
+  }
   const silent = snapshot.sentinels.filter((each) => !each.up);
   return silent.map((each) => `${each.node}: ${each.reason ?? "no answer"}`);
 }
