@@ -15,6 +15,10 @@ const VALUES = ["--set", "replica.replicas=2,replica.persistence.size=1Gi", "--w
 beforeAll(() => cluster.create("redis: { replicas: 2 }\n"));
 afterAll(() => cluster.destroy());
 
+it("Helm finds no fault with it", async () => {
+  expect(await cluster.helm("lint", "--strict", "./chart")).toContain("0 chart(s) failed");
+});
+
 it("a release of the version before is upgraded while clients write", async () => {
   const before = await versionBefore();
   await cluster.apply(
@@ -54,6 +58,7 @@ it("a release of the chart is a cluster like any other, but for who changes its 
     code: 1,
     err: expect.stringMatching(/release of Helm[^]*helm upgrade/),
   });
+  expect(vedette(dir, "down")).toMatchObject({ code: 1, err: expect.stringContaining("helm uninstall") });
   await cluster.vedette("flush-all", "--yes");
   await takeOver();
   await cluster.helm("uninstall", "cache");

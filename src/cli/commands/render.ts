@@ -13,12 +13,19 @@ import { readSecrets } from "../../runtimes/state/secrets.ts";
 import { assertOwnState } from "../../runtimes/state/state-dir.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
+import { notThere } from "../kubernetes/in-pod.ts";
 import { openTopology } from "../open.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
   const { topology } = openTopology(options);
   if (topology.runtime === "kubernetes") {
+    if (options.out !== undefined) throw notThere("render --out", "it prints one file: vedette render >FILE");
     io.out(await manifestOf(topology, options.program === true));
+    const secret = topology.security.tls?.secret;
+    if (secret !== undefined && secret.from !== "user" && options.program !== true)
+      io.note(
+        `pods wait for the Secret ${secret.name}, which vedette up alone makes: name one of yours in kubernetes.tlsSecret`,
+      );
     return 0;
   }
   if (options.program === true)

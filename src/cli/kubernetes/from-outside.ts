@@ -1,12 +1,13 @@
 import { requireNode } from "../../operations/context.ts";
+import type { Question } from "../../operations/verb.ts";
 import { POD_STATE } from "../../render/kubernetes/places.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
 import { remove, replacePods, scaleDown } from "../../runtimes/kubernetes/deploy.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
-import { agreed, type Io } from "../io.ts";
+import { agreed, json, type Io } from "../io.ts";
 import { openInBrowser } from "../open-in-browser.ts";
 import { untilInterrupted } from "../until-interrupted.ts";
-import { inPod, inPodOf, podOf, type FromOutside } from "./in-pod.ts";
+import { inPod, inPodOf, notThere, podOf, saidInPod, type FromOutside } from "./in-pod.ts";
 import { up, upgrade, WHOLE_WITHIN } from "./up.ts";
 
 /**
@@ -17,8 +18,7 @@ import { up, upgrade, WHOLE_WITHIN } from "./up.ts";
  */
 export async function fromOutside(outside: FromOutside, typed: readonly string[]): Promise<number> {
   const own = withoutPlace(typed);
-  const [command, ...names] = own.filter((word) => !word.startsWith("-"));
-  switch (command) {
+  switch (own.find((word) => !word.startsWith("-"))) {
     case "up":
       return up(outside);
     case "down":
@@ -26,7 +26,7 @@ export async function fromOutside(outside: FromOutside, typed: readonly string[]
     case "clean":
       return clean(outside);
     case "restart":
-      return restart(outside, names);
+      return restart(outside, own);
     case "console":
       return page(outside);
     case "adopt":
@@ -38,17 +38,33 @@ export async function fromOutside(outside: FromOutside, typed: readonly string[]
   }
 }
 
-async function restart({ io, topology, options }: FromOutside, names: readonly string[]): Promise<number> {
-  const nodes = names.map((name) => requireNode(topology, name).id);
-  const what = nodes.length === 0 ? "all pods, one after the other" : nodes.join(", ");
-  if (options.dryRun === true) return said(io, `replaces ${what}; a master hands over first`);
+/** The verb in the steward's pod says whether it may be done now, and what to ask; Kubernetes does it, so that pods are made anew, too. */
+async function restart(outside: FromOutside, typed: readonly string[]): Promise<number> {
+  const { io, topology, options } = outside;
+  if (options.allAtOnce === true) throw notThere("restart --all-at-once", "vedette down, then vedette up");
+  const words = typed.filter((word, at) => !word.startsWith("-") && typed[at - 1] !== "--wait");
+  const nodes = words.slice(1).map((name) => requireNode(topology, name).id);
+  if (options.dryRun === true) return inPod(outside, typed);
+  const proposed = await saidInPod(topology, `restarting ${topology.name}`, ...typed, "--dry-run", "--json");
+  const { question } = JSON.parse(proposed) as { question: Question | null };
+  if (question !== null && !(await agreed(io, options.yes === true, question, topology.name))) {
+    io.note("nothing was touched");
+    return 1;
+  }
   await replacePods(topology, nodes, (line) => io.note(`  ${line} ...`));
-  return inPod({ io, topology, options }, ["health", "--wait", WHOLE_WITHIN]);
+  return inPod(outside, [
+    "health",
+    "--wait",
+    options.wait ?? WHOLE_WITHIN,
+    ...(options.json === true ? ["--json"] : []),
+  ]);
 }
 
 /** The console runs beside the steward for as long as this command does, and kubectl leads there: nobody else has a way to it. */
 async function page({ io, topology, options }: FromOutside): Promise<number> {
   const port = options.port ?? String(CONSOLE_PORT);
+  if (port === "0")
+    throw notThere("console --port 0", "name a port: it is the same here and in the steward's pod");
   const kubectl = new Kubectl(topology.kubernetes);
   const doing = `serving the console of ${topology.name}`;
   const end = new AbortController();
@@ -114,10 +130,16 @@ const WITH_LOGIN = [
 ];
 
 async function down({ io, topology, options }: FromOutside): Promise<number> {
+  if (options.force === true)
+    throw notThere("down --force", "leave it out: Kubernetes kills what does not end in time");
   if (options.dryRun === true)
     return said(io, "the pods of the steward, the Sentinels and the data nodes end; their disks stay");
+  const begun = performance.now();
   await scaleDown(topology);
-  return said(io, `${topology.name} is down; its data is on its disks. Start it again: vedette up`);
+  const [seconds, kept] = [(performance.now() - begun) / 1000, "its data is on its disks"];
+  if (options.json !== true) return said(io, `${topology.name} is down; ${kept}. Start it again: vedette up`);
+  json(io, { schema: 1, cluster: topology.name, state: "down", seconds, kept });
+  return 0;
 }
 
 async function clean({ io, topology, options }: FromOutside): Promise<number> {

@@ -1,4 +1,4 @@
-import { VedetteError } from "../../errors.ts";
+import { UsageError, VedetteError } from "../../errors.ts";
 import { GUIDE } from "../../render/kubernetes/guide.ts";
 import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
@@ -13,6 +13,11 @@ export interface FromOutside {
   io: Io;
   topology: Topology;
   options: Options;
+}
+
+/** The refusal of an option that would otherwise be passed over in silence. */
+export function notThere(typed: string, next: string): UsageError {
+  return new UsageError(`there is no \`vedette ${typed}\` on Kubernetes; nothing was touched`, { next });
 }
 
 /** What a command prints beside the steward. @throws VedetteError with its complaints when it fails */

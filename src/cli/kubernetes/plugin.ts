@@ -1,5 +1,5 @@
 import { Command, CommanderError } from "commander";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
@@ -36,7 +36,9 @@ export async function plugin(typed: readonly string[], io: Io): Promise<number> 
     .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.note(text.trimEnd()) })
     .action(async (command: string[], where: Where) => {
       if (command.length === 0) return program.outputHelp();
-      code = await forCluster(where, (file) => main(["-f", file, "--runtime", "kubernetes", ...command], io));
+      code = await forCluster(where, io, (file) =>
+        main(["-f", file, "--runtime", "kubernetes", ...command], io),
+      );
     });
   try {
     await program.parseAsync(typed, { from: "user" });
@@ -51,7 +53,7 @@ export async function plugin(typed: readonly string[], io: Io): Promise<number> 
 }
 
 /** Brings the cluster's topology file here for as long as a command takes. */
-async function forCluster(where: Where, work: (file: string) => Promise<number>): Promise<number> {
+async function forCluster(where: Where, io: Io, work: (file: string) => Promise<number>): Promise<number> {
   const { context = null, namespace = null } = where;
   const kubectl = new Kubectl({ context, namespace });
   const name = chosen(await clustersAt(kubectl), where);
@@ -61,8 +63,14 @@ async function forCluster(where: Where, work: (file: string) => Promise<number>)
   const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
   try {
     const file = join(dir, TOPOLOGY_FILE);
-    writeFileSync(file, reachedFrom(text, where));
-    return await work(file);
+    const before = reachedFrom(text, where);
+    writeFileSync(file, before);
+    const code = await work(file);
+    if (readFileSync(file, "utf8") !== before)
+      io.note(
+        `put the new docker.images.redis into the vedette.yaml of ${name} as well: its next vedette up would undo this`,
+      );
+    return code;
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

@@ -5,9 +5,9 @@ import { imagesOf, noteWayBack, type Images } from "../../runtimes/kubernetes/da
 import { replaceFile } from "../../runtimes/state/files.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { carryOut } from "../carry-out.ts";
-import { refuseBoth, withServer } from "../commands/upgrade.ts";
+import { imageOf, refuseBoth, withServer } from "../commands/upgrade.ts";
 import { json } from "../io.ts";
-import { inPod, saidInPod, type FromOutside } from "./in-pod.ts";
+import { inPod, notThere, saidInPod, type FromOutside } from "./in-pod.ts";
 
 /** Of the first start, images included. */
 export const WHOLE_WITHIN = "10m";
@@ -15,6 +15,13 @@ export const WHOLE_WITHIN = "10m";
 const SETTLED_WITHIN = "2m";
 
 export async function up({ io, topology, options }: FromOutside): Promise<number> {
+  if (typeof options.forceMaster === "string")
+    throw notThere(
+      "up --force-master",
+      `once its pods are there: vedette start ${options.forceMaster} --force-master`,
+    );
+  if (options.steward === false)
+    throw notThere("up --no-steward", "leave it out: all commands run in the steward's pod");
   if (options.dryRun === true) {
     const changes = await changesOf(topology);
     if (options.json === true) json(io, { schema: 1, cluster: topology.name, changes });
@@ -31,7 +38,9 @@ export async function up({ io, topology, options }: FromOutside): Promise<number
 async function bringUp(outside: FromOutside): Promise<boolean> {
   const { io, topology } = outside;
   const report = (line: string) => io.note(`  ${line} ...`);
-  await beforeUpgrade(topology, report);
+  const images = await imagesOf(topology);
+  await beforeUpgrade(topology, images, report);
+  await beforeShrinking(topology, images?.pods ?? 0, report);
   await deploy(topology, report, () => startStopped(topology, report));
   report("waits until all nodes take part");
   await quietly(outside, "health", "--serving", "--wait", WHOLE_WITHIN);
@@ -61,8 +70,11 @@ function quietly({ topology }: FromOutside, ...typed: string[]): Promise<boolean
  * Before pods get another image. Kubernetes replaces them from the last to the first, so with the first as master no replica is ever older
  * than its master, whose data it might not read.
  */
-async function beforeUpgrade(topology: Topology, report: (line: string) => void): Promise<void> {
-  const images = await imagesOf(topology);
+async function beforeUpgrade(
+  topology: Topology,
+  images: Images | null,
+  report: (line: string) => void,
+): Promise<void> {
   if (images?.isWhole !== true || images.now === topology.docker.images.redis) return;
   const [{ id }] = topology.redis.nodes;
   const doing = `making ${id} master before the upgrade`;
@@ -74,6 +86,24 @@ async function beforeUpgrade(topology: Topology, report: (line: string) => void)
   await noteWayBack(topology, images.now);
 }
 
+/** Pods that are too many end together, so that a master among them might hand over to one that leaves as well. */
+async function beforeShrinking(
+  topology: Topology,
+  pods: number,
+  report: (line: string) => void,
+): Promise<void> {
+  const { nodes } = topology.redis;
+  if (pods <= nodes.length) return;
+  const doing = "moving the master to a node that stays";
+  const roles = await Promise.all(
+    nodes.map(({ id }) => saidInPod(topology, doing, "connect", id, "--", "ROLE").catch(() => "")),
+  );
+  if (roles.some((role) => role.startsWith("master"))) return;
+  const { id } = nodes.find((_, at) => /\bconnected\b/.test(roles[at] ?? "")) ?? nodes[0];
+  report(`makes ${id} master, which stays`);
+  await saidInPod(topology, doing, "switchover", "--to", id, "--yes");
+}
+
 interface Upgrade {
   images: { from: string; to: string };
 }
@@ -82,11 +112,11 @@ interface Upgrade {
 const upgradeVerb: Verb<object, Upgrade, Upgrade & { healthy: boolean }, FromOutside> = {
   doing: ({ name }) => `upgrading ${name}`,
   propose: async (outside) => {
-    const { topology, options } = outside;
+    const { topology } = outside;
     const images = await imagesOf(topology);
     if (images === null)
       throw new VedetteError(`upgrading ${topology.name}: nothing runs`, { next: "vedette up starts it" });
-    const [from, to] = [images.now, options.to ?? imageMeant(outside, images)];
+    const [from, to] = [images.now, imageMeant(outside, images)];
     withServer(topology, to); // refuses what is no image's name
     const costs = [
       "an older feature version may not read what a newer one has written, so that the way back may be a backup (vedette backup)",
@@ -121,6 +151,7 @@ export function upgrade(outside: FromOutside): Promise<number> {
 }
 
 function imageMeant({ topology, options }: FromOutside, { before }: Images): string {
+  if (options.to !== undefined) return imageOf(topology, options.to);
   if (options.back !== true) return topology.docker.images.redis;
   if (before !== null) return before;
   throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {

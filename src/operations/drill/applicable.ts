@@ -35,12 +35,15 @@ const MISSING: Record<Need, (topology: Topology, place: Place) => string | null>
   network: (topology) =>
     isBridged(topology)
       ? null
-      : "only with runtime docker and a network of its own: processes of this machine have none to unplug",
+      : `only with runtime docker and a network of its own: ${topology.runtime === "kubernetes" ? "no pod is taken out of the network" : "processes of this machine have none to unplug"}`,
   "append-only": ({ redis }) =>
     redis.nodes.every((node) => node.appendOnly)
       ? null
       : "a node keeps no append-only file: what it holds ends with its process, as the topology says",
-  steward: (_, place) => (place.steward ? null : "no steward runs that could be killed"),
+  steward: ({ runtime }, place) => {
+    if (runtime === "kubernetes") return "the drill runs in the steward's pod, and would end with it";
+    return place.steward ? null : "no steward runs that could be killed";
+  },
   "small-disk": (_, place) =>
     place.smallDisk
       ? null

@@ -27,6 +27,8 @@ export interface Images {
   now: string;
   /** Before the last upgrade; null without one. */
   before: string | null;
+  /** How many data nodes there are to be. */
+  pods: number;
   /** There are pods, and all are ready and have `now`. */
   isWhole: boolean;
 }
@@ -45,6 +47,7 @@ export async function imagesOf(topology: Topology): Promise<Images | null> {
   return {
     now: set.spec?.template.spec?.containers[0]?.image ?? "",
     before: set.metadata?.annotations?.[RAN_BEFORE] ?? null,
+    pods: wanted,
     isWhole: done && wanted > 0,
   };
 }

@@ -210,6 +210,8 @@ export async function changesOf(topology: Topology): Promise<string[]> {
 export async function scaleDown(topology: Topology): Promise<void> {
   const doing = `stopping cluster ${topology.name}`;
   const kubectl = new Kubectl(topology.kubernetes);
+  const next = `helm uninstall ${topology.name} ends its pods, and leaves disks and passwords for the next helm install`;
+  refuseHelms(await dataNodes(kubectl, doing, topology), doing, next);
   const said = await kubectl.run(doing, ["get", SETS, "-o", "name", "-l", selector(topology)]);
   const sets = said.split("\n");
   if (said.trim() === "")
