@@ -3,9 +3,10 @@ import { backMsOf } from "../cluster/can-switchover.ts";
 import { unsettled } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain, VedetteError } from "../errors.ts";
-import type { NodeId } from "../topology/model.ts";
+import { parseInfo, persistenceInfo } from "../redis/info.ts";
+import type { NodeId, RedisNode } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
-import type { Context } from "./context.ts";
+import { withNode, type Context } from "./context.ts";
 import { restartNode } from "./one-node.ts";
 import { restartOrder } from "./plans/plan-restart.ts";
 import { SETTLE_DEADLINE_MS } from "./plans/plan-up.ts";
@@ -30,7 +31,8 @@ export async function oneByOne(
   const restarted: NodeId[] = [];
   try {
     for (;;) {
-      const snapshot = await whole(ctx, doing, signal);
+      let snapshot = await whole(ctx, doing, signal);
+      if (due.size > 0 && (await untilRewritten(ctx, signal))) snapshot = await whole(ctx, doing, signal);
       const next = restartOrder(snapshot).find((id) => due.has(id));
       if (next === undefined) return restarted;
       const master = snapshot.master?.node ?? "";
@@ -59,6 +61,7 @@ export async function handOver(
   signal: AbortSignal,
   to: NodeId | null = null,
 ): Promise<void> {
+  await untilRewritten(ctx, signal);
   const request = { to, reason: `${from} is to be restarted`, by: "vedette restart" };
   const move = () => switchover(ctx, request, signal);
   // What one look allows the next may refuse: a Sentinel doubts a replica for as long as it connects to it anew.
@@ -78,6 +81,33 @@ export async function handOver(
   const patience = { deadlineMs: backMsOf(ctx.topology), everyMs: 500, clock: ctx.clock, signal };
   const { promoted } = (await until(attempt, patience)) ?? (await move());
   ctx.report(`${promoted} is master now, in the place of ${from}`);
+}
+
+/** Enough for some gigabytes; a node that is always at it must not keep all others from their turn: ms. */
+const REWRITE_MS = 120_000;
+
+/**
+ * A node that was restarted copies all data, and then writes its append-only file anew (restartAOFAfterSYNC). Until then that copy is on no
+ * disk; and Sentinels that share the disk wait for it in each step of a failover (sentinelFlushConfig), and all clients with them.
+ * Returns whether it has waited.
+ */
+async function untilRewritten(ctx: Context, signal: AbortSignal): Promise<boolean> {
+  const rewrites = (node: RedisNode) =>
+    withNode(ctx, node, async (redis) => {
+      const info = persistenceInfo(parseInfo(String(await redis.call("INFO", "persistence"))));
+      return info.aofRewriteInProgress === true || info.aofRewriteScheduled === true;
+    }).catch(() => false); // whether one that does not answer stands in the way is for the step itself to say
+  const over = ctx.clock.monotonic() + REWRITE_MS;
+  let waited = false;
+  for (const node of ctx.topology.redis.nodes) {
+    if (!(await rewrites(node))) continue;
+    waited = true;
+    ctx.report(`waiting: ${node.id} writes its append-only file anew`);
+    const deadlineMs = Math.max(0, over - ctx.clock.monotonic());
+    await until(async () => !(await rewrites(node)), { deadlineMs, everyMs: 100, clock: ctx.clock, signal });
+  }
+  signal.throwIfAborted();
+  return waited;
 }
 
 /** Waits until the cluster would survive the loss of any node. */

@@ -119,6 +119,25 @@ it("has another node take over before a master is restarted, and returns when it
   expect(await writer.lost(true)).toEqual([]);
 });
 
+it("hands the master over once no node writes its append-only file anew", async () => {
+  await cluster.settled();
+  await cluster.write("slow", "1");
+  const master = await cluster.master();
+  const replica = cluster.redis().find((id) => id !== master) ?? "";
+  await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "60000000");
+  await cluster.call(replica, "BGREWRITEAOF");
+  const said: string[] = [];
+  const report = (line: string) => void said.push(line);
+  const handedOver = handOver({ ...cluster.ctx, report }, master, new AbortController().signal);
+  await expect
+    .poll(() => said, { timeout: 20_000 })
+    .toEqual([`waiting: ${replica} writes its append-only file anew`]);
+  await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "0", "appendonly", "no"); // which ends the rewrite
+  await cluster.call(replica, "CONFIG", "SET", "appendonly", "yes");
+  await handedOver;
+  expect(await cluster.master()).not.toBe(master);
+});
+
 it("fails for a node that is not in sync within the time that it was given", async () => {
   await cluster.settled();
   const master = await cluster.master();
