@@ -35,10 +35,11 @@ it("logs and the doctor answer, and what cannot be done there says so", async ()
 
 it("no node is restarted beside one that was stopped; the master is, without a lost write", async () => {
   const master = await cluster.master();
+  expect(await cluster.vedette("restart", "--dry-run")).toContain(`before the turn of ${master}`);
   const replica = master === "redis-1" ? "redis-2" : "redis-1";
   await cluster.vedette("stop", replica);
   const refused = vedette(cluster.dir, "restart", "--yes");
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
+  expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(`${replica}.*nothing was touched`) });
   await cluster.vedette("start", replica);
   await cluster.whole();
   expect((await writingBeside(cluster, () => cluster.vedette("restart", master))).lost).toBe(0);

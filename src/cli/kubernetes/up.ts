@@ -39,7 +39,7 @@ async function bringUp(outside: FromOutside): Promise<boolean> {
   const { io, topology } = outside;
   const report = (line: string) => io.note(`  ${line} ...`);
   const images = await imagesOf(topology);
-  await beforeUpgrade(topology, images, report);
+  await beforeUpgrade(outside, images, report);
   await beforeShrinking(topology, images?.pods ?? 0, report);
   await deploy(topology, report, () => startStopped(topology, report));
   report("waits until all nodes take part");
@@ -71,7 +71,7 @@ function quietly({ topology }: FromOutside, ...typed: string[]): Promise<boolean
  * than its master, whose data it might not read.
  */
 async function beforeUpgrade(
-  topology: Topology,
+  { topology, options }: FromOutside,
   images: Images | null,
   report: (line: string) => void,
 ): Promise<void> {
@@ -83,7 +83,7 @@ async function beforeUpgrade(
     report(`makes ${id} master, whose pod is the last to be replaced`);
     await saidInPod(topology, doing, "switchover", "--to", id, "--yes");
   }
-  await noteWayBack(topology, images.now);
+  if (options.back !== true) await noteWayBack(topology, images.now);
 }
 
 /** Pods that are too many end together, so that a master among them might hand over to one that leaves as well. */
