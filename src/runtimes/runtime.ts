@@ -75,7 +75,7 @@ export interface NewWay {
   obstacle(): Promise<string | null>;
   /** Has another `up` with these options go on should this process end, in whatever way, before it has dismissed that. */
   standIn(options: { steward: boolean; finish?: boolean }): StandIn;
-  /** Reads ahead what `toTake` tells, where that takes long: later each moment counts. */
+  /** Reads ahead what `toTake` tells: later each moment counts. */
   foresee(nodes: readonly NodeId[]): Promise<void>;
   toTake(node: NodeId): Promise<ToTake>;
   /** Before a node is told of a master's new address: so that it does not take that for a failover at its next start. */

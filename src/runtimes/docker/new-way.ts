@@ -1,10 +1,10 @@
 import { INSIDE_TLS } from "../../topology/container-view.ts";
 import { networkName } from "../../topology/docker.ts";
-import { allNodes, isBridged, type NodeId, type Topology } from "../../topology/model.ts";
-import type { NewWay, PlacesAtStart, ToTake } from "../runtime.ts";
+import { allNodes, isBridged, type Topology } from "../../topology/model.ts";
+import type { NewWay, PlacesAtStart } from "../runtime.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { readMarker, type StateMarker } from "../state/state-dir.ts";
-import { startStandIn } from "../state/stand-in.ts";
+import { foreseeing, startStandIn } from "../state/new-way.ts";
 import type { ContainerTable } from "./container-table.ts";
 import type { Engine } from "./engine.ts";
 import { inspectNetwork } from "./network.ts";
@@ -28,7 +28,6 @@ export function dockerNewWay(
   { toTake, took, done, at }: Pick<NewWay, "toTake" | "took" | "done"> & Pick<PlacesAtStart, "at">,
 ): NewWay {
   const { engine, topology, paths, table, project } = place;
-  let foreseen = new Map<NodeId, ToTake>();
   return {
     placesAtStart: {
       at,
@@ -50,11 +49,7 @@ export function dockerNewWay(
         ? null
         : `an earlier version made the container of ${bare.node}, without a place for passwords and certificates`;
     },
-    foresee: async (ids) => {
-      const each = ids.map(async (id) => [id, await toTake(id)] as const);
-      foreseen = new Map(await Promise.all(each));
-    },
-    toTake: async (id) => foreseen.get(id) ?? toTake(id),
+    ...foreseeing(toTake),
     begin: async () => project.writeSecrets(),
     took,
     done: async () => {

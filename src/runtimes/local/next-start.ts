@@ -7,7 +7,7 @@ import type { Secrets } from "../secrets.ts";
 import { findBinaries, withPrograms } from "../state/binaries.ts";
 import { replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { startStandIn } from "../state/stand-in.ts";
+import { foreseeing, startStandIn } from "../state/new-way.ts";
 import { startEnv } from "./start-env.ts";
 import { installScript } from "./spawn-claimed.ts";
 import { expectNewPlace, markTaken } from "./working-copy.ts";
@@ -50,8 +50,7 @@ export function newWay(
     placesAtStart: null,
     obstacle: async () => null,
     standIn: (options) => startStandIn(topology, paths, options),
-    foresee: async () => {},
-    toTake,
+    ...foreseeing(toTake),
     begin: async (id) => expectNewPlace(node(id), paths),
     took: async (id, changes) => {
       markTaken(topology, node(id), paths, changes);

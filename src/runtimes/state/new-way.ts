@@ -1,11 +1,25 @@
 import { closeSync, openSync } from "node:fs";
-import type { Topology } from "../../topology/model.ts";
-import type { NewWay, StandIn } from "../runtime.ts";
+import type { NodeId, Topology } from "../../topology/model.ts";
+import type { NewWay, StandIn, ToTake } from "../runtime.ts";
 import { spawnDetached } from "./detached-process.ts";
 import { stewardEnvironment } from "./environment.ts";
 import { makeDir } from "./files.ts";
 import { packageFile } from "./package-root.ts";
 import type { StatePaths } from "./paths.ts";
+
+// What all runtimes have in common of a `NewWay`.
+
+/** Rendering what four nodes are to take is a tenth of a second, and reading it out of containers more: none in which Sentinels are to rest. */
+export function foreseeing(toTake: NewWay["toTake"]): Pick<NewWay, "foresee" | "toTake"> {
+  let foreseen = new Map<NodeId, ToTake>();
+  return {
+    foresee: async (ids) => {
+      const each = ids.map(async (id) => [id, await toTake(id)] as const);
+      foreseen = new Map(await Promise.all(each));
+    },
+    toTake: async (id) => foreseen.get(id) ?? toTake(id),
+  };
+}
 
 /** A line dismisses it. A pipe ends without one however its writer does, which no handler of signals would see of SIGKILL. */
 const UNLESS_DISMISSED = 'read -r _ || exec "$@"';
