@@ -61,10 +61,16 @@ stopped=$node_dir/stopped
 is_ready=$node_dir/ready
 leaving=$node_dir/leaving
 
+# remind PID: tells a server to end until it has. It refuses while it writes its first append-only file, as after each full copy, and does not
+# come back to it (finishShutdown).
+remind() {
+  while kill -TERM "$1" 2>/dev/null; do sleep 1; done
+}
+
 serve() {
   ending='' server=''
   rm -f "$leaving"
-  trap 'ending=yes; [ -z "$server" ] || kill -TERM "$server"' TERM INT
+  trap 'ending=yes; [ -z "$server" ] || { remind "$server" & }' TERM INT
   while :; do
     while [ -e "$stopped" ] && [ -z "$ending" ]; do
       sleep 0.2 &
@@ -125,6 +131,7 @@ end() {
       return
     fi
     left=$((left - 1))
+    [ $((left % 10)) -ne 1 ] || kill "-$1" "$pid" 2>/dev/null # as `remind` does
     if now=$(ls -l "${DATA_DIR:-}"/temp-* 2>/dev/null) && [ "$now" != "$saved" ]; then saved=$now left=$(($2 * 10)); fi
     sleep 0.1
   done

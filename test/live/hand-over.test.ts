@@ -99,6 +99,40 @@ it("outlives a node that was stopped, and ends with one that has died", async ()
   expect(await ended).toEqual([137, null]);
 });
 
+it.each(["vedette stop", "Kubernetes"])(
+  "ends a node for %s that refuses at first, while it writes its first append-only file",
+  async (by) => {
+    await cluster.call(await cluster.master(), "FLUSHALL"); // each key takes its time below
+    await cluster.write("slow", "1");
+    const master = await cluster.master();
+    const node = cluster.redis().find((each) => each !== master) ?? "";
+    const dir = cluster.runtime.paths.redis(node);
+    await cluster.runtime.stop(node, "graceful", 20_000);
+    await rm(`${dir}/stopped`, { force: true });
+    const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: "ignore" });
+    const ended = once(pod, "exit");
+    await cluster.settled();
+    await cluster.call(
+      node,
+      "CONFIG",
+      "SET",
+      "appendonly",
+      "no",
+      "save",
+      "",
+      "rdb-key-save-delay",
+      "1500000",
+    );
+    await cluster.call(node, "CONFIG", "SET", "appendonly", "yes");
+    if (by === "vedette stop") {
+      const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "end", "TERM", "20"]);
+      expect(stdout).toBe("gone\n");
+    }
+    pod.kill("SIGTERM");
+    expect(await ended).toEqual([0, null]);
+  },
+);
+
 it("has a master that is cut off refuse writes, and take them again when it still is master", async () => {
   const master = await cluster.master();
   const others = [...cluster.redis().filter((node) => node !== master), ...cluster.sentinels().slice(1)];
