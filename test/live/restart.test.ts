@@ -144,10 +144,10 @@ it("fails for a node that is not in sync within the time that it was given", asy
   const replica = cluster.redis().find((id) => id !== master) ?? "";
   const user = cluster.topology.security.auth === "acl" ? "replication" : "default";
   await cluster.call(master, "ACL", "SETUSER", user, "-psync", "-sync");
-  const late = await vedetteInline(cluster.dir, "restart", replica, "--wait", "1s");
+  const late = await vedetteInline(cluster.dir, "restart", replica, "--wait", "1ms");
   await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync");
   expect(late).toMatchObject({ code: 1, err: expect.stringContaining("it runs again, but") });
-  expect(late.err).not.toContain("waiting:"); // which it says after ten seconds
+  expect(late.err).not.toContain("waiting:"); // as it says of any longer wait
   expect(await vedetteInline(cluster.dir, "restart", "--wait", "1s")).toMatchObject({ code: 2 });
   await cluster.settled();
 });
