@@ -36,9 +36,9 @@ export async function oneByOne(
       const next = restartOrder(snapshot).find((id) => due.has(id));
       if (next === undefined) return restarted;
       const master = snapshot.master?.node ?? "";
-      const early = masterMoves === "first" ? snapshot.nodes.find(({ node }) => !due.has(node)) : undefined;
+      const early = masterMoves === "first" ? successorAmongDone(ctx, snapshot, due) : undefined;
       if (next === master || (early !== undefined && due.has(master))) {
-        await handOver(ctx, master, signal, early?.node ?? null);
+        await handOver(ctx, master, signal, early ?? null);
         continue;
       }
       await restartNode(ctx, next);
@@ -52,6 +52,17 @@ export async function oneByOne(
       next: "vedette status; once the cluster is whole, type it again",
     });
   }
+}
+
+/** One that may never be promoted is done in vain: the master stays until the next is. */
+function successorAmongDone(
+  { topology }: Context,
+  { nodes }: Snapshot,
+  due: ReadonlySet<NodeId>,
+): NodeId | undefined {
+  const mayLead = (node: NodeId) =>
+    topology.redis.nodes.some(({ id, priority }) => id === node && priority > 0);
+  return nodes.find(({ node }) => !due.has(node) && mayLead(node))?.node;
 }
 
 /** Right after another move the Sentinels need a moment before the next one is allowed. */
