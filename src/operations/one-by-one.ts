@@ -4,7 +4,7 @@ import { unsettled } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain, VedetteError } from "../errors.ts";
 import { parseInfo, persistenceInfo } from "../redis/info.ts";
-import type { NodeId, RedisNode } from "../topology/model.ts";
+import type { NodeId, RedisNode, Topology } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { withNode, type Context } from "./context.ts";
 import { restartNode } from "./one-node.ts";
@@ -36,7 +36,7 @@ export async function oneByOne(
       const next = restartOrder(snapshot).find((id) => due.has(id));
       if (next === undefined) return restarted;
       const master = snapshot.master?.node ?? "";
-      const early = masterMoves === "first" ? successorAmongDone(ctx, snapshot, due) : undefined;
+      const early = masterMoves === "first" ? successorAmongDone(ctx.topology, snapshot, due) : undefined;
       if (next === master || (early !== undefined && due.has(master))) {
         await handOver(ctx, master, signal, early ?? null);
         continue;
@@ -55,8 +55,8 @@ export async function oneByOne(
 }
 
 /** One that may never be promoted is done in vain: the master stays until the next is. */
-function successorAmongDone(
-  { topology }: Context,
+export function successorAmongDone(
+  topology: Topology,
   { nodes }: Snapshot,
   due: ReadonlySet<NodeId>,
 ): NodeId | undefined {
@@ -115,7 +115,9 @@ async function untilRewritten(ctx: Context, signal: AbortSignal): Promise<boolea
     waited = true;
     ctx.report(`waiting: ${node.id} writes its append-only file anew`);
     const deadlineMs = Math.max(0, over - ctx.clock.monotonic());
-    await until(async () => !(await rewrites(node)), { deadlineMs, everyMs: 100, clock: ctx.clock, signal });
+    const patience = { deadlineMs, everyMs: 100, clock: ctx.clock, signal };
+    if ((await until(async () => !(await rewrites(node)), patience)) === null && !signal.aborted)
+      ctx.report(`${node.id} is still at it; going on, though a hand-over may take longer for that`);
   }
   signal.throwIfAborted();
   return waited;

@@ -69,10 +69,9 @@ export type Step =
   | { do: "retire-passwords"; node: NodeId; users: User[] }
   | { do: "settle-configuration"; node: NodeId }
   | { do: "begin-new-way"; oldWay: OldWay | null }
-  | { do: "stop-briefly"; nodes: NodeId[]; deadlineMs: number }
+  /** `together`: data nodes in turns, where one is to have the port of another. `deadlineMs`: for the end of those that rest. */
+  | { do: "go-over"; resting: NodeId[]; together: NodeId[][]; deadlineMs: number }
   | { do: "start-again"; nodes: NodeId[] }
-  | { do: "take-new-way"; nodes: NodeId[] }
-  | { do: "follow-anew" }
   | { do: "note-places" }
   | { do: "end-new-way" }
   | { do: "end-old-way" }
@@ -200,12 +199,8 @@ export function sentence(step: Step): string {
         : "let clients come in the old way as well, for as long as some do";
     case "start-again":
       return `start ${step.nodes.join(", ")} again`;
-    case "stop-briefly":
-      return `stop ${step.nodes.join(", ")} for a moment`;
-    case "take-new-way":
-      return `have ${step.nodes.join(", ")} listen, and let in, as vedette.yaml says, while running`;
-    case "follow-anew":
-      return "have each replica go to its master in the new way";
+    case "go-over":
+      return `stop ${step.resting.join(", ")} for a moment, and have ${step.together.flat().join(", ")} listen, let in and follow as vedette.yaml says, while running`;
     case "note-places":
       return "note where the nodes are now";
     case "end-new-way":

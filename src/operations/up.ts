@@ -139,6 +139,11 @@ export async function up(
       await doors.keep((await ctx.runtime.store.read(OLD_WAY))?.doors ?? []);
     });
     return [...(moves === null ? [] : stepsOf(moves)), ...steps];
+  } catch (error) {
+    const log = standIn?.call() ?? null;
+    if (log !== null)
+      ctx.report(`another \`vedette up\` goes on from here by itself, and writes into ${log}`);
+    throw error;
   } finally {
     standIn?.call();
     doors?.close();

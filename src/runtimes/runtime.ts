@@ -63,8 +63,8 @@ export interface ToTake {
 /** An `up` that waits in a process of its own. Of its two methods the first that is called counts. */
 export interface StandIn {
   dismiss(): void;
-  /** Has it go on now. */
-  call(): void;
+  /** Has it go on now. Returns the file that it writes into; null where it was dismissed, or could not be started. */
+  call(): string | null;
 }
 
 /** Keeps the notes of nodes that take other addresses, or another way in, while they run. */

@@ -119,10 +119,13 @@ it("goes on where it was killed, back to the ports of before, too, and refuses t
 /** As a node does that answers too late once. */
 async function failsOnItsWay(): Promise<void> {
   const { ctx } = cluster();
+  const said: string[] = [];
   const report = (line: string) => {
+    said.push(line);
     if (line.includes("redis-master listens")) throw new Error("too late");
   };
   await expect(up({ ...ctx, report }, { force: null, steward: true })).rejects.toThrow("could not");
+  expect(said.at(-1)).toMatch(/goes on from here by itself.*stand-in\.log/);
 }
 
 it.each([

@@ -58,7 +58,7 @@ function isNew({ redis }: Topology, steps: readonly Step[]): boolean {
   const started = new Set(steps.flatMap((step) => (step.do === "start" ? [step.node] : [])));
   return (
     redis.nodes.every(({ id }) => started.has(id)) ||
-    steps.some((step) => step.do === "start-companion" || step.do === "take-new-way")
+    steps.some((step) => step.do === "start-companion" || step.do === "go-over")
   );
 }
 

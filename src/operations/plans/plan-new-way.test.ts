@@ -29,9 +29,9 @@ it("has nodes whose ports move up by one take them from the last one on", () => 
   const topology = read("redis: { port: 6380 }");
   expect(whyNotRunning(topology, facts())).toBeNull();
   const order = planNewWay(topology, facts(), null).flatMap((step) =>
-    step.do === "take-new-way" ? step.nodes : [],
+    step.do === "go-over" ? step.together : [],
   );
-  expect(order).toEqual(["redis-slave-3", "redis-slave-2", "redis-slave-1", "redis-master"]);
+  expect(order).toEqual([["redis-slave-3"], ["redis-slave-2"], ["redis-slave-1"], ["redis-master"]]);
   // Only the first of the old ports is nobody's.
   expect(oldWayBeside(topology, facts())).toMatchObject({
     doors: [{ node: "redis-master", host: "127.0.0.1", port: 6379 }],

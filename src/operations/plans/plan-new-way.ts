@@ -180,9 +180,7 @@ export function planNewWay(
     { do: "begin-new-way", oldWay },
     // It would throw out everybody once no majority of the Sentinels names a master; the master itself leaves its clients in peace.
     ...held,
-    { do: "stop-briefly", nodes: sentinels, deadlineMs: STOP_DEADLINE_MS },
-    ...together.map((nodes): Step => ({ do: "take-new-way", nodes })),
-    { do: "follow-anew" },
+    { do: "go-over", resting: sentinels, together, deadlineMs: STOP_DEADLINE_MS },
     { do: "note-places" },
     // It may have to come in otherwise now.
     ...(proxyRuns ? [{ do: "prepare-companions" } as const] : []),

@@ -24,14 +24,13 @@ import { acceptPasswords, retirePasswords } from "../actions/rotation/accept.ts"
 import { usePasswords } from "../actions/rotation/use.ts";
 import { setUsers } from "../actions/set-users.ts";
 import { endOldWay } from "../actions/new-way/old-way.ts";
-import { beginNewWay, endNewWay, followAnew, newWayOf, takeNewWay } from "../actions/new-way/take-new-way.ts";
+import { beginNewWay, endNewWay, goOver, newWayOf } from "../actions/new-way/take-new-way.ts";
 import { tellProgress } from "../actions/wait-teller.ts";
 import { resetSentinel } from "../actions/reset-sentinel.ts";
 import { shortenInfoPeriod, setPeriods } from "../actions/sentinel-timing/sentinel-periods.ts";
 import { resourceName, type StepKind, type StepOf } from "../steps.ts";
 import { awaitStarted } from "./await-started.ts";
 import { waitFor } from "./wait-for.ts";
-import type { NodeId } from "../../topology/model.ts";
 import { PAUSE } from "../../runtimes/notes.ts";
 
 type Executors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<void> };
@@ -117,18 +116,10 @@ export const executors: Executors = {
   "retire-passwords": async (ctx, step) => retirePasswords(ctx, step.node, step.users),
   "settle-configuration": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
   "begin-new-way": async (ctx, step) => beginNewWay(ctx, step.oldWay),
-  "stop-briefly": async (ctx, step) => {
-    const one = async (node: NodeId) => ctx.runtime.stop(node, "briefly", step.deadlineMs);
-    await Promise.all(step.nodes.map(one));
-    ctx.report(`${step.nodes.join(", ")} stopped for a moment`);
-  },
+  "go-over": goOver,
   "start-again": async (ctx, step) => {
     await Promise.all(step.nodes.map((node) => executors.start(ctx, { do: "start", node, force: false })));
   },
-  "take-new-way": async (ctx, step) => {
-    await Promise.all(step.nodes.map(async (node) => takeNewWay(ctx, node)));
-  },
-  "follow-anew": followAnew,
   "note-places": async (ctx) => newWayOf(ctx).done(),
   "end-new-way": endNewWay,
   "end-old-way": endOldWay,

@@ -31,7 +31,8 @@ export function startStandIn(
   { steward, finish = false }: Parameters<NewWay["standIn"]>[0],
 ): StandIn {
   makeDir(paths.logs);
-  const log = openSync(`${paths.logs}/stand-in.log`, "a", 0o600);
+  const file = `${paths.logs}/stand-in.log`;
+  const log = openSync(file, "a", 0o600);
   const where = [...(topology.file === null ? [] : ["-f", topology.file]), "--runtime", topology.runtime];
   const up = [
     "up",
@@ -51,6 +52,10 @@ export function startStandIn(
   child.on("error", () => {});
   child.stdin?.on("error", () => {});
   child.unref();
-  const end = (line: string) => void (child.stdin?.writable && child.stdin.end(line));
-  return { dismiss: () => end("done\n"), call: () => end("") };
+  const end = (line: string) => {
+    const waits = child.pid !== undefined && child.stdin?.writable === true;
+    if (waits) child.stdin?.end(line);
+    return waits;
+  };
+  return { dismiss: () => void end("done\n"), call: () => (end("") ? file : null) };
 }

@@ -2,13 +2,15 @@ import { until } from "../../../clock.ts";
 import { VedetteError } from "../../../errors.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
 import { parseInfo, replicationInfo } from "../../../redis/info.ts";
+import { ConnectionPool } from "../../../redis/pool.ts";
 import type { ConfChange } from "../../../render/merge-conf.ts";
 import type { NewWay } from "../../../runtimes/runtime.ts";
 import { BETWEEN_WAYS, OLD_WAY, usersLetIn, wayOf, type OldWay } from "../../../runtimes/old-way.ts";
 import { isWay } from "../../../runtimes/way-in.ts";
 import { dial, type NodeId, type RedisNode } from "../../../topology/model.ts";
 import { asInForce } from "../../as-it-runs.ts";
-import { ASK_DEADLINE_MS, requireNode, withLines, withNode, type Context } from "../../context.ts";
+import { ASK_DEADLINE_MS, requireNode, withNode, type Context } from "../../context.ts";
+import type { StepOf } from "../../steps.ts";
 import { persist } from "../persist.ts";
 import { assertObeyed } from "../promotion/pending-demotion.ts";
 import { valuesOf } from "../reconfigure.ts";
@@ -30,23 +32,45 @@ const UNSAID: Record<string, string> = {
   "replica-announce-port": "0",
 };
 
-/** Has a running data node listen, and let in, as the topology says by now. Who is connected stays. */
-export async function takeNewWay(ctx: Context, id: NodeId): Promise<void> {
+/**
+ * Has Sentinels rest, and the running data nodes listen, and let in, as the topology says by now. Who is connected stays. All nodes are
+ * reached first: TLS handshakes were a third of that rest, and one that cannot be reached ends it before any Sentinel has stopped.
+ */
+export async function goOver(ctx: Context, step: StepOf<"go-over">): Promise<void> {
+  const oldLines = new Map<NodeId, RedisConnection>();
+  const lines = new ConnectionPool();
+  try {
+    await allOf(step.together.flat().map(async (id) => oldLines.set(id, await reach(ctx, id))));
+    await allOf(step.resting.map((id) => ctx.runtime.stop(id, "briefly", step.deadlineMs)));
+    ctx.report(`${step.resting.join(", ")} stopped for a moment`);
+    for (const ids of step.together) {
+      const theirs = [...oldLines].filter(([id]) => ids.includes(id));
+      await allOf(theirs.map(([id, oldLine]) => takeNewWay({ ...ctx, lines }, id, oldLine)));
+    }
+    await followAnew({ ...ctx, lines });
+  } finally {
+    for (const line of oldLines.values()) line.close();
+    lines.close();
+  }
+}
+
+/** As `Promise.all`, but nothing is still under way when it throws. */
+async function allOf(work: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(work);
+  await Promise.all(work);
+}
+
+async function takeNewWay(ctx: Context, id: NodeId, oldLine: RedisConnection): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const changes = await waysChanged(ctx, id);
   await newWayOf(ctx).begin(id);
   const kept = usersLetIn(await ctx.runtime.store.read(OLD_WAY), node.kind);
   const gone = usersGone(changes).filter((name) => !kept.some(([user]) => user === name));
-  const redis = await reach(ctx, id);
-  try {
-    await atOnce(redis, [
-      ...(await usersFirst(ctx, changes)),
-      ...settings(changes),
-      ...kept.map((rules) => setUser(rules)),
-    ]);
-  } finally {
-    redis.close();
-  }
+  await atOnce(oldLine, [
+    ...(await usersFirst(ctx, changes)),
+    ...settings(changes),
+    ...kept.map((rules) => setUser(rules)),
+  ]);
   // Through the new door: it has to be open before anybody is told of it.
   await withNode(ctx, node, async (line) => {
     if (gone.length > 0) await line.call("ACL", "DELUSER", ...gone);
@@ -59,18 +83,9 @@ export async function takeNewWay(ctx: Context, id: NodeId): Promise<void> {
  * Has the replicas go to their master anew, one after the other, so that it never lacks all of them at once. No Sentinel runs, so that
  * whoever says that he is master still is.
  */
-export async function followAnew(ctx: Context): Promise<void> {
-  const ids = await running(ctx);
-  await withLines(
-    ctx,
-    ids.map((id) => requireNode(ctx.topology, id)),
-    (ready) => followMaster(ready, ids),
-  );
-}
-
-async function followMaster(ctx: Context, ids: readonly NodeId[]): Promise<void> {
+async function followAnew(ctx: Context): Promise<void> {
   const roles = new Map<NodeId, string | null>();
-  for (const id of ids) roles.set(id, await roleOf(ctx, id));
+  for (const id of await running(ctx)) roles.set(id, await roleOf(ctx, id));
   const [master, another] = [...roles].flatMap(([id, role]) => (role === "master" ? [id] : []));
   if (master === undefined || another !== undefined)
     throw new VedetteError(
