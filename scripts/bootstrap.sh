@@ -292,6 +292,19 @@ install_small_things_for_tests() {
   sh "$self" install-redis apt-get "$packages" || say 'They will be skipped.'
 }
 
+# Debian has no Helm, and conda-forge has. It goes below node_modules, which takes no root, and so after `npm ci`.
+install_helm_for_tests() {
+  helm_dir=$PWD/node_modules/.cache/helm
+  has helm || [ -x "$helm_dir/bin/helm" ] && return 0
+  if ! has micromamba; then
+    say 'The tests of the chart need helm on the PATH (https://helm.sh/docs/intro/install/), or a micromamba. They will be skipped.'
+    return 0
+  fi
+  say 'The tests of the chart need helm. Installing with micromamba, from conda-forge.'
+  micromamba create -y -q -p "$helm_dir" --override-channels -c conda-forge kubernetes-helm=4.2 >&2 ||
+    say 'They will be skipped.'
+}
+
 # What watches the cluster is worth having and never a reason to fail.
 install_monitoring() {
   [ "$1" = all ] || ! grep -qs '^monitoring: *off' vedette.yaml || return 0
@@ -450,6 +463,7 @@ case ${1:-} in
       install_small_things_for_tests
     }
     install_packages
+    [ "$1" != test ] || install_helm_for_tests
     build
     ;;
   monitoring)

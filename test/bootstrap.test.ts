@@ -98,7 +98,7 @@ async function machine(options: { redis: boolean; all?: boolean }): Promise<Mach
   await self.stub("npm", "mkdir -p node_modules && touch node_modules/.package-lock.json");
   await self.stub("id", "echo 0");
   await self.stub("systemctl");
-  for (const program of ["debians-python", "strace"]) await self.stub(program);
+  for (const program of ["debians-python", "strace", "helm"]) await self.stub(program);
   if (options.redis) for (const binary of redisBinaries) await self.stub(binary, redisVersion("7.0.15"));
   return self;
 }
@@ -498,6 +498,15 @@ done`,
     await box.stub("id", "echo 1000");
     expect(box.run("test")).toEqual({ code: 0, output: "" });
   });
+});
+
+test("Helm comes from conda-forge where there is a micromamba, once; elsewhere it says what is skipped", async () => {
+  const box = await machine({ redis: true });
+  await rm(join(box.bin, "helm"));
+  expect(box.run("test")).toEqual({ code: 0, output: expect.stringMatching(/need helm.*will be skipped/) });
+  await box.stub("micromamba", 'mkdir -p "$5/bin" && touch "$5/bin/helm" && chmod 755 "$5/bin/helm"');
+  expect(box.run("test")).toEqual({ code: 0, output: expect.stringContaining("from conda-forge") });
+  expect(box.run("test")).toEqual({ code: 0, output: "" });
 });
 
 describe("what watches the cluster", () => {

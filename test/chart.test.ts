@@ -1,22 +1,22 @@
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { kubernetesObjects, PROGRAM_PARTS } from "../src/render/kubernetes/manifest.ts";
 import { OPERATOR } from "../src/render/kubernetes/monitoring.ts";
-import type { KubernetesObject } from "../src/render/kubernetes/objects.ts";
+import { ROLE, type KubernetesObject } from "../src/render/kubernetes/objects.ts";
 import { parseTopology } from "../src/topology/load.ts";
 import { complaintsOf, KUBERNETES_1_19, KUBERNETES_TODAY } from "./kit/kubernetes-schemas.ts";
-import { HelmAlone } from "./kit/helm.ts";
+import { helm, HelmAlone, NO_HELM } from "./kit/helm.ts";
 
 const PASSWORD = Buffer.from("kept").toString("base64");
+const OF_RELEASE = {
+  labels: { "app.kubernetes.io/managed-by": "Helm" },
+  annotations: { "meta.helm.sh/release-name": "cache", "meta.helm.sh/release-namespace": "default" },
+};
 /** Of a release before this one. */
 const SECRET = {
   apiVersion: "v1",
   kind: "Secret",
-  metadata: {
-    name: "cache-users",
-    labels: { "app.kubernetes.io/managed-by": "Helm" },
-    annotations: { "meta.helm.sh/release-name": "cache", "meta.helm.sh/release-namespace": "default" },
-  },
+  metadata: { name: "cache-users", ...OF_RELEASE },
   data: { app: PASSWORD },
 };
 
@@ -26,15 +26,15 @@ const today = new HelmAlone(
   { [OPERATOR]: { podmonitors: "PodMonitor", prometheusrules: "PrometheusRule" } },
 );
 const old = new HelmAlone("policy/v1beta1", { "/api/v1/namespaces/default/secrets/cache-users": SECRET });
-afterAll(() => [today, old].forEach((helm) => helm.stop()));
+afterAll(() => [today, old].forEach((each) => each.stop()));
 
 type Found = KubernetesObject & { data?: Record<string, string> };
 
 /** What a Secret holds, and with it a release: bytes. */
 const MOST = 1024 * 1024;
 
-async function install(values: object, helm = today): Promise<Found[]> {
-  const { manifest, size } = await helm.render("cache", "chart", values);
+async function install(values: object, on = today): Promise<Found[]> {
+  const { manifest, size } = await on.render("cache", "chart", values);
   expect(size).toBeLessThan(MOST / 4);
   const documents = parseAllDocuments(manifest);
   if (!Array.isArray(documents)) throw new Error("it is empty");
@@ -83,7 +83,12 @@ const EVERYTHING = {
   networkPolicy: { enabled: true },
 };
 
-describe("the Helm chart", () => {
+describe.skipIf(NO_HELM !== null)(`the Helm chart${NO_HELM === null ? "" : ` (${NO_HELM})`}`, () => {
+  it.each([{}, EVERYTHING])("is without a fault for `helm lint`: %#", async (given) => {
+    const said = await helm(["lint", "--strict", "chart", "--values=-"], JSON.stringify(given));
+    expect(said).toContain("0 chart(s) failed");
+  });
+
   const values: [string, object, object][] = [
     ["nothing", {}, { redis: { nodes: { length: 4 } }, security: { auth: "acl" } }],
     [
@@ -185,7 +190,7 @@ describe("the Helm chart", () => {
   ])("has its first master wait for no one only where the cluster %s", async (_, node, isNew) => {
     const namespace = "/api/v1/namespaces/default";
     const disk = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: `data-${node}` } };
-    const helm = new HelmAlone("policy/v1", {
+    const withDisk = new HelmAlone("policy/v1", {
       [`${namespace}/serviceaccounts/default`]: {
         apiVersion: "v1",
         kind: "ServiceAccount",
@@ -197,9 +202,34 @@ describe("the Helm chart", () => {
         items: [disk],
       },
     });
-    const made = await install({}, helm).finally(() => helm.stop());
+    const made = await install({}, withDisk).finally(() => withDisk.stop());
     const until = Number(named(made, "ConfigMap", "cache-topology")?.data?.["newborn"] ?? 0);
     expect(until > Date.now() / 1000).toBe(isNew);
+  });
+
+  it("refuses fewer replicas while one that would go is master", async () => {
+    const pod = (number: number, role: string) => {
+      const metadata = { name: `cache-redis-${number}`, labels: { [ROLE]: role } };
+      return [
+        `/api/v1/namespaces/default/pods/${metadata.name}`,
+        { apiVersion: "v1", kind: "Pod", metadata },
+      ];
+    };
+    const running = new HelmAlone("policy/v1", {
+      "/apis/apps/v1/namespaces/default/statefulsets/cache-redis": {
+        apiVersion: "apps/v1",
+        kind: "StatefulSet",
+        metadata: { name: "cache-redis", ...OF_RELEASE },
+        spec: { replicas: 4 },
+      },
+      ...Object.fromEntries([pod(2, "master"), pod(3, "replica")]),
+    });
+    onTestFinished(() => running.stop());
+    await expect(install({ replica: { replicas: 1 } }, running)).rejects.toThrow(
+      /redis-2 is master.*switchover --to redis-0/,
+    );
+    const fewer = await install({ replica: { replicas: 2 } }, running);
+    expect(named(fewer, "StatefulSet", "cache-redis")).toMatchObject({ spec: { replicas: 3 } });
   });
 
   it("keeps the passwords that are there, makes those that are not, and uses what an old Kubernetes has", async () => {

@@ -1,13 +1,12 @@
-import { spawn } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
+import { join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
+import { output } from "./kubernetes-cluster.ts";
 
 /** What Helm keeps of a release, as far as tests read it. */
 export interface Release {
@@ -22,6 +21,7 @@ const RESOURCES: Record<string, Record<string, string>> = {
   v1: {
     configmaps: "ConfigMap",
     persistentvolumeclaims: "PersistentVolumeClaim",
+    pods: "Pod",
     secrets: "Secret",
     services: "Service",
     serviceaccounts: "ServiceAccount",
@@ -31,67 +31,17 @@ const RESOURCES: Record<string, Record<string, string>> = {
   "rbac.authorization.k8s.io/v1": { roles: "Role", rolebindings: "RoleBinding" },
 };
 
-/**
- * Helm itself: the package kubernetes-mcp-server has it inside, and there is none that has it alone.
- *
- * @param kubeconfig of the Kubernetes to install to
- */
-class Helm {
-  private readonly asked = new Map<number, (said: Answer) => void>();
-  private readonly process;
-  private readonly lines;
-  private readonly ended: Promise<never>;
+/** The machine's own, or the one that `make test` has installed (scripts/bootstrap.sh). */
+const HELM = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(
+  (program) => spawnSync(program, ["version"]).status === 0,
+);
 
-  constructor(kubeconfig: string) {
-    const program = createRequire(import.meta.url).resolve("kubernetes-mcp-server");
-    const args = [program, "--toolsets", "helm", "--disable-multi-cluster", "--kubeconfig", kubeconfig];
-    this.process = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "ignore"] });
-    this.lines = createInterface({ input: this.process.stdout });
-    this.lines.on("line", (line) => {
-      const said = JSON.parse(line) as Answer;
-      this.asked.get(said.id)?.(said);
-    });
-    this.ended = new Promise((_, reject) => {
-      this.process.once("exit", () =>
-        reject(new Error("Helm has ended: is kubernetes-mcp-server installed?")),
-      );
-    });
-    const clientInfo = { name: "vedette", version: "1" };
-    const begun = this.ask("initialize", { protocolVersion: "2025-03-26", capabilities: {}, clientInfo });
-    begun.catch(() => {}); // whoever asks next is told
-    this.tell({ method: "notifications/initialized" });
-  }
+/** Why the chart cannot be tried here; null where it can. */
+export const NO_HELM = HELM === undefined ? "there is no helm, nor a micromamba to install it" : null;
 
-  /** `helm install --wait`. @throws with what Helm complains of */
-  async install(name: string, chart: string, values: object, namespace = "default"): Promise<void> {
-    await this.tool("helm_install", { name, chart, values, namespace });
-  }
-
-  stop(): void {
-    this.lines.close(); // it says that it ends, and not as JSON
-    this.process.kill();
-  }
-
-  private async tool(name: string, args: object): Promise<void> {
-    const { result } = await this.ask("tools/call", { name, arguments: args });
-    if (result.isError === true) throw new Error(result.content?.map(({ text }) => text).join("\n"));
-  }
-
-  private ask(method: string, params: object): Promise<Answer> {
-    const id = this.asked.size + 1;
-    const answer = new Promise<Answer>((resolve) => this.asked.set(id, resolve));
-    this.tell({ id, method, params });
-    return Promise.race([answer, this.ended]);
-  }
-
-  private tell(what: object): void {
-    this.process.stdin.write(`${JSON.stringify({ jsonrpc: "2.0", ...what })}\n`);
-  }
-}
-
-interface Answer {
-  id: number;
-  result: { isError?: boolean; content?: { text: string }[] };
+/** What Helm prints. @throws with what it complains of */
+export function helm(args: readonly string[], input = ""): Promise<string> {
+  return output(HELM ?? "helm", args, input);
 }
 
 /**
@@ -101,7 +51,7 @@ interface Answer {
 export class HelmAlone {
   private readonly dir = mkdtempSync(join(tmpdir(), "vedette-helm-"));
   private readonly server = createServer((request, response) => void this.answer(request, response));
-  private helm: Helm | null = null;
+  private kubeconfig: string | null = null;
   private taken: Release | null = null;
 
   private readonly resources;
@@ -124,15 +74,26 @@ export class HelmAlone {
   }
 
   async render(name: string, chart: string, values: object): Promise<Release> {
-    this.helm ??= new Helm(await this.listen());
+    this.kubeconfig ??= await this.listen();
     this.taken = null;
-    const complaint = await this.helm.install(name, chart, values).catch(String);
-    if (this.taken === null) throw new Error(String(complaint));
+    const complaint = await helm(
+      [
+        "install",
+        name,
+        chart,
+        "--kubeconfig",
+        this.kubeconfig,
+        "--namespace=default",
+        "--values=-",
+        "--disable-openapi-validation",
+      ],
+      JSON.stringify(values),
+    ).catch(String);
+    if (this.taken === null) throw new Error(complaint);
     return this.taken;
   }
 
   stop(): void {
-    this.helm?.stop();
     this.server.close();
     this.server.closeAllConnections();
     rmSync(this.dir, { recursive: true });
@@ -148,7 +109,7 @@ export class HelmAlone {
       users: [{ name: "x", user: {} }],
       "current-context": "x",
     };
-    writeFileSync(file, JSON.stringify(config));
+    writeFileSync(file, JSON.stringify(config), { mode: 0o600 });
     return file;
   }
 

@@ -15,10 +15,6 @@ const VALUES = ["--set", "replica.replicas=2,replica.persistence.size=1Gi", "--w
 beforeAll(() => cluster.create("redis: { replicas: 2 }\n"));
 afterAll(() => cluster.destroy());
 
-it("Helm finds no fault with it", async () => {
-  expect(await cluster.helm("lint", "--strict", "./chart")).toContain("0 chart(s) failed");
-});
-
 it("a release of the version before is upgraded while clients write", async () => {
   const before = await versionBefore();
   await cluster.apply(
