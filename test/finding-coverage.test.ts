@@ -14,6 +14,7 @@ const NOT_MADE: Record<string, string> = {
   SENTINEL_SEES_DOWN: "a way that only a Sentinel lacks needs a network of its own",
   FOREIGN_SENTINEL: "to have it forgotten takes half a minute for each Sentinel",
   SENTINELS_TOGETHER: "it takes several machines",
+  NODES_TOGETHER: "it takes several machines",
   PRUNE_FAILED:
     "a store that refuses to delete: steward-schedule.test.ts and delete-backups.test.ts have both halves",
   DRILL_FAILED: "a drill by schedule that fails: scheduled-backup.test.ts has the same note of a backup",

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
+import { parseTopology } from "../topology/load.ts";
 import { DOCTOR_CODES } from "./doctor/codes.ts";
 import { FINDING_CODES, type Finding } from "./finding.ts";
 import { findings } from "./findings.ts";
@@ -480,6 +481,22 @@ describe("the cluster", () => {
     };
     expect(on("m1", "m2", "m3")).toBeUndefined();
     expect(on("m1", "m2", "m2")).toMatch(/redis-sentinel-2 and redis-sentinel-3 are on m2/);
+  });
+
+  it("tells of data nodes without which nobody would take writes", () => {
+    const { snapshot } = seedCluster();
+    const on = (durability: string, ...places: string[]) => {
+      const { topology } = parseTopology(`durability: ${durability}`, "/srv/vedette.yaml", "vedette.yaml");
+      const ids = topology.redis.nodes.map(({ id }, at) => [id, places[at] ?? ""] as const);
+      return findings(topology, { ...snapshot, machines: new Map(ids) }).find(
+        ({ code }) => code === "NODES_TOGETHER",
+      )?.message;
+    };
+    expect(on("confirmed", "m1", "m2", "m3", "m1")).toMatch(/redis-master and redis-slave-3 are on m1/);
+    expect(on("confirmed", "m1", "m2", "m3", "m4")).toBeUndefined();
+    expect(on("fenced", "m1", "m2", "m3", "m1")).toBeUndefined();
+    expect(on("fenced", "m1", "m2", "m2", "m2")).toMatch(/are on m2/);
+    expect(on("async", "m1", "m2", "m2", "m2")).toBeUndefined();
   });
 
   it("tells errors before warnings before advice", () => {

@@ -12,6 +12,7 @@ export function judgeCluster(view: View): Finding[] {
     versionMix(view),
     oneHost(view),
     sentinelsTogether(view),
+    nodesTogether(view),
     fewSentinels(view),
     noReplicas(view),
     eviction(view),
@@ -87,6 +88,25 @@ function sentinelsTogether({ topology, snapshot: { machines } }: View): Finding 
     node: null,
     message: `${listed(there)} are on ${machine}: when that machine dies, no majority is left, and nobody takes over`,
     action: `once there is another machine: vedette restart ${there.at(-1)}`,
+  };
+}
+
+/** Kubernetes spreads pods as far as there are machines: of the default's four nodes two share one of three. */
+function nodesTogether({ topology, snapshot: { machines } }: View): Finding | null {
+  const { nodes } = topology.redis;
+  const needed = Math.max(...nodes.map(({ minReplicas }) => minReplicas.toWrite));
+  const on = (place: string) => nodes.filter(({ id }) => machines?.get(id) === place).map(({ id }) => id);
+  const machine = [...new Set(machines?.values())].find((place) => {
+    const left = nodes.length - on(place).length;
+    return on(place).length > 1 && left > 0 && left - 1 < needed;
+  });
+  if (machine === undefined) return null;
+  return {
+    code: "NODES_TOGETHER",
+    severity: "info",
+    node: null,
+    message: `${listed(on(machine))} are on ${machine}: when that machine dies, too few replicas are left, and all writes are refused`,
+    action: `have no more data nodes than machines (redis.replicas); or, once there is another one: vedette restart ${on(machine).at(-1)}`,
   };
 }
 
