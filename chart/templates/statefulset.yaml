@@ -670,6 +670,14 @@ spec:
             - secretRef:
                 name: "{{ $v.environmentSecret }}"
           {{- end }}
+          livenessProbe:
+            exec:
+              command:
+                - "rm"
+                - "/tmp/steward.alive"
+            periodSeconds: 20
+            timeoutSeconds: 10
+            failureThreshold: 4
           lifecycle:
             preStop:
               exec:

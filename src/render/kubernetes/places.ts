@@ -17,6 +17,9 @@ export { INSIDE_DATA as POD_DATA, INSIDE_NODE as POD_NODE };
 /** Has the pid of the server, or of the script that is to become it. */
 export const POD_PID = "/tmp/node.pid";
 
+/** The steward makes it again and again, and Kubernetes takes it away: no clocks are compared, and no port has to be open. */
+export const POD_ALIVE = "/tmp/steward.alive";
+
 export const TOPOLOGY_FILE = "vedette.yaml";
 /** Beside it: until when a cluster counts as one that has never held data (assets/node-start.sh, `newborn`), in seconds since 1970. */
 export const NEWBORN_FILE = "newborn";

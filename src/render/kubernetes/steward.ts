@@ -5,7 +5,7 @@ import { objectName } from "../../topology/kubernetes.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
 import { figuresPort } from "./monitoring.ts";
 import { fingerprint, labelsOf, metadata, usersSecret, withCommon, type Component } from "./objects.ts";
-import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "./places.ts";
+import { POD_ALIVE, POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "./places.ts";
 import { LINGERS, podSpec } from "./pod.ts";
 
 /** The steward's pod, in which commands run as well: nobody else has to reach the nodes, or know a password. */
@@ -121,6 +121,13 @@ export function stewardSet(topology: Topology, parts: number, program: string, f
               ],
               env: [OWN_NAMESPACE, OWN_POD, { name: "HOME", value: POD_STATE }],
               ...(environmentSecret !== null && { envFrom: [{ secretRef: { name: environmentSecret } }] }),
+              // Its Lease has run out long before: one that is merely slow would have ended by itself.
+              livenessProbe: {
+                exec: { command: ["rm", POD_ALIVE] },
+                periodSeconds: 20,
+                timeoutSeconds: 10,
+                failureThreshold: 4,
+              },
               lifecycle: LINGERS,
               ...figuresPort(topology),
               resources: { requests: { cpu: "50m", memory: "128Mi" } },
