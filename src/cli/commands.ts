@@ -231,6 +231,7 @@ export const COMMANDS: readonly CommandSpec[] = [
     options: [
       ["-o, --out <dir>", "where to (default config)"],
       ["--program", "on Kubernetes: only Vedette's program, which its Helm chart leaves out"],
+      ["--kube-version <version>", "on Kubernetes: for this version of it (default: today's)"],
       DRY_RUN,
     ],
     load: () => import("./commands/render.ts"),

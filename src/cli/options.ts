@@ -37,6 +37,7 @@ export interface Options {
   out?: string;
   /** Of `render`. */
   program?: boolean;
+  kubeVersion?: string;
   allowScripts?: boolean;
   /** Of `init`. */
   security?: string;

@@ -59,8 +59,9 @@ export class KubernetesCluster {
     rmSync(this.dir, { recursive: true, force: true });
   }
 
-  configure(yaml: string): void {
-    const where = `kubernetes: { namespace: ${this.namespace}, storage: 1Gi }`;
+  /** @param more keys below `kubernetes`, after a comma */
+  configure(yaml: string, more = ""): void {
+    const where = `kubernetes: { namespace: ${this.namespace}, storage: 1Gi${more} }`;
     writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${where}\n${yaml}`);
   }
 

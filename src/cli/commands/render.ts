@@ -20,7 +20,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const { topology } = openTopology(options);
   if (topology.runtime === "kubernetes") {
     if (options.out !== undefined) throw notThere("render --out", "it prints one file: vedette render >FILE");
-    io.out(await manifestOf(topology, options.program === true));
+    io.out(await manifestOf(topology, options.program === true, minorOf(options.kubeVersion)));
     const secret = topology.security.tls?.secret;
     if (secret !== undefined && secret.from !== "user" && options.program !== true)
       io.note(
@@ -28,6 +28,13 @@ export async function run({ io, options }: Invocation): Promise<number> {
       );
     return 0;
   }
+  if (options.kubeVersion !== undefined)
+    throw new UsageError(
+      `rendering ${topology.name} for Kubernetes ${options.kubeVersion}: it runs elsewhere`,
+      {
+        next: "add --runtime kubernetes",
+      },
+    );
   if (options.program === true)
     throw new UsageError(`rendering the program of ${topology.name}: only pods need it`, {
       next: "vedette render --program --runtime kubernetes",
@@ -42,6 +49,16 @@ export async function run({ io, options }: Invocation): Promise<number> {
   if (options.dryRun) io.note(differing === 0 ? "nothing would be written" : `${differing} would be written`);
   else if (topology.runtime === "docker") io.note("Start it without Vedette: docker compose up -d");
   return 0;
+}
+
+/** As `kubectl version` prints it, or shorter. */
+function minorOf(version: string | undefined): number | undefined {
+  if (version === undefined) return undefined;
+  const minor = Number(/^v?1\.(\d+)(?:$|[.+-])/.exec(version)?.[1]);
+  if (minor >= 20) return minor;
+  throw new UsageError(`reading --kube-version ${version}: it is 1.20 or a later one`, {
+    next: "kubectl version tells the server's",
+  });
 }
 
 /** Users and certificates, which containers mount: without Vedette nobody else makes them. */

@@ -46,20 +46,26 @@ async function objectsFor(
   more?: Record<string, string>,
 ): Promise<KubernetesObject[]> {
   const versions = (await kubectl.run(doing, ["api-versions"])).split("\n");
-  const objects = await objectsOf(topology, versions.includes(BUDGETS) ? BUDGETS : "policy/v1beta1", more);
+  const objects = await objectsOf(topology, versions.includes(BUDGETS) ? BUDGETS : OLD_BUDGETS, more);
   return objects.filter(({ apiVersion }) => apiVersion !== OPERATOR || versions.includes(OPERATOR));
 }
 
 /** Since Kubernetes 1.21. */
 const BUDGETS = "policy/v1";
+const OLD_BUDGETS = "policy/v1beta1";
 
 /**
  * All objects but the Secret with the passwords, for those who hand them to Kubernetes themselves.
  *
  * @param onlyProgram those with Vedette's program, which a release of Helm has no room for
+ * @param minor of the Kubernetes that they are for: 20 of 1.20
  */
-export async function manifestOf(topology: Topology, onlyProgram: boolean): Promise<string> {
-  const objects = await objectsOf(topology, BUDGETS);
+export async function manifestOf(
+  topology: Topology,
+  onlyProgram: boolean,
+  minor = Infinity,
+): Promise<string> {
+  const objects = await objectsOf(topology, minor < 21 ? OLD_BUDGETS : BUDGETS);
   return manifest(onlyProgram ? objects.filter((each) => "binaryData" in each) : objects);
 }
 

@@ -1,0 +1,57 @@
+import { randomBytes } from "node:crypto";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { passwordKeys } from "../../src/render/kubernetes/users.ts";
+import { KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
+
+/** As Argo CD and Flux have a cluster: objects that nobody but they change, and Secrets that were there before. With Valkey, for a change. */
+
+const cluster = new KubernetesCluster();
+
+/** `https://HOST/BUCKET` that pods reach and tests may write to, with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. */
+const BUCKET = URL.parse(process.env["TEST_KUBERNETES_BUCKET"] ?? "");
+
+const APP = randomBytes(16).toString("hex");
+let manifest = "";
+
+function secret(name: string, stringData: Record<string, string | undefined>): Promise<void> {
+  return cluster.apply(JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name }, stringData }));
+}
+
+beforeAll(async () => {
+  const s3 = `{ url: "s3:/${BUCKET?.pathname}/${cluster.namespace}", endpoint: "${BUCKET?.origin}" }`;
+  await cluster.create();
+  cluster.configure(
+    `docker: { engine: valkey }\nredis: { replicas: 2 }\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
+    ", usersSecret: ours, environmentSecret: bucket",
+  );
+  const passwords = passwordKeys(cluster.topology).map((key) => [key, randomBytes(16).toString("hex")]);
+  await secret("ours", { ...Object.fromEntries(passwords), app: APP });
+  const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = BUCKET === null ? {} : process.env;
+  await secret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
+  const { serverVersion } = JSON.parse(await cluster.kubectl("version", "-o", "json"));
+  manifest = await cluster.vedette("render", "--kube-version", `1.${serverVersion.minor}`);
+  await cluster.apply(manifest);
+  await cluster.whole();
+});
+afterAll(() => cluster.destroy());
+
+it("what `render` prints is a cluster with the passwords that were there, and no failover makes it drift", async () => {
+  const asApp = ["valkey-cli", "--no-auth-warning", "--user", "app", "--pass", APP, "-h", "cache-master"];
+  const atMaster = () => cluster.kubectl("exec", "cache-redis-1", "--", ...asApp, "SET", "from", "git");
+  await expect.poll(() => atMaster().catch(String), { timeout: 30_000 }).toBe("OK");
+  expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
+  await cluster.whole();
+  const diff = ["--namespace", cluster.namespace, "diff", "--server-side", "-f", "-"];
+  expect(await output("kubectl", diff, manifest)).toBe("");
+  expect(await cluster.kubectl("get", "secrets", "-o", "name")).not.toContain("cache-users");
+});
+
+it.runIf(BUCKET !== null)("a backup in a bucket outlives the steward's disk, and is restored", async () => {
+  await cluster.vedette("connect-master", "--", "SET", "kept", "before");
+  expect(await cluster.vedette("backup")).toContain("s3://");
+  await cluster.vedette("connect-master", "--", "SET", "kept", "after");
+  await cluster.loseDisk("state", "steward-0");
+  await cluster.whole();
+  await cluster.vedette("restore", "latest", "--yes");
+  expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("before");
+});
