@@ -1,5 +1,6 @@
 import { CommanderError } from "commander";
 import { errorCode, explain, UsageError, VedetteError } from "../errors.ts";
+import type { Invocation, Run } from "./command.ts";
 import type { Io } from "./io.ts";
 import { RunsElsewhere } from "./runs-elsewhere.ts";
 import { leaving } from "./print/colours.ts";
@@ -12,7 +13,10 @@ export async function main(argv: readonly string[], terminal: Io): Promise<numbe
   const io = clean(terminal, viaMake() && isForPeople(args) ? withNpx : (text) => text);
   let code = 0;
   try {
-    const program = buildProgram(io, rest, (result) => (code = result), args.includes("--all"));
+    const perform = async (run: Run, invocation: Invocation) => {
+      code = await hereOrThere(run, invocation, argv);
+    };
+    const program = buildProgram(io, rest, perform, args.includes("--all"));
     if (args.length === 0) {
       program.outputHelp();
       return 2;
@@ -20,22 +24,18 @@ export async function main(argv: readonly string[], terminal: Io): Promise<numbe
     await program.parseAsync(args, { from: "user" });
     return code;
   } catch (error) {
-    if (error instanceof RunsElsewhere) return elsewhere(io, error, argv);
     const said = error instanceof CommanderError ? await usageError(error, args) : error;
     return fail(io, said, argv.includes("--debug"));
   }
 }
 
-async function elsewhere(
-  io: Io,
-  { topology, options }: RunsElsewhere,
-  typed: readonly string[],
-): Promise<number> {
+async function hereOrThere(run: Run, invocation: Invocation, typed: readonly string[]): Promise<number> {
   try {
-    const { fromOutside } = await import("./kubernetes/from-outside.ts");
-    return await fromOutside({ io, topology, options }, typed);
+    return await run(invocation);
   } catch (error) {
-    return fail(io, error, options.debug === true);
+    if (!(error instanceof RunsElsewhere)) throw error;
+    const { fromOutside } = await import("./kubernetes/from-outside.ts");
+    return fromOutside({ ...invocation, topology: error.topology }, typed);
   }
 }
 

@@ -98,7 +98,7 @@ export async function openToStart(
 
 function choose(options: Options, note: (line: string) => void): Topology {
   const { topology } = chooseRuntime(options.file ?? null, options.runtime, note);
-  if (topology.runtime === "kubernetes" && !isInPod()) throw new RunsElsewhere(topology, options);
+  if (topology.runtime === "kubernetes" && !isInPod()) throw new RunsElsewhere(topology);
   return topology;
 }
 

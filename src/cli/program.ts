@@ -1,7 +1,7 @@
 import { Command, Help, type CommanderError } from "commander";
 import { UsageError } from "../errors.ts";
 import { COMMANDS } from "./commands.ts";
-import type { CommandSpec } from "./command.ts";
+import type { CommandSpec, Invocation, Run } from "./command.ts";
 import type { Io } from "./io.ts";
 import type { Options } from "./options.ts";
 import { VERSION } from "./version.ts";
@@ -9,12 +9,15 @@ import { VERSION } from "./version.ts";
 /** `connect-slave-2` and `connect-sentinel-1` are `connect redis-slave-2` …: any number, as the topology has them. */
 const CONNECT_NODE = /^connect-((?:slave|sentinel)-\d+)$/;
 
+/** Runs the command that was typed. */
+type Perform = (run: Run, invocation: Invocation) => Promise<void>;
+
 /**
- * The command line as commander understands it; running a command leaves its exit code in `done`.
+ * The command line as commander understands it.
  *
  * @param all has the help list every command, and not only those of a day
  */
-export function buildProgram(io: Io, rest: string[], done: (code: number) => void, all: boolean): Command {
+export function buildProgram(io: Io, rest: string[], perform: Perform, all: boolean): Command {
   const program = new Command("vedette")
     .description("Highly available Redis with Sentinel: stand it up, run it, prove it.")
     .version(VERSION, "-V, --version", "print the version")
@@ -34,10 +37,10 @@ export function buildProgram(io: Io, rest: string[], done: (code: number) => voi
         command === program ? helpOfADay() : helpOf.formatHelp(command, helper),
     });
   }
-  for (const spec of COMMANDS) addCommand(program, spec, io, rest, done);
+  for (const spec of COMMANDS) addCommand(program, spec, io, rest, perform);
   program.command("complete", { hidden: true }).action(async () => {
     const { run } = await import("./commands/complete.ts");
-    done(await run({ io, args: [], options: {}, rest }));
+    await perform(run, { io, args: [], options: {}, rest });
   });
   if (all)
     program.addHelpText(
@@ -62,25 +65,13 @@ function helpOfADay(): string {
   ].join("\n");
 }
 
-function addCommand(
-  program: Command,
-  spec: CommandSpec,
-  io: Io,
-  rest: string[],
-  done: (code: number) => void,
-): void {
+function addCommand(program: Command, spec: CommandSpec, io: Io, rest: string[], perform: Perform): void {
   const command = place(program, spec).exitOverride().helpOption("-h, --help", "show help");
   for (const [flags, description] of spec.options ?? []) command.option(flags, description);
   command.action(async () => {
     const { run } = await spec.load();
-    done(
-      await run({
-        io,
-        args: command.processedArgs.flat().filter(isText),
-        options: command.optsWithGlobals<Options>(),
-        rest,
-      }),
-    );
+    const args = command.processedArgs.flat().filter(isText);
+    await perform(run, { io, args, options: command.optsWithGlobals<Options>(), rest });
   });
 }
 

@@ -1,6 +1,9 @@
-import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from "vitest";
 import { vedette, vedetteBeside } from "../kit/cli.ts";
-import { inTheEnd, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
+import { inTheEnd, KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
+import { OldServer } from "../kit/old-server.ts";
 import { makeClientPods, writingBeside } from "../kit/pod-writer.ts";
 
 /** What an operator types from a laptop, for a cluster on the Kubernetes that kubectl reaches. */
@@ -31,6 +34,53 @@ it("logs and the doctor answer, and what cannot be done there says so", async ()
       code: 2,
       err: expect.stringContaining("on Kubernetes; nothing was touched"),
     });
+});
+
+it("files that commands write are here afterwards, and none stays in the pod", async () => {
+  const here = (name: string) => join(cluster.dir, name);
+  const bundle = vedette(cluster.dir, "support-bundle", "--json");
+  const made = readdirSync(cluster.dir).find((name) => name.startsWith("vedette-support-")) ?? bundle.err;
+  expect(bundle.out).toContain(JSON.stringify(here(made)));
+  expect(await output("tar", ["-tzf", here(made)])).toContain("MANIFEST.json");
+  expect(statSync(here(made)).mode & 0o077).toBe(0);
+  await cluster.vedette("drill", "switchover", "--yes", "--report", here("a.html"), "--json", here("a.json"));
+  expect(readFileSync(here("a.html"), "utf8")).toContain("</html>");
+  expect(JSON.parse(readFileSync(here("a.json"), "utf8"))).toMatchObject({ schema: 1 });
+  expect(await cluster.kubectl("exec", "cache-steward-0", "--", "ls", "visitors")).toBe("");
+});
+
+it("files that commands read are those of here: a password, and a dump", async () => {
+  const password = "one-that-was-chosen-on-a-laptop";
+  writeFileSync(join(cluster.dir, "password"), `${password}\n`, { mode: 0o600 });
+  const rotated = vedette(cluster.dir, "rotate", "password", "--user", "app", "--from", "password", "--yes");
+  expect(rotated.code, rotated.err).toBe(0);
+  expect(atob(await cluster.field("secret/cache-users", ".data.app"))).toBe(password);
+  await cluster.vedette("rotate", "finish", "--yes");
+  const server = await OldServer.start();
+  onTestFinished(() => server.stop());
+  await server.call("SET", "from", "a laptop");
+  await output("redis-cli", ["-p", String(server.port), "--rdb", join(cluster.dir, "dump.rdb")]);
+  const looked = vedette(cluster.dir, "restore", "dump.rdb", "--look", "--", "GET", "from");
+  expect(looked, looked.err).toMatchObject({ code: 0, out: expect.stringContaining("a laptop") });
+  expect(await cluster.kubectl("exec", "cache-steward-0", "--", "ls", "visitors")).toBe("");
+});
+
+it("a replica is rebuilt", async () => {
+  await atMaster("SET", "copied", "anew");
+  const replica = (await cluster.master()) === "redis-1" ? "redis-2" : "redis-1";
+  await cluster.vedette("reinit", replica, "--yes");
+  await cluster.whole();
+  expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("anew");
+});
+
+it("a steward that hangs is begun anew", async () => {
+  const restarts = () => cluster.field("pod/cache-steward-0", ".status.containerStatuses[0].restartCount");
+  const before = await restarts();
+  expect(before).toBe("0"); // while it has lived
+  const freeze = 'kill -STOP $(grep -l "dist/[s]teward.js" /proc/[0-9]*/cmdline | cut -d/ -f3)';
+  await cluster.kubectl("exec", "cache-steward-0", "--", "sh", "-c", freeze);
+  await inTheEnd(async () => expect(await restarts()).toBe("1"));
+  await cluster.whole();
 });
 
 it("no node is restarted beside one that was stopped; the master is, without a lost write", async () => {

@@ -8,6 +8,7 @@ import { agreed, json, type Io } from "../io.ts";
 import { openInBrowser } from "../open-in-browser.ts";
 import { untilInterrupted } from "../until-interrupted.ts";
 import { inPod, inPodOf, notThere, podOf, saidInPod, type FromOutside } from "./in-pod.ts";
+import { inPodWithFiles } from "./named-files.ts";
 import { up, upgrade, WHOLE_WITHIN } from "./up.ts";
 
 /**
@@ -34,7 +35,12 @@ export async function fromOutside(outside: FromOutside, typed: readonly string[]
     case "upgrade":
       return upgrade(outside);
     default:
-      return inPod(outside, own);
+      if (outside.options.into !== undefined)
+        throw notThere(
+          "restore --into",
+          "fetch the backup, and name its file to the other cluster's restore",
+        );
+      return inPodWithFiles(outside, own);
   }
 }
 
@@ -42,8 +48,7 @@ export async function fromOutside(outside: FromOutside, typed: readonly string[]
 async function restart(outside: FromOutside, typed: readonly string[]): Promise<number> {
   const { io, topology, options } = outside;
   if (options.allAtOnce === true) throw notThere("restart --all-at-once", "vedette down, then vedette up");
-  const words = typed.filter((word, at) => !word.startsWith("-") && typed[at - 1] !== "--wait");
-  const nodes = words.slice(1).map((name) => requireNode(topology, name).id);
+  const nodes = outside.args.map((name) => requireNode(topology, name).id);
   if (options.dryRun === true) return inPod(outside, typed);
   const proposed = await saidInPod(topology, `restarting ${topology.name}`, ...typed, "--dry-run", "--json");
   const { question } = JSON.parse(proposed) as { question: Question | null };

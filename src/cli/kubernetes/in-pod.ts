@@ -5,14 +5,11 @@ import { STEWARD } from "../../render/kubernetes/steward.ts";
 import { Kubectl, LOST_MACHINE } from "../../runtimes/kubernetes/kubectl.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Io } from "../io.ts";
-import type { Options } from "../options.ts";
+import type { Invocation } from "../command.ts";
 
 /** A cluster on Kubernetes, and a command for it that was typed somewhere else. */
-export interface FromOutside {
-  io: Io;
+export interface FromOutside extends Invocation {
   topology: Topology;
-  options: Options;
 }
 
 /** The refusal of an option that would otherwise be passed over in silence. */
@@ -25,16 +22,23 @@ export function saidInPod(topology: Topology, doing: string, ...typed: string[])
   return new Kubectl(topology.kubernetes).run(doing, inPodOf(topology, [], typed));
 }
 
-/** Has a command talk to whoever talks to us, and returns its exit code. */
+/**
+ * Has a command talk to whoever talks to us, and returns its exit code.
+ *
+ * @param reworded for what it says; but not on a terminal, where it asks and draws
+ */
 export async function inPod(
   { io, topology }: FromOutside,
   typed: readonly string[],
   through: readonly string[] = [],
+  reworded?: (line: string) => string,
 ): Promise<number> {
   const terminal = io.terminal && io.interactive ? ["--tty"] : [];
   const carriedOut = (pod?: { name: string; container: string }) => {
     const args = inPodOf(topology, terminal, typed, through, pod);
-    return new Kubectl(topology.kubernetes).handOver("asking Vedette's pod", args, (line) => io.note(line));
+    const note = (line: string) => io.note(reworded?.(line) ?? line);
+    const out = reworded && terminal.length === 0 ? (line: string) => io.out(reworded(line)) : undefined;
+    return new Kubectl(topology.kubernetes).handOver("asking Vedette's pod", args, note, out);
   };
   const code = await carriedOut();
   if (code !== null) return code;

@@ -14,7 +14,8 @@ export const WHOLE_WITHIN = "10m";
 /** Sentinels look at replicas every ten seconds. */
 const SETTLED_WITHIN = "2m";
 
-export async function up({ io, topology, options }: FromOutside): Promise<number> {
+export async function up(outside: FromOutside): Promise<number> {
+  const { io, topology, options } = outside;
   if (typeof options.forceMaster === "string")
     throw notThere(
       "up --force-master",
@@ -28,7 +29,6 @@ export async function up({ io, topology, options }: FromOutside): Promise<number
     else io.out(changes.join("\n"));
     return 0;
   }
-  const outside = { io, topology, options };
   const isWell = await bringUp(outside);
   const shown = await inPod(outside, options.json === true ? ["status", "--json"] : ["status"]);
   return isWell ? shown : 1;

@@ -23,7 +23,12 @@ export async function bringHere(request: SourceRequest): Promise<RestoreSource> 
 async function bring(request: SourceRequest): Promise<BroughtData> {
   const time = timeOf(request.what);
   if (time !== null) return fromArchive(request, time);
-  return /[/\\]|\.rdb\b/.test(request.what) ? fromPath(request) : fromBackup(request);
+  return namesPath(request.what) ? fromPath(request) : fromBackup(request);
+}
+
+/** Whether what is to be restored is somebody's file or directory, and no backup's id. */
+export function namesPath(what: string): boolean {
+  return /[/\\]|\.rdb\b/.test(what);
 }
 
 /** Wall clock ms of a moment in the form in which a restore notes it; null for anything else. */

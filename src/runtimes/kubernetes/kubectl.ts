@@ -1,7 +1,8 @@
 import { spawn, type StdioOptions } from "node:child_process";
 import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
+import { Readable, type Writable } from "node:stream";
 import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 import { errorCode, VedetteError } from "../../errors.ts";
 import { manifest } from "../../render/kubernetes/manifest.ts";
 import type { KubernetesObject } from "../../render/kubernetes/objects.ts";
@@ -37,14 +38,30 @@ export class Kubectl {
    * @param input what it reads
    * @throws VedetteError with what it has complained of
    */
-  async run(doing: string, args: readonly string[], input = ""): Promise<string> {
-    const child = this.spawn(args, "pipe");
-    const ended = endOf(child, doing);
-    child.stdin?.on("error", () => {}); // it has ended before it read all, and says why
-    child.stdin?.end(input);
-    const said = Promise.all([child.stdout, child.stderr].map((out) => text(out ?? Readable.from([]))));
-    const code = await ended;
-    const [out = "", complaint = ""] = await said;
+  async run(doing: string, args: readonly string[], input: string | Readable = ""): Promise<string> {
+    return this.answer(doing, args, input, text);
+  }
+
+  /** As `run`, for what is too large for memory, or no text. */
+  into(doing: string, args: readonly string[], output: Writable): Promise<void> {
+    return this.answer(doing, args, "", (out) => pipeline(out, output));
+  }
+
+  private async answer<T>(
+    doing: string,
+    args: readonly string[],
+    input: string | Readable,
+    read: (out: Readable) => Promise<T>,
+  ): Promise<T> {
+    const child = spawn("kubectl", [...this.where, ...args]);
+    child.stdin.on("error", () => {}); // it has ended before it read all, and says why
+    const source = typeof input === "string" ? Readable.from([input]) : input;
+    const unread = new Promise<never>((_, reject) =>
+      source.on("error", (cause) => reject(new VedetteError(doing, { cause }))),
+    );
+    source.pipe(child.stdin);
+    const all = Promise.all([endOf(child, doing), read(child.stdout), text(child.stderr)]);
+    const [code, out, complaint] = await Promise.race([all, unread]).finally(() => child.kill());
     if (code === 0) return out;
     throw new VedetteError(
       `${doing}: kubectl: ${complaint.trim() || `exit code ${code}`}`,
@@ -61,13 +78,16 @@ export class Kubectl {
    * Has a command talk to whoever talks to us, and returns its exit code; null when the machine on which it was to run does not answer.
    *
    * @param note told what it says beside its answer
+   * @param out told each line of its answer, which otherwise goes where ours does
    */
   async handOver(
     doing: string,
     args: readonly string[],
     note: (text: string) => void,
+    out?: (line: string) => void,
   ): Promise<number | null> {
-    const child = this.spawn(args, ["inherit", "inherit", "pipe"]);
+    const child = this.spawn(args, ["inherit", out === undefined ? "inherit" : "pipe", "pipe"]);
+    if (child.stdout !== null && out !== undefined) createInterface({ input: child.stdout }).on("line", out);
     // Of a command that ends with another code than 0 kubectl adds a line of its own.
     const lines = createInterface({ input: child.stderr ?? Readable.from([]) });
     let isLost = false;
