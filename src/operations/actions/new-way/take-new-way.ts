@@ -33,20 +33,24 @@ const UNSAID: Record<string, string> = {
 };
 
 /**
- * Has Sentinels rest, and the running data nodes listen, and let in, as the topology says by now. Who is connected stays. All nodes are
- * reached first: TLS handshakes were a third of that rest, and one that cannot be reached ends it before any Sentinel has stopped.
+ * Has Sentinels rest, and the running data nodes listen, and let in, as the topology says by now. Who is connected stays.
+ *
+ * Those of the first turn are reached before: TLS handshakes were a third of that rest. Not the others, at whose new address is another node still.
  */
 export async function goOver(ctx: Context, step: StepOf<"go-over">): Promise<void> {
   const oldLines = new Map<NodeId, RedisConnection>();
   const lines = new ConnectionPool();
+  const oldLineTo = async (id: NodeId) => {
+    const line = oldLines.get(id) ?? (await reach(ctx, id));
+    oldLines.set(id, line);
+    return line;
+  };
   try {
-    await allOf(step.together.flat().map(async (id) => oldLines.set(id, await reach(ctx, id))));
+    await allOf((step.together[0] ?? []).map(oldLineTo));
     await allOf(step.resting.map((id) => ctx.runtime.stop(id, "briefly", step.deadlineMs)));
     ctx.report(`${step.resting.join(", ")} stopped for a moment`);
-    for (const ids of step.together) {
-      const theirs = [...oldLines].filter(([id]) => ids.includes(id));
-      await allOf(theirs.map(([id, oldLine]) => takeNewWay({ ...ctx, lines }, id, oldLine)));
-    }
+    for (const ids of step.together)
+      await allOf(ids.map(async (id) => takeNewWay({ ...ctx, lines }, id, await oldLineTo(id))));
     await followAnew({ ...ctx, lines });
   } finally {
     for (const line of oldLines.values()) line.close();
