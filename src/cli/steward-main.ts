@@ -6,7 +6,7 @@ import { errorCode, explain, oneLine } from "../errors.ts";
 import { context } from "../operations/context.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import { claim, isClaim } from "../runtimes/state/claims.ts";
-import { POD_ALIVE } from "../render/kubernetes/places.ts";
+import { keepPod } from "../runtimes/kubernetes/keep-pod.ts";
 import { DockerRuntime } from "../runtimes/docker/docker-runtime.ts";
 import { followSecrets, mountedSecrets } from "../runtimes/state/secrets.ts";
 import { serverOwners } from "../runtimes/state/server-owners.ts";
@@ -138,13 +138,10 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
 /** Gives up the Lease of a steward on Kubernetes, which it keeps while it begins anew: commands beside it go on. */
 let releasePod: (() => Promise<void>) | null = null;
 
-/** Several times between two of its liveness probes: ms. */
-const ALIVE_EVERY_MS = 5_000;
-
 /** Without its Lease the steward ends, and its container with all commands in it. */
 async function takeOver(runtime: PodsRuntime): Promise<void> {
   if (releasePod === null) {
-    setInterval(() => appendIfPossible(POD_ALIVE, ""), ALIVE_EVERY_MS).unref();
+    keepPod();
     const say = (line: string) => void process.stdout.write(`${stamped(line)}\n`);
     const end = new AbortController();
     const kept = (await patiently(() => runtime.store.takeOver(say), say)).keep(end.signal).catch(fail);

@@ -25,7 +25,7 @@ export function saidInPod(topology: Topology, doing: string, ...typed: string[])
 /**
  * Has a command talk to whoever talks to us, and returns its exit code.
  *
- * @param reworded for what it says; but not on a terminal, where it asks and draws
+ * @param reworded for what it says, which then has to be lines of text; not on a terminal, where it asks and draws
  */
 export async function inPod(
   { io, topology }: FromOutside,

@@ -12,16 +12,16 @@ afterAll(() => rmSync(dir, { recursive: true }));
 
 function there(line: string, options: Options, ...args: string[]): string {
   const typed = line.split(" ");
-  return typedThere(typed, visitorsOf(typed, { args, options }, "/v")).join(" ");
+  return typedThere(typed, visitorsOf(typed, { args, options }, "v")).join(" ");
 }
 
 it("has a command read and write in the pod what was named here, under the same names", () => {
   expect(there(`restore --identity ${key} ${dump} --look -- GET a`, { identity: key }, dump)).toBe(
-    `restore --identity ${key} /v/read/0/dump.rdb.age --look --identity /v/read/1/key -- GET a`,
+    `restore --identity ${key} /state/visitors/v/0/dump.rdb.age --look --identity /tmp/visitors/v/1/key -- GET a`,
   );
-  expect(there("support-bundle", {})).toBe("support-bundle --output /v/made/0/");
+  expect(there("support-bundle", {})).toBe("support-bundle --output /state/visitors/v/0/");
   expect(there("drill kill", { report: join(dir, "a.html"), json: key })).toBe(
-    "drill kill --report /v/written/0/a.html --json /v/written/1/key",
+    "drill kill --report /state/visitors/v/0/a.html --json /state/visitors/v/1/key",
   );
 });
 
@@ -35,8 +35,9 @@ it.each<[string, Options]>([
   expect(there(line, options, line.split(" ")[1] ?? "")).toBe(line);
 });
 
-it("refuses before the command begins what could not be written at its end", () => {
-  expect(() => there("drill kill", { report: join(dir, "no/a.html") })).toThrow("there is no directory");
+it("refuses before the command begins what is not here, or could not be written at its end", () => {
+  expect(() => there("restore dump.rdb", {}, "dump.rdb")).toThrow("no such file here");
+  expect(() => there("drill kill", { report: join(dir, "no/a.html") })).toThrow("no/a.html");
   expect(() => there("drill kill", { report: dir })).toThrow("it is there already");
   expect(() => there("lost-writes", { export: key })).toThrow("it is there already");
 });

@@ -17,8 +17,12 @@ export { INSIDE_DATA as POD_DATA, INSIDE_NODE as POD_NODE };
 /** Has the pid of the server, or of the script that is to become it. */
 export const POD_PID = "/tmp/node.pid";
 
-/** The steward makes it again and again, and Kubernetes takes it away: no clocks are compared, and no port has to be open. */
+/** Kubernetes writes into it, and the steward empties it again and again: no clocks are compared, and no port has to be open. */
 export const POD_ALIVE = "/tmp/steward.alive";
+
+/** Files that commands name, a directory for each command: dumps and reports on the steward's disk; passwords and keys on none that outlives its pod. */
+export const POD_VISITORS = `${POD_STATE}/visitors`;
+export const POD_SECRET_VISITORS = "/tmp/visitors";
 
 export const TOPOLOGY_FILE = "vedette.yaml";
 /** Beside it: until when a cluster counts as one that has never held data (assets/node-start.sh, `newborn`), in seconds since 1970. */

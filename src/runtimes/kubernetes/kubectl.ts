@@ -22,7 +22,7 @@ export const APPLY = [
  */
 export class Kubectl {
   /** In front of every command. */
-  private readonly where: string[];
+  readonly where: readonly string[];
 
   constructor({ context, namespace }: Pick<KubernetesSettings, "context" | "namespace">) {
     this.where = [
