@@ -33,10 +33,11 @@ resources: {}
 auth:
   enabled: true
   # A Secret with a password for each of app, operator, replication, sentinel, exporter and backup. Without one the chart makes them and keeps
-  # them; Argo CD and Flux need one, since they would make new ones at each look.
+  # them; Argo CD needs one, since it would make new ones at each look.
   usersExistingSecret: ""
 
-# With a Secret that has ca.crt, tls.crt and tls.key, as cert-manager makes it, everything speaks TLS. On and off with replicas at 0 alone.
+# With a Secret that has ca.crt, tls.crt and tls.key, as cert-manager makes it, everything speaks TLS. It is switched on and off
+# between helm uninstall and helm install, as auth.enabled is.
 tls:
   existingSecret: ""
 
@@ -65,6 +66,8 @@ vedette:
   nodeImage: ""
   # A Secret with variables for its own pod, such as credentials of a bucket for backups.
   environmentSecret: ""
+  # Of its own disk, on which backups are made and kept: 8Gi.
+  storage: ""
 
 # Of all objects.
 commonLabels: {}

@@ -98,6 +98,7 @@ describe.skipIf(NO_HELM !== null)(`the Helm chart${NO_HELM === null ? "" : ` (${
         replica: { replicas: 0, persistence: { size: "20Gi", storageClass: "fast" } },
         sentinel: { replicas: 5, quorum: 4, downAfterMilliseconds: 1500 },
         size: "medium",
+        vedette: { storage: "100Gi" },
       },
       { name: "orders", redis: { nodes: { length: 1 } }, sentinel: { quorum: 4, downAfterMs: 1500 } },
     ],
@@ -207,30 +208,37 @@ describe.skipIf(NO_HELM !== null)(`the Helm chart${NO_HELM === null ? "" : ` (${
     expect(until > Date.now() / 1000).toBe(isNew);
   });
 
-  it("refuses fewer replicas while one that would go is master", async () => {
-    const pod = (number: number, role: string) => {
-      const metadata = { name: `cache-redis-${number}`, labels: { [ROLE]: role } };
-      return [
-        `/api/v1/namespaces/default/pods/${metadata.name}`,
-        { apiVersion: "v1", kind: "Pod", metadata },
+  it.each([
+    ["redis-1", { replica: { replicas: 2 } }, /redis-1 is master.*switchover --to redis-0/],
+    ["redis-0", { replica: { replicas: 2 } }, /^made$/],
+    ["redis-3", { replica: { replicas: 4 }, config: { redis: { port: 6379 } } }, /^made$/],
+    ["redis-0", { tls: { existingSecret: "ours" } }, /tls.existingSecret: .*helm uninstall/],
+    ["redis-0", { auth: { enabled: false } }, /auth.enabled: .*helm uninstall/],
+    ["redis-0", { config: { sentinel: { port: 27000 } } }, /config.sentinel.port: .* port 26379/],
+  ])(
+    "beside four nodes with %s as master, refuses what pods cannot take: %j",
+    async (master, given, said) => {
+      const at = (group: string, kind: string, name: string, more: object, labels = {}) => [
+        `/${group === "v1" ? "api" : "apis"}/${group}/namespaces/default/${kind.toLowerCase()}s/${name}`,
+        {
+          apiVersion: group,
+          kind,
+          metadata: { ...OF_RELEASE, name, labels: { ...OF_RELEASE.labels, ...labels } },
+          ...more,
+        },
       ];
-    };
-    const running = new HelmAlone("policy/v1", {
-      "/apis/apps/v1/namespaces/default/statefulsets/cache-redis": {
-        apiVersion: "apps/v1",
-        kind: "StatefulSet",
-        metadata: { name: "cache-redis", ...OF_RELEASE },
-        spec: { replicas: 4 },
-      },
-      ...Object.fromEntries([pod(2, "master"), pod(3, "replica")]),
-    });
-    onTestFinished(() => running.stop());
-    await expect(install({ replica: { replicas: 1 } }, running)).rejects.toThrow(
-      /redis-2 is master.*switchover --to redis-0/,
-    );
-    const fewer = await install({ replica: { replicas: 2 } }, running);
-    expect(named(fewer, "StatefulSet", "cache-redis")).toMatchObject({ spec: { replicas: 3 } });
-  });
+      const running = new HelmAlone(
+        "policy/v1",
+        Object.fromEntries([
+          at("apps/v1", "StatefulSet", "cache-redis", { spec: { replicas: 4 } }),
+          at("v1", "ConfigMap", "cache-topology", { data: { "vedette.yaml": fileOf(await install({})) } }),
+          at("v1", "Pod", `cache-${master}`, {}, { [ROLE]: "master" }),
+        ]),
+      );
+      onTestFinished(() => running.stop());
+      expect(await install(given, running).then(() => "made", String)).toMatch(said);
+    },
+  );
 
   it("keeps the passwords that are there, makes those that are not, and uses what an old Kubernetes has", async () => {
     const made = await install(EVERYTHING, old);

@@ -7,6 +7,7 @@
   },
   "nodeImage": "node:20.19.5-bookworm-slim",
   "storage": "8Gi",
+  "stewardStorage": "8Gi",
   "redis": {
     "replicas": 3,
     "port": 6379

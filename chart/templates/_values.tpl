@@ -41,6 +41,7 @@
   "kubernetes.resources" .Values.resources
   "kubernetes.storage" .Values.replica.persistence.size
   "kubernetes.environmentSecret" .Values.vedette.environmentSecret
+  "kubernetes.stewardStorage" .Values.vedette.storage
   "kubernetes.storageClass" .Values.replica.persistence.storageClass
   "kubernetes.tlsSecret" .Values.tls.existingSecret
   "kubernetes.usersSecret" .Values.auth.usersExistingSecret
@@ -96,6 +97,7 @@
   "nodeImage" ($there.vedetteImage | default $there.image | default $usual.nodeImage)
   "vedetteImage" $there.vedetteImage
   "storage" ($there.storage | default $usual.storage)
+  "stewardStorage" ($there.stewardStorage | default $usual.stewardStorage)
   "storageClass" $there.storageClass
   "environmentSecret" $there.environmentSecret
   "tlsSecret" $there.tlsSecret

@@ -673,7 +673,9 @@ spec:
           livenessProbe:
             exec:
               command:
-                - "rm"
+                - "sh"
+                - "-c"
+                - "[ ! -e \"$0\" ] || { [ ! -s \"$0\" ] && echo asked >\"$0\"; }"
                 - "/tmp/steward.alive"
             periodSeconds: 20
             timeoutSeconds: 10
@@ -764,4 +766,4 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: "8Gi"
+            storage: "{{ $v.stewardStorage }}"

@@ -231,9 +231,9 @@ kubernetes:
   # Of kubectl; by default its current context, and the namespace of that.
   # context: production
   # namespace: data
-  # Each data node's disk; of Kubernetes' own class by default.
-  # storageClass: fast-ssd
-  storage: 8Gi
+  # storageClass: fast-ssd # of all disks; by default Kubernetes' own
+  storage: 8Gi # of each data node
+  stewardStorage: 8Gi # of Vedette's own pod, where backups are made and kept
   # With the Node.js that Vedette runs on; and one with Vedette in it, else its program comes with the cluster's objects.
   # image: node:20.19.5-bookworm-slim
   # vedetteImage: registry.example/vedette:1

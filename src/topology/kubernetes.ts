@@ -19,6 +19,8 @@ const image = () =>
     /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/,
   );
 
+const quantity = () => text("a size as Kubernetes has it, such as 8Gi", QUANTITY);
+
 const ownSecret = () => text("the name of a Secret", OBJECT);
 
 const label = (what: string) => () => text(what, LABEL);
@@ -68,10 +70,11 @@ const KEYS = {
     "Kubernetes' default",
     "Of each node's disk",
   ),
-  storage: plain(
-    () => text("a size as Kubernetes has it, such as 8Gi", QUANTITY),
+  storage: plain(quantity, "8Gi", "Size of each data node's disk; 8Gi"),
+  stewardStorage: plain(
+    quantity,
     "8Gi",
-    "Size of each data node's disk; 8Gi",
+    "Size of Vedette's own disk, on which backups are made and kept; 8Gi",
   ),
   image: plain(image, NODE_IMAGE, `Of Node.js, with which Vedette runs there; ${NODE_IMAGE}`),
   vedetteImage: optional(

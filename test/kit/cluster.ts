@@ -182,6 +182,7 @@ class ClusterBuilder {
         namespace: null,
         storageClass: null,
         storage: "8Gi",
+        stewardStorage: "8Gi",
         image: "node:20.19.5-bookworm-slim",
         vedetteImage: null,
         usersSecret: null,

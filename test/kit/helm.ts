@@ -1,12 +1,11 @@
-import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
-import { output } from "./kubernetes-cluster.ts";
+import { HELM, output } from "./kubernetes-cluster.ts";
 
 /** What Helm keeps of a release, as far as tests read it. */
 export interface Release {
@@ -30,11 +29,6 @@ const RESOURCES: Record<string, Record<string, string>> = {
   "networking.k8s.io/v1": { networkpolicies: "NetworkPolicy" },
   "rbac.authorization.k8s.io/v1": { roles: "Role", rolebindings: "RoleBinding" },
 };
-
-/** The machine's own, or the one that `make test` has installed (scripts/bootstrap.sh). */
-const HELM = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(
-  (program) => spawnSync(program, ["version"]).status === 0,
-);
 
 /** Why the chart cannot be tried here; null where it can. */
 export const NO_HELM = HELM === undefined ? "there is no helm, nor a micromamba to install it" : null;

@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +12,11 @@ import { allNodes, type ClusterNode, type Topology } from "../../src/topology/mo
 
 /** A command that takes `stop`, `start`, `cut` or `heal` and the name of a machine. Without it no machine is touched, nor drained. */
 export const MACHINE = process.env["TEST_KUBERNETES_MACHINE"];
+
+/** The machine's own, or the one that `make test` has installed (scripts/bootstrap.sh). */
+export const HELM = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(
+  (program) => spawnSync(program, ["version"]).status === 0,
+);
 
 /** What a program prints. All that it said is in the error when it fails. */
 export async function output(program: string, args: readonly string[], input = ""): Promise<string> {
@@ -74,7 +79,7 @@ export class KubernetesCluster {
   }
 
   helm(...args: string[]): Promise<string> {
-    return output("helm", ["--namespace", this.namespace, ...args]);
+    return output(HELM ?? "helm", ["--namespace", this.namespace, ...args]);
   }
 
   vedette(...args: string[]): Promise<string> {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { vedetteWith } from "../kit/cli.ts";
 import { inTheEnd, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
-import { RESTRICTED } from "../kit/pod-writer.ts";
+import { makeClientPods, PodWriter, RESTRICTED } from "../kit/pod-writer.ts";
 
 /** The way from Bitnami's chart that docs/kubernetes.md tells. Its images are not to be had, so pods are made as it makes them. */
 
@@ -61,6 +61,7 @@ beforeAll(async () => {
   await cluster.create("redis: { replicas: 2 }\n");
   await cluster.apply(JSON.stringify(shop()));
   await cluster.vedette("up");
+  await makeClientPods(cluster);
   await inTheEnd(async () =>
     expect(await atOld(0, 26379, "INFO", "sentinel")).toContain("slaves=2,sentinels=3"),
   );
@@ -73,7 +74,12 @@ it("takes the place of a release of Bitnami's chart, whose Sentinels lead its cl
   const adopted = vedetteWith(env, cluster.dir, "adopt", `${await toldByOld(0)}:6379`, "--yes");
   expect(adopted, adopted.err).toMatchObject({ code: 0 });
   await atOld(0, 6379, "SET", "until", "the end");
+  const writer = await PodWriter.start(cluster);
   await inTheEnd(() => cluster.vedette("switchover", "--yes"), 60_000);
+  await writer.writesAgain(true);
+  const { lost, longestGapMs } = await writer.end();
+  expect(lost).toBe(0);
+  expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
 
   const address = await cluster.field(`service/cache-${await cluster.master()}`, ".spec.clusterIP");
   for (const pod of [0, 1, 2]) await expect.poll(() => toldByOld(pod), { timeout: 30_000 }).toBe(address);

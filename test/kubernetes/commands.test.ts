@@ -62,7 +62,18 @@ it("files that commands read are those of here: a password, and a dump", async (
   await output("redis-cli", ["-p", String(server.port), "--rdb", join(cluster.dir, "dump.rdb")]);
   const looked = vedette(cluster.dir, "restore", "dump.rdb", "--look", "--", "GET", "from");
   expect(looked, looked.err).toMatchObject({ code: 0, out: expect.stringContaining("a laptop") });
-  expect(await cluster.kubectl("exec", "cache-steward-0", "--", "ls", "visitors")).toBe("");
+  expect(
+    await cluster.kubectl(
+      "exec",
+      "cache-steward-0",
+      "--",
+      "find",
+      "visitors",
+      "/tmp/visitors",
+      "-mindepth",
+      "1",
+    ),
+  ).toBe("");
 });
 
 it("a replica is rebuilt", async () => {
@@ -73,7 +84,7 @@ it("a replica is rebuilt", async () => {
   expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("anew");
 });
 
-it("a steward that hangs is begun anew", async () => {
+it("a steward that is frozen is begun anew", async () => {
   const restarts = () => cluster.field("pod/cache-steward-0", ".status.containerStatuses[0].restartCount");
   const before = await restarts();
   expect(before).toBe("0"); // while it has lived
@@ -92,7 +103,9 @@ it("no node is restarted beside one that was stopped; the master is, without a l
   expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(`${replica}.*nothing was touched`) });
   await cluster.vedette("start", replica);
   await cluster.whole();
-  expect((await writingBeside(cluster, () => cluster.vedette("restart", master))).lost).toBe(0);
+  const { lost, longestGapMs } = await writingBeside(cluster, () => cluster.vedette("restart", master));
+  expect(lost).toBe(0);
+  expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   expect(await cluster.master()).not.toBe(master);
 });
 
@@ -101,21 +114,24 @@ it("with fewer nodes the master moves to one that stays, and the Sentinels forge
     await inTheEnd(() => cluster.vedette("switchover", "--to", "redis-3", "--yes"), 60_000);
   cluster.configure("redis: { replicas: 1 }\n");
   let said = "";
-  const { lost } = await writingBeside(cluster, async () => {
+  const { lost, longestGapMs } = await writingBeside(cluster, async () => {
     const up = await vedetteBeside(cluster.dir, "up");
     expect(up.code, (said = up.err)).toBe(0);
   });
   expect([lost, said]).toEqual([0, expect.stringMatching(/makes redis-[01] master, which stays/)]);
+  expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   expect(await cluster.vedette("status")).not.toContain("redis-3");
 });
 
-it("a backup takes the place of all data, which outlives down and up", async () => {
+it("a backup takes the place of all data, which outlives down and up, by which users are switched off", async () => {
   await atMaster("SET", "kept", "before");
   await cluster.vedette("backup");
   await atMaster("SET", "kept", "after");
   await cluster.vedette("restore", "latest", "--yes");
   await cluster.vedette("restore", "--commit", "--yes");
+  cluster.configure("redis: { replicas: 1 }\nsecurity: { auth: off }\n");
+  expect(vedette(cluster.dir, "up")).toMatchObject({ code: 1, err: expect.stringContaining("vedette down") });
   expect(JSON.parse(await cluster.vedette("down", "--json"))).toMatchObject({ state: "down" });
   await cluster.vedette("up");
-  expect(await atMaster("GET", "kept")).toBe("before");
+  expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "GET", "kept")).toBe("before");
 });

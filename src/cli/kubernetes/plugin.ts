@@ -7,8 +7,8 @@ import { explain, UsageError, VedetteError } from "../../errors.ts";
 import { INSTANCE, labelledAs } from "../../render/kubernetes/objects.ts";
 import { TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
+import { fileThere } from "../../runtimes/kubernetes/data-nodes.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
-import { objectName } from "../../topology/kubernetes.ts";
 import type { Io } from "../io.ts";
 import { main } from "../main.ts";
 
@@ -57,9 +57,11 @@ async function forCluster(where: Where, io: Io, work: (file: string) => Promise<
   const { context = null, namespace = null } = where;
   const kubectl = new Kubectl({ context, namespace });
   const name = chosen(await clustersAt(kubectl), where);
-  const path = `jsonpath={.data.${TOPOLOGY_FILE.replace(".", "\\.")}}`;
-  const asked = ["get", "configmap", objectName(name, "topology"), "-o", path];
-  const text = await kubectl.run(`reading how ${name} is made`, asked);
+  const text = await fileThere(kubectl, name);
+  if (text === "")
+    throw new VedetteError(`Kubernetes has lost the ${TOPOLOGY_FILE} of ${name}`, {
+      next: "vedette up, where that file is",
+    });
   const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
   try {
     const file = join(dir, TOPOLOGY_FILE);

@@ -1,7 +1,13 @@
 import { VedetteError } from "../../errors.ts";
 import { askWhere, type Verb } from "../../operations/verb.ts";
 import { changesOf, deploy } from "../../runtimes/kubernetes/deploy.ts";
-import { imagesOf, noteWayBack, type Images } from "../../runtimes/kubernetes/data-nodes.ts";
+import {
+  assertMayChange,
+  dropPods,
+  imagesOf,
+  noteWayBack,
+  type Images,
+} from "../../runtimes/kubernetes/data-nodes.ts";
 import { replaceFile } from "../../runtimes/state/files.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { carryOut } from "../carry-out.ts";
@@ -39,8 +45,15 @@ async function bringUp(outside: FromOutside): Promise<boolean> {
   const { io, topology } = outside;
   const report = (line: string) => io.note(`  ${line} ...`);
   const images = await imagesOf(topology);
+  const pods = images?.pods ?? 0;
+  await assertMayChange(topology, pods);
   await beforeUpgrade(outside, images, report);
-  await beforeShrinking(topology, images?.pods ?? 0, report);
+  if (pods > topology.redis.nodes.length) {
+    await moveMasterToOneThatStays(topology, report);
+    // Before the others are replaced, as they are for each change: the master's might hand over to one of these.
+    report("ends the pods that are too many");
+    await dropPods(topology, pods);
+  }
   await deploy(topology, report, () => startStopped(topology, report));
   report("waits until all nodes take part");
   await quietly(outside, "health", "--serving", "--wait", WHOLE_WITHIN);
@@ -87,13 +100,8 @@ async function beforeUpgrade(
 }
 
 /** Pods that are too many end together, so that a master among them might hand over to one that leaves as well. */
-async function beforeShrinking(
-  topology: Topology,
-  pods: number,
-  report: (line: string) => void,
-): Promise<void> {
+async function moveMasterToOneThatStays(topology: Topology, report: (line: string) => void): Promise<void> {
   const { nodes } = topology.redis;
-  if (pods <= nodes.length) return;
   const doing = "moving the master to a node that stays";
   const roles = await Promise.all(
     nodes.map(({ id }) => saidInPod(topology, doing, "connect", id, "--", "ROLE").catch(() => "")),

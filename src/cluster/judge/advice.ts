@@ -87,9 +87,12 @@ function sentinelsTogether({ topology, snapshot: { machines } }: View): Finding 
     severity: "info",
     node: null,
     message: `${listed(there)} are on ${machine}: when that machine dies, no majority is left, and nobody takes over`,
-    action: `once there is another machine: vedette restart ${there.at(-1)}`,
+    action: `once there is another machine: ${moved(there.at(-1))}`,
   };
 }
+
+const moved = (node = "") =>
+  `vedette restart ${node}, after deleting its PersistentVolumeClaim where that disk is the machine's own`;
 
 /** Kubernetes spreads pods as far as there are machines: of the default's four nodes two share one of three. */
 function nodesTogether({ topology, snapshot: { machines } }: View): Finding | null {
@@ -106,7 +109,7 @@ function nodesTogether({ topology, snapshot: { machines } }: View): Finding | nu
     severity: "info",
     node: null,
     message: `${listed(on(machine))} are on ${machine}: when that machine dies, too few replicas are left, and all writes are refused`,
-    action: `have no more data nodes than machines (redis.replicas); or, once there is another one: vedette restart ${on(machine).at(-1)}`,
+    action: `have no more data nodes than machines (redis.replicas); or, once there is another one: ${moved(on(machine).at(-1))}`,
   };
 }
 

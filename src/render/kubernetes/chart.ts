@@ -46,6 +46,7 @@ function inValues(topology: Topology): Topology {
       ...kubernetes,
       image: "{{ $v.nodeImage }}",
       storage: "{{ $v.storage }}",
+      stewardStorage: "{{ $v.stewardStorage }}",
       storageClass: "{{ $v.storageClass }}",
       usersSecret: "{{ $v.usersSecret }}",
       environmentSecret: "{{ $v.environmentSecret }}",

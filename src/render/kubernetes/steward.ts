@@ -26,8 +26,8 @@ export const OWN_POD = {
   valueFrom: { fieldRef: { fieldPath: "metadata.uid" } },
 } satisfies EnvVar;
 
-/** Has backups and the history. */
-const DISK = "8Gi";
+/** Without the file it is a Vedette from before this probe, as a chart may find one. */
+const HAS_ANSWERED = '[ ! -e "$0" ] || { [ ! -s "$0" ] && echo asked >"$0"; }';
 
 /** What it may ask Kubernetes for: how pods are and what they have said, to run a command in those of the cluster's nodes, and to have them end. */
 export function stewardRights(topology: Topology): [ServiceAccount, Role, RoleBinding] {
@@ -85,7 +85,7 @@ export function rights(
  */
 export function stewardSet(topology: Topology, parts: number, program: string, file: string): StatefulSet {
   const labels = labelsOf(topology, "steward");
-  const { storageClass, environmentSecret } = topology.kubernetes;
+  const { storageClass, stewardStorage, environmentSecret } = topology.kubernetes;
   return {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
@@ -123,7 +123,7 @@ export function stewardSet(topology: Topology, parts: number, program: string, f
               ...(environmentSecret !== null && { envFrom: [{ secretRef: { name: environmentSecret } }] }),
               // Its Lease has run out long before: one that is merely slow would have ended by itself.
               livenessProbe: {
-                exec: { command: ["rm", POD_ALIVE] },
+                exec: { command: ["sh", "-c", HAS_ANSWERED, POD_ALIVE] },
                 periodSeconds: 20,
                 timeoutSeconds: 10,
                 failureThreshold: 4,
@@ -144,7 +144,7 @@ export function stewardSet(topology: Topology, parts: number, program: string, f
           spec: {
             accessModes: ["ReadWriteOnce"],
             ...(storageClass !== null && { storageClassName: storageClass }),
-            resources: { requests: { storage: DISK } },
+            resources: { requests: { storage: stewardStorage } },
           },
         },
       ],

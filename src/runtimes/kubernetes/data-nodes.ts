@@ -1,6 +1,8 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import { VedetteError } from "../../errors.ts";
+import { POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
 import { objectName } from "../../topology/kubernetes.ts";
+import { parseTopology } from "../../topology/load.ts";
 import type { Topology } from "../../topology/model.ts";
 import { Kubectl } from "./kubectl.ts";
 import { rolloutOf } from "./rollout.ts";
@@ -20,6 +22,59 @@ export async function dataNodes(
 export function refuseHelms(set: StatefulSet | null, doing: string, next: string): void {
   if (set?.metadata?.labels?.["app.kubernetes.io/managed-by"] === "Helm")
     throw new VedetteError(`${doing}: it belongs to a release of Helm`, { next });
+}
+
+/** The topology file that the pods of a cluster have; empty where Kubernetes has none. */
+export function fileThere(kubectl: Kubectl, name: string): Promise<string> {
+  const path = `jsonpath={.data.${TOPOLOGY_FILE.replace(".", "\\.")}}`;
+  const asked = ["get", "configmap", objectName(name, "topology"), "--ignore-not-found", "-o", path];
+  return kubectl.run(`reading how ${name} is made`, asked);
+}
+
+/** @param pods how many data nodes there are @throws for a change that pods cannot take one by one */
+export async function assertMayChange(topology: Topology, pods: number): Promise<void> {
+  const text = await fileThere(new Kubectl(topology.kubernetes), topology.name);
+  const there = text === "" ? null : readIfSound(text);
+  const refusal = there && whyNotOneByOne(there, topology, pods > 0);
+  if (refusal === null) return;
+  const [why, next] = refusal;
+  throw new VedetteError(`bringing cluster ${topology.name} up: ${why}; nothing was touched`, { next });
+}
+
+/** One of another Vedette's that this one refuses must not keep a sound one away. */
+function readIfSound(text: string): Topology | null {
+  try {
+    return parseTopology(text, `${POD_STATE}/${TOPOLOGY_FILE}`, TOPOLOGY_FILE, "kubernetes").topology;
+  } catch {
+    return null;
+  }
+}
+
+/** With what to do instead. Pods that have taken another way in would not hear the others. */
+export function whyNotOneByOne(there: Topology, wanted: Topology, runs: boolean): [string, string] | null {
+  const portsOf = ({ redis, sentinel }: Topology) => `${redis.nodes[0].port} and ${sentinel.nodes[0].port}`;
+  if (portsOf(there) !== portsOf(wanted))
+    return [
+      `its nodes remember one another at the ports ${portsOf(there)}`,
+      "leave them: each node has an address of its own. Or have a cluster in another namespace adopt this one",
+    ];
+  if (!runs) return null;
+  const next = "vedette down, then vedette up: nobody reads or writes for about a minute, and all data stays";
+  const { tls, auth } = there.security;
+  if ((tls === null) !== (wanted.security.tls === null))
+    return [`it runs ${tls === null ? "without" : "with"} TLS, and cannot change that as it runs`, next];
+  if (auth === wanted.security.auth) return null;
+  return [`it runs with security.auth: ${auth}, and cannot change that as it runs`, next];
+}
+
+/** Has the pods end that the topology no longer has, and waits for that. */
+export async function dropPods({ name, kubernetes, redis }: Topology, pods: number): Promise<void> {
+  const [kubectl, doing] = [new Kubectl(kubernetes), `ending the pods that ${name} no longer has`];
+  const set = objectName(name, "redis");
+  await kubectl.run(doing, ["scale", `--replicas=${redis.nodes.length}`, `statefulset/${set}`]);
+  const leaving = Array.from({ length: pods }, (_, at) => `${set}-${at}`).slice(redis.nodes.length);
+  // `kubectl wait --for=delete` of 1.20 fails for one that is gone already.
+  await kubectl.run(doing, ["delete", "pod", "--ignore-not-found", "--timeout=5m", ...leaving]);
 }
 
 export interface Images {

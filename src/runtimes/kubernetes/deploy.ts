@@ -1,5 +1,4 @@
 import { readFileSync } from "node:fs";
-import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import { OPERATOR } from "../../render/kubernetes/monitoring.ts";
 import { kubernetesObjects, manifest } from "../../render/kubernetes/manifest.ts";
 import {
@@ -9,7 +8,6 @@ import {
   type Component,
   type KubernetesObject,
 } from "../../render/kubernetes/objects.ts";
-import { TLS } from "../../render/kubernetes/pod.ts";
 import { NEWBORN_FILE } from "../../render/kubernetes/places.ts";
 import { NOTES, STEWARD } from "../../render/kubernetes/steward.ts";
 import { passwordKeys } from "../../render/kubernetes/users.ts";
@@ -76,6 +74,8 @@ const KINDS = ["guide", "steward", "sentinel", "redis"] as const;
 const SETS = "statefulsets,deployments";
 
 /**
+ * For a change that `imagesOf` and `assertMayChange` have let through.
+ *
  * @param report told what is under way
  * @param meanwhile what has to be done for all pods to get ready, once the steward's is
  */
@@ -87,9 +87,6 @@ export async function deploy(
   const { name, kubernetes } = topology;
   const doing = `bringing cluster ${name} up`;
   const kubectl = new Kubectl(kubernetes);
-  const there = await dataNodes(kubectl, doing, topology);
-  refuseHelms(there, doing, `change it there: helm upgrade ${name} CHART`);
-  if (there !== null) refuseSwitch(there, doing, topology);
   const objects = await objectsFor(kubectl, topology, doing, await firstLife(kubectl, topology, doing));
   await makeUsers(kubectl, topology, doing);
   await keepCertificate(kubectl, topology, doing, objects);
@@ -117,16 +114,6 @@ async function firstLife(
 
 /** Time to find machines and to fetch images. A master that took writes has others who follow it long before somebody deletes its disk. */
 const NEWBORN_MS = 5 * 60_000;
-
-/** Pods are replaced one by one, and those that speak TLS do not hear the others. */
-function refuseSwitch({ spec }: StatefulSet, doing: string, { security }: Topology): void {
-  const speaks = spec?.template.spec?.volumes?.some(({ name }) => name === TLS) === true;
-  if (spec?.replicas === 0 || speaks === (security.tls !== null)) return;
-  throw new VedetteError(
-    `${doing}: it runs ${speaks ? "with" : "without"} TLS, and cannot change that as it runs; nothing was touched`,
-    { next: "vedette down, then vedette up: nobody reads or writes for about a minute, and all data stays" },
-  );
-}
 
 /** What the topology no longer has: the addresses of nodes, whose disks stay, and what a Prometheus was told. */
 async function forgetObjects(

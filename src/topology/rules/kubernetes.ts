@@ -17,6 +17,7 @@ export function nameSuitsKubernetes({ runtime, name }: Topology, { problems }: R
 const ELSEWHERE: Record<string, string> = {
   stateDir: "Vedette's own files are on a disk of its own there",
   backupDir: "backups are on Vedette's own disk there",
+  "backup.identityFile": "name it when it is needed: vedette restore --identity FILE",
   programs: "the image has them: docker.images.redis",
   bind: "each node has an address of its own there",
   announce: "each node has an address of its own there",

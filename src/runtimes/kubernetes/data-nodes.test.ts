@@ -1,0 +1,19 @@
+import { expect, it } from "vitest";
+import { parseTopology } from "../../topology/load.ts";
+import { whyNotOneByOne } from "./data-nodes.ts";
+
+const read = (yaml: string) =>
+  parseTopology(`name: cache\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml", "kubernetes").topology;
+
+it.each([
+  ["redis: { replicas: 1, config: { maxmemory: 1gb } }", undefined, undefined],
+  ["security: on", "without TLS", undefined],
+  ["security: { auth: off }", "security.auth: acl", undefined],
+  ["redis: { port: 7000 }", "6379 and 26379", "6379 and 26379"],
+  ["sentinel: { port: 27000 }", "6379 and 26379", "6379 and 26379"],
+])("says what stands in the way of %s, while pods run and when they are down", (yaml, running, down) => {
+  const why = (runs: boolean) => whyNotOneByOne(read(""), read(yaml), runs)?.[0];
+  expect([why(true), why(false)]).toEqual(
+    [running, down].map((part) => part && expect.stringContaining(part)),
+  );
+});
