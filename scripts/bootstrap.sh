@@ -292,17 +292,24 @@ install_small_things_for_tests() {
   sh "$self" install-redis apt-get "$packages" || say 'They will be skipped.'
 }
 
-# Debian has no Helm, and conda-forge has. It goes below node_modules, which takes no root, and so after `npm ci`.
-install_helm_for_tests() {
-  helm_dir=$PWD/node_modules/.cache/helm
-  has helm || [ -x "$helm_dir/bin/helm" ] && return 0
+# from_conda_forge PACKAGE=VERSION PROGRAM WHO: what Debian lacks. It goes below node_modules, which takes no root, and so
+# after `npm ci`.
+from_conda_forge() {
+  [ ! -x "node_modules/.cache/$2/bin/$2" ] || return 0
   if ! has micromamba; then
-    say 'The tests of the chart need helm on the PATH (https://helm.sh/docs/intro/install/), or a micromamba. They will be skipped.'
+    say "$3 need $1, which Debian lacks and micromamba would install. They will be skipped (CONTRIBUTING.md)."
     return 0
   fi
-  say 'The tests of the chart need helm. Installing with micromamba, from conda-forge.'
-  micromamba create -y -q -p "$helm_dir" --override-channels -c conda-forge kubernetes-helm=4.2 >&2 ||
+  say "$3 need $1. Installing with micromamba, from conda-forge."
+  micromamba create -y -q -p "$PWD/node_modules/.cache/$2" --override-channels -c conda-forge "$1" >&2 ||
     say 'They will be skipped.'
+}
+
+install_others_for_tests() {
+  has helm || from_conda_forge kubernetes-helm=4.2 helm 'The tests of the chart'
+  [ "${TEST_ALL:-}" = 1 ] || return 0
+  from_conda_forge redis-server=8.8 redis-server 'The tests of an upgrade to Redis 8'
+  from_conda_forge valkey-server=9.0 valkey-server 'The tests of an upgrade to Valkey'
 }
 
 # What watches the cluster is worth having and never a reason to fail.
@@ -463,7 +470,7 @@ case ${1:-} in
       install_small_things_for_tests
     }
     install_packages
-    [ "$1" != test ] || install_helm_for_tests
+    [ "$1" != test ] || install_others_for_tests
     build
     ;;
   monitoring)

@@ -99,9 +99,13 @@ async function machine(options: { redis: boolean; all?: boolean }): Promise<Mach
   await self.stub("id", "echo 0");
   await self.stub("systemctl");
   for (const program of ["debians-python", "strace", "helm"]) await self.stub(program);
+  await self.stub("micromamba", INSTALLS_INTO_PREFIX);
   if (options.redis) for (const binary of redisBinaries) await self.stub(binary, redisVersion("7.0.15"));
   return self;
 }
+
+/** `micromamba create -y -q -p PREFIX`, of a program that is called as the prefix is. */
+const INSTALLS_INTO_PREFIX = 'mkdir -p "$5/bin" && touch "$5/bin/${5##*/}" && chmod 755 "$5/bin/${5##*/}"';
 
 const redisVersion = (version: string) =>
   `echo "Redis server v=${version} sha=00000000:0 malloc=jemalloc bits=64"`;
@@ -502,9 +506,9 @@ done`,
 
 test("Helm comes from conda-forge where there is a micromamba, once; elsewhere it says what is skipped", async () => {
   const box = await machine({ redis: true });
-  await rm(join(box.bin, "helm"));
-  expect(box.run("test")).toEqual({ code: 0, output: expect.stringMatching(/need helm.*will be skipped/) });
-  await box.stub("micromamba", 'mkdir -p "$5/bin" && touch "$5/bin/helm" && chmod 755 "$5/bin/helm"');
+  for (const program of ["helm", "micromamba"]) await rm(join(box.bin, program));
+  expect(box.run("test")).toEqual({ code: 0, output: expect.stringMatching(/helm.*will be skipped/) });
+  await box.stub("micromamba", INSTALLS_INTO_PREFIX);
   expect(box.run("test")).toEqual({ code: 0, output: expect.stringContaining("from conda-forge") });
   expect(box.run("test")).toEqual({ code: 0, output: "" });
 });

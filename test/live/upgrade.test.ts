@@ -1,6 +1,6 @@
-import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { upgradeVerb } from "../../src/operations/upgrade.ts";
 import { findBinary } from "../../src/runtimes/state/binaries.ts";
 import { silentAtFirst } from "../kit/late-answers.ts";
@@ -136,20 +136,34 @@ it("keeps the server that a package has replaced, for the way back", async () =>
   expect(readFileSync(join(kept, "redis-server")).equals(readFileSync(path))).toBe(true);
 });
 
-// The directory of a Redis or Valkey of a later feature version: TEST_NEWER_REDIS=/opt/redis-8/bin make test-live ARGS=test/live/upgrade.test.ts
-const NEWER = process.env["TEST_NEWER_REDIS"];
+/** Directories with servers of later feature versions: what `make test ALL=1` installs where it can, and TEST_NEWER_REDIS=/opt/redis-8/bin. */
+const NEWER = [
+  process.env["TEST_NEWER_REDIS"] ?? [],
+  ...["redis-server", "valkey-server"].map(installedForTests),
+]
+  .flat()
+  .filter((dir) => existsSync(dir));
 
-describe.runIf(NEWER)("another feature version", () => {
-  it("is asked for, since the way back is a backup, and takes no write with it", async () => {
-    const asked = await vedetteInline(cluster.dir, "upgrade", "--to", NEWER ?? "");
+function installedForTests(name: string): string {
+  return resolve("node_modules/.cache", name, "bin");
+}
+
+it.each(NEWER)(
+  "asks before %s, since the way back is a backup, and takes no write there with it",
+  async (newer) => {
+    const own = await LiveCluster.started("redis: { port: BASE, replicas: 2 }\n");
+    onTestFinished(() => own.destroy());
+    await own.settled();
+    const asked = await vedetteInline(own.dir, "upgrade", "--to", newer);
     expect(asked).toMatchObject({ code: 2, err: expect.stringContaining("there is no verified backup") });
-    const writer = new Writer(cluster).start();
+    const writer = new Writer(own).start();
     await writer.wroteAgain();
-    const done = await vedetteInline(cluster.dir, "upgrade", "--to", NEWER ?? "", "--yes", "--json");
+    const done = await vedetteInline(own.dir, "upgrade", "--to", newer, "--yes", "--json");
     await writer.wroteAgain();
     await writer.stop();
     expect(done.code, done.err).toBe(0);
-    expect(new Set(await versions())).toEqual(new Set([JSON.parse(done.out).to.version]));
+    const running = (await own.look()).nodes.map(({ version }) => version);
+    expect(new Set(running)).toEqual(new Set([JSON.parse(done.out).to.version]));
     expect(await writer.lost(true)).toEqual([]);
-  });
-});
+  },
+);
