@@ -7,7 +7,7 @@ import { OPEN_SECURITY } from "../../../test/kit/secrets.ts";
 import { UsageError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { SecretSource } from "../../topology/security.ts";
-import { adoptNext, forgetPrevious, makeNext, readAlso } from "./rotation-files.ts";
+import { adoptedFiles, adoptNext, forgetPrevious, makeNext, readAlso } from "./rotation-files.ts";
 import { followSecrets, makePasswords, readSecrets } from "./secrets.ts";
 
 let stateDir: string;
@@ -25,6 +25,21 @@ function topology(password?: SecretSource): Topology {
 }
 
 const underWay = () => writeFileSync(join(stateDir, "rotation.json"), "{}");
+
+it("gives a Secret the passwords alone, and keeps the old one though they come back from there half way", () => {
+  const of = topology();
+  makePasswords(of);
+  const old = readSecrets(of).passwords?.application;
+  makeNext(of, ["application"], null);
+  underWay();
+  const next = readSecrets(of).also.application;
+  const secret = adoptedFiles(of, ["application"]);
+  expect(secret).toEqual({ app: next, "application.previous": old });
+  for (const [name, text] of Object.entries(secret)) writeFileSync(join(stateDir, "secrets", name), text);
+  expect(adoptedFiles(of, ["application"])).toEqual({});
+  adoptNext(of, ["application"]);
+  expect(readSecrets(of)).toMatchObject({ passwords: { application: next }, also: { application: old } });
+});
 
 it("goes from the old passwords over both to the new ones, and may stop and go on anywhere", () => {
   const of = topology();

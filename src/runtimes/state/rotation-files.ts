@@ -31,6 +31,8 @@ function beside(topology: Topology, user: User, which: "next" | "previous"): str
   return `${ownFile(topology, user)}.${which}`;
 }
 
+const bare = (text: string) => text.replace(/\r?\n$/, "");
+
 /** Makes the passwords that are to come; those that are there already stay. `given` is the file of the application's. */
 export function makeNext(topology: Topology, users: readonly User[], given: string | null): void {
   for (const user of users) passwordFile(topology, user); // all can be changed, or none is
@@ -50,7 +52,7 @@ export function adoptNext(topology: Topology, users: readonly User[]): void {
     const text = readText(next);
     if (text === null) continue; // done already
     const old = readText(current);
-    if (old !== null && old !== text) replaceFile(beside(topology, user, "previous"), old);
+    if (old !== null && bare(old) !== bare(text)) replaceFile(beside(topology, user, "previous"), old);
     if (user === "application") {
       // Perhaps in another file system, and the user's own file.
       if (old !== text) replaceFile(current, text);
@@ -65,16 +67,16 @@ export function forgetPrevious(topology: Topology, users: readonly User[]): void
 
 /**
  * The names and contents of the files that `adoptNext` is about to leave in the directory of secrets: for a place that writes them there anew at
- * each start.
+ * each start. Without their line ends: Kubernetes hands a Secret to applications byte for byte.
  */
 export function adoptedFiles(topology: Topology, users: readonly User[]): Record<string, string> {
   const files = users.flatMap((user) => {
     const current = passwordFile(topology, user);
     const [next, old] = [readText(beside(topology, user, "next")), readText(current)];
-    if (next === null || old === null) return [];
+    if (next === null || old === null || bare(next) === bare(old)) return [];
     return [
-      [basename(current), next],
-      [basename(beside(topology, user, "previous")), old],
+      [basename(current), bare(next)],
+      [basename(beside(topology, user, "previous")), bare(old)],
     ];
   });
   return Object.fromEntries(files) as Record<string, string>;
