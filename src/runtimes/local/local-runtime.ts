@@ -184,7 +184,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
       remind();
       return false;
     };
-    const gone = () => until(ended, { deadlineMs, everyMs: 20, progress });
+    const gone = () => until(ended, { deadlineMs, everyMs: mode === "briefly" ? 5 : 20, progress });
     if (mode !== "kill") {
       // A stopped (SIGSTOP) process sees SIGTERM only once it goes on.
       signal(target.pid, "SIGTERM");

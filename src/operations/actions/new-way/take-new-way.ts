@@ -51,7 +51,7 @@ export async function goOver(ctx: Context, step: StepOf<"go-over">): Promise<voi
     ctx.report(`${step.resting.join(", ")} stopped for a moment`);
     for (const ids of step.together)
       await allOf(ids.map(async (id) => takeNewWay({ ...ctx, lines }, id, await oldLineTo(id))));
-    await followAnew({ ...ctx, lines });
+    await followAnew({ ...ctx, lines }, step.together.flat());
   } finally {
     for (const line of oldLines.values()) line.close();
     lines.close();
@@ -87,10 +87,9 @@ async function takeNewWay(ctx: Context, id: NodeId, oldLine: RedisConnection): P
  * Has the replicas go to their master anew, one after the other, so that it never lacks all of them at once. No Sentinel runs, so that
  * whoever says that he is master still is.
  */
-async function followAnew(ctx: Context): Promise<void> {
-  const roles = new Map<NodeId, string | null>();
-  for (const id of await running(ctx)) roles.set(id, await roleOf(ctx, id));
-  const [master, another] = [...roles].flatMap(([id, role]) => (role === "master" ? [id] : []));
+async function followAnew(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
+  const roles = await Promise.all(nodes.map(async (id) => [id, await roleOf(ctx, id)] as const));
+  const [master, another] = roles.flatMap(([id, role]) => (role === "master" ? [id] : []));
   if (master === undefined || another !== undefined)
     throw new VedetteError(
       `finding out who is master: ${another === undefined ? "no node says that it is" : `both ${master} and ${another} say so`}`,
