@@ -103,7 +103,7 @@ class Changing {
     const number = this.result.changes.length;
     const writers = [new Writer(before, `s${number}:`), new ProxiedWriter(before, `p${number}:`, this.proxy)];
     for (const writer of writers) await writer.start().wroteAgain();
-    const serving = new ServingWatch(this.dir, change.edit === undefined && change.command[0] !== "rotate");
+    const serving = new ServingWatch(this.dir);
     const from = performance.now();
     if (change.edit !== undefined) this.edit(change.edit);
     const killed = this.random() < this.kills;
