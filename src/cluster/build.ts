@@ -34,6 +34,11 @@ export function isOlder({ version: one }: Build, { version: other }: Build): boo
   return one !== null && other !== null && one.localeCompare(other, "en", { numeric: true }) < 0;
 }
 
+/** `7.0` of 7.0.15. Within one, each server reads what the others write. */
+export function featureOf({ version }: Build): string | undefined {
+  return version?.split(".").slice(0, 2).join(".");
+}
+
 /** `7.0.15`, or `7.0.15 (build d81b8ff71cfb150e)` beside another build of the same version. */
 export function buildName({ version, build }: Build, beside: Build): string {
   return version === beside.version ? `${version} (build ${build})` : `${version}`;

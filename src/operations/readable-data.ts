@@ -6,7 +6,7 @@ import { explain } from "../errors.ts";
 import type { Records } from "../runtimes/records.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { Context } from "./context.ts";
-import { refuseNewer, type Reader } from "./plans/refuse-newer.ts";
+import { isStrange, refuseNewer, type Reader } from "./plans/refuse-newer.ts";
 import { runProgram } from "./programs.ts";
 import { installedServer } from "./inspect/installed.ts";
 
@@ -33,6 +33,17 @@ export async function assertReadable(
   const { reader, sure } = await readerOf(ctx, formats);
   refuseNewer(ctx.topology, reader, held);
   if (sure) stage.remember(mark, formats.join(" "));
+}
+
+/** Those of these nodes that `assertReadable` would refuse to start. */
+export async function unreadable(ctx: Context, among: readonly NodeId[]): Promise<NodeId[]> {
+  const { redis } = await ctx.runtime.records();
+  const held = redis.flatMap(({ node, format }) =>
+    format && among.includes(node) ? [{ node, format }] : [],
+  );
+  if (held.length === 0) return [];
+  const { reader } = await readerOf(ctx, [...new Set(held.flatMap(({ format }) => format.rdb ?? []))]);
+  return held.filter(({ format }) => isStrange(reader, format)).map(({ node }) => node);
 }
 
 /** `sure`: false where redis-check-rdb cannot be asked; then the server will tell. */

@@ -101,13 +101,17 @@ async function pendingOf(
   return pending;
 }
 
-/** Throws when a cluster that is about to be stopped would not come back with its data. */
-export async function assertComesBack(ctx: Context): Promise<void> {
+/**
+ * Throws when a cluster that is about to be stopped would not come back with its data.
+ *
+ * @param rebuilt replicas that will not start with what they hold
+ */
+export async function assertComesBack(ctx: Context, rebuilt: readonly NodeId[] = []): Promise<void> {
   await assertWhole(ctx);
   await assertRehearsed(ctx);
   await assertRoomToMove(ctx);
   const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
-  const all = ctx.topology.redis.nodes.map(({ id }) => id);
+  const all = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
   refuseUnread(ctx.topology, { records, processes }, all);
   await assertReadable(ctx, records, all);
 }

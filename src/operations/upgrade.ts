@@ -1,14 +1,17 @@
-import { isOlder, runsOther, type Build, type Installed } from "../cluster/build.ts";
+import { featureOf, isOlder, runsOther, type Build, type Installed } from "../cluster/build.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { VedetteError } from "../errors.ts";
+import { parseInfo } from "../redis/info.ts";
 import { GUEST, RAN_BEFORE } from "../runtimes/notes.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
-import type { Context } from "./context.ts";
+import { requireNode, withNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { examineBackups } from "./examine/backups.ts";
 import { installedServer } from "./inspect/installed.ts";
-import { oneByOne } from "./one-by-one.ts";
+import { oneByOne, whole } from "./one-by-one.ts";
 import { restartNode } from "./one-node.ts";
+import { unreadable } from "./readable-data.ts";
+import { reinit } from "./reinit.ts";
 import { assertWhole, planOnWhole, type Restarted } from "./restart.ts";
 import type { RestartPlan } from "./plans/plan-restart.ts";
 import { assertComesBack } from "./up.ts";
@@ -21,6 +24,8 @@ export interface UpgradePlan extends Pick<RestartPlan, "order" | "handsOver" | "
   from: (Build & { node: NodeId })[];
   /** Nodes that are meant to run and do not stay up, as after an upgrade that has failed: they are started with it first. */
   away: NodeId[];
+  /** Replicas whose data it cannot read, for a newer one has written it: they copy the master's. */
+  rebuilt: NodeId[];
 }
 
 interface UpgradeRequest {
@@ -39,17 +44,22 @@ export const upgradeVerb: Verb<UpgradeRequest, UpgradePlan, Upgraded> = {
   doing: doingOf,
   propose,
   run: async (ctx, { back }, plan, signal) => {
-    const { from, to, away, handsOver } = plan;
+    const { from, to, away, rebuilt, handsOver } = plan;
     const begun = ctx.clock.monotonic();
-    const due = from.map(({ node }) => node);
+    const first = [...away, ...rebuilt];
+    const due = from.map(({ node }) => node).filter((node) => !first.includes(node));
     const master = from.find(({ node }) => node === handsOver);
     if (!back) await noteWayBack(ctx, master ?? from[0]);
     // One that works with the old programs would start nodes with them.
     if ((await ctx.runtime.steward()).running) await ctx.runtime.startSteward();
     for (const node of away) await restartNode(ctx, node);
+    for (const node of rebuilt) {
+      await whole(ctx, doingOf(ctx.topology), signal);
+      await reinit(ctx, { node, keep: true });
+    }
     const moves = master !== undefined && isOlder(to, master) ? "first" : "last";
-    const isDone = due.length + away.length === 0;
-    const restarted = isDone ? [] : [...away, ...(await inTurns(ctx, due, signal, moves))];
+    const isDone = due.length + first.length === 0;
+    const restarted = isDone ? [] : [...first, ...(await inTurns(ctx, due, signal, moves))];
     const now = await look(ctx);
     const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
     return { restarted, master: now.master?.node ?? null, seconds, to };
@@ -94,7 +104,10 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
     throw new VedetteError(`${doingOf(topology)}: nothing runs`, {
       next: `vedette up starts it with ${to.product} ${to.version}`,
     });
-  const nothing = { plan: { to, from: [], away: [], order: [], handsOver: null, costs: [] }, question: null };
+  const nothing = {
+    plan: { to, from: [], away: [], rebuilt: [], order: [], handsOver: null, costs: [] },
+    question: null,
+  };
   const isKnown = seen.every(({ version }) => version !== null);
   if (isKnown && runsOther(topology, snapshot, to).length === 0) return nothing;
   const guest = await ctx.runtime.store.read(GUEST);
@@ -104,16 +117,33 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
       { next: "vedette adopt --finish once it is needed no more, or vedette adopt --back" },
     );
   const away = awayBesideMaster(snapshot);
-  if (away.length > 0) await assertComesBack(ctx);
+  const rebuilt = await unreadable(ctx, aheadOfMaster(snapshot, to));
+  const first = [...away, ...rebuilt];
+  if (first.length > 0) await assertComesBack(ctx, rebuilt);
   // Who did not answer at first may run another one, too. With nodes away each turn waits until the cluster is whole.
-  const whole = away.length > 0 ? snapshot : await assertWhole(ctx, doingOf(topology));
-  const from = runsOther(topology, whole, to).filter(({ node }) => !away.includes(node));
-  if (from.length + away.length === 0) return nothing;
-  const due = from.map(({ node }) => node);
-  const { order, handsOver, costs: gone } = await planOnWhole(ctx, whole, due);
-  const costs = [...gone, ...(await wayBack(ctx, from, to))];
+  const now = first.length > 0 ? snapshot : await assertWhole(ctx, doingOf(topology));
+  const from = runsOther(topology, now, to).filter(({ node }) => !away.includes(node));
+  if (from.length + first.length === 0) return nothing;
+  const due = from.map(({ node }) => node).filter((node) => !first.includes(node));
+  const { order, handsOver, costs: gone } = await planOnWhole(ctx, now, due);
+  const copied = rebuilt.map(
+    (node) => `${to.version} cannot read the data of ${node}, which copies the master's anew`,
+  );
+  const costs = [...gone, ...copied, ...(await wayBack(ctx, now, to))];
   const question = askWhere(costs, `Have them run ${to.version}, one after the other?`);
-  return { plan: { to, from, away, order: [...away, ...order], handsOver, costs }, question };
+  return { plan: { to, from, away, rebuilt, order: [...first, ...order], handsOver, costs }, question };
+}
+
+/**
+ * Replicas that an upgrade has reached before it ended. Empty unless the master serves, and sends what `to` reads. Only those that follow
+ * it: one that is down may have been master, and hold the only copy of writes.
+ */
+function aheadOfMaster({ nodes, master }: Snapshot, to: Build): NodeId[] {
+  const serving = nodes.find(({ node, state }) => node === master?.node && state === "up");
+  if (serving === undefined || featureOf(serving) !== featureOf(to)) return [];
+  return nodes
+    .filter((each) => each.link === "up" && featureOf(each) !== featureOf(to))
+    .map(({ node }) => node);
 }
 
 /** Empty where anything else is amiss than that such nodes do not stay up: a restart one by one refuses then, and says why. */
@@ -124,11 +154,12 @@ function awayBesideMaster({ nodes, sentinels, master, pause }: Snapshot): NodeId
   return serves && fail && pause === null ? silent.map(({ node }) => node) : [];
 }
 
-/** Within one feature version both read what either writes. Else what the new one has written may be closed to the old one. */
-async function wayBack(ctx: Context, from: readonly Build[], to: Build): Promise<string[]> {
-  const feature = ({ version }: Build) => version?.split(".").slice(0, 2).join(".");
-  const other = from.find((each) => feature(each) !== feature(to));
-  if (other === undefined) return [];
+/** What another feature version has written may be closed to the master's server; Valkey 8.0 and Redis 8.0 share nothing but the number. */
+async function wayBack(ctx: Context, { nodes, master }: Snapshot, to: Installed): Promise<string[]> {
+  const now = nodes.find(({ node }) => node === master?.node);
+  if (now === undefined) return [];
+  const product = await productOf(ctx, now.node);
+  if (featureOf(now) === featureOf(to) && product === to.product) return [];
   const backups = await examineBackups(ctx);
   const last = "failed" in backups ? null : backups.newestGood;
   const way =
@@ -136,6 +167,11 @@ async function wayBack(ctx: Context, from: readonly Build[], to: Build): Promise
       ? "there is no verified backup (vedette backup makes one)"
       : `the last verified backup is of ${new Date(last.time).toISOString().slice(0, 16)}Z`;
   return [
-    `${other.version} may not read what ${to.version} writes, so that the way back is a backup, and ${way}`,
+    `${product} ${now.version} may not read what ${to.product} ${to.version} writes, so that the way back is a backup, and ${way}`,
   ];
+}
+
+async function productOf(ctx: Context, id: NodeId): Promise<string> {
+  const said = await withNode(ctx, requireNode(ctx.topology, id), (redis) => redis.call("INFO", "server"));
+  return parseInfo(String(said)).get("server")?.has("valkey_version") === true ? "Valkey" : "Redis";
 }

@@ -1,6 +1,16 @@
-import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { until } from "../../src/clock.ts";
 import { upgradeVerb } from "../../src/operations/upgrade.ts";
 import { findBinary } from "../../src/runtimes/state/binaries.ts";
 import { silentAtFirst } from "../kit/late-answers.ts";
@@ -100,17 +110,19 @@ it("goes back, and to programs that lie elsewhere, and the file says so from the
   expect(await versions()).toEqual([newer, newer, newer]);
 });
 
+/** As a server that stumbles over the data of one node, and passes every trial without that. */
+function installStumbling(dir: string, server: string, { topology }: LiveCluster, node: string): void {
+  const stumbles = `case $1 in ${topology.stateDir}/*/${node}/*) echo "1:M 01 Jan 2030 00:00:00.000 # Fatal error loading the DB: Invalid argument. Exiting."; exit 1; esac`;
+  writeFileSync(join(dir, "redis-server"), `#!/bin/sh\n${stumbles}\nexec ${server} "$@"\n`, { mode: 0o755 });
+}
+
 it("ends with a node that does not come back while all others serve, and goes back from there", async () => {
   const [before, master] = [await versions(), await cluster.master()];
   const replica = cluster.redis().find((id) => id !== master) ?? "";
   const broken = join(cluster.dir, "broken");
   installNextVersion(broken);
-  // As one that stumbles over the data of a node, and passes every trial without that.
   renameSync(join(broken, "redis-server"), join(broken, "real-server"));
-  const stumbles = `case $1 in ${cluster.topology.stateDir}/*/${replica}/*) echo "1:M 01 Jan 2030 00:00:00.000 # Fatal error loading the DB: Invalid argument. Exiting."; exit 1; esac`;
-  writeFileSync(join(broken, "redis-server"), `#!/bin/sh\n${stumbles}\nexec ${broken}/real-server "$@"\n`, {
-    mode: 0o755,
-  });
+  installStumbling(broken, join(broken, "real-server"), cluster, replica);
 
   const failed = await vedetteInline(cluster.dir, "upgrade", "--to", broken, "--yes");
   expect(failed).toMatchObject({
@@ -165,5 +177,35 @@ it.each(NEWER)(
     const running = (await own.look()).nodes.map(({ version }) => version);
     expect(new Set(running)).toEqual(new Set([JSON.parse(done.out).to.version]));
     expect(await writer.lost(true)).toEqual([]);
+  },
+);
+
+it.each(NEWER)(
+  "goes back from half of the way to %s, whose data the old server cannot read",
+  async (newer) => {
+    const own = await LiveCluster.started("redis: { port: BASE, replicas: 2 }\n");
+    onTestFinished(() => own.destroy());
+    const before = (await own.settled()).nodes.map(({ version }) => version);
+    await own.call("redis-master", "SET", "stays", "1");
+    const broken = join(own.dir, "broken");
+    mkdirSync(broken);
+    for (const name of ["redis-cli", "redis-check-rdb", "redis-check-aof"])
+      symlinkSync(join(newer, name), join(broken, name));
+    const { order } = JSON.parse((await vedetteInline(own.dir, "restart", "--dry-run", "--json")).out);
+    const [ahead, last] = (order as string[]).filter((id) => id.includes("slave")) as [string, string];
+    installStumbling(broken, join(newer, "redis-server"), own, last);
+    const failed = await vedetteInline(own.dir, "upgrade", "--to", broken, "--yes");
+    expect(failed).toMatchObject({ code: 1, err: expect.stringContaining(`${last}: it has ended again`) });
+    await own.call(ahead, "CONFIG", "REWRITE"); // in its own words
+    await own.call(ahead, "BGREWRITEAOF").catch(() => {}); // it may be at it
+    const planned = async () => {
+      const said = await vedetteInline(own.dir, "upgrade", "--back", "--dry-run", "--json");
+      return JSON.parse(said.out).rebuilt?.[0] as string | undefined;
+    };
+    expect(await until(planned, { deadlineMs: 30_000 })).toBe(ahead);
+    const back = await vedetteInline(own.dir, "upgrade", "--back", "--yes");
+    expect(back.code, back.err).toBe(0);
+    expect((await own.settled()).nodes.map(({ version }) => version)).toEqual(before);
+    expect(await own.call(ahead, "GET", "stays")).toBe("1");
   },
 );

@@ -39,7 +39,7 @@ export function refuseNewer(
   );
 }
 
-function isStrange({ version, refuses }: Reader, { rdb, inParts }: DataFormat): boolean {
+export function isStrange({ version, refuses }: Reader, { rdb, inParts }: DataFormat): boolean {
   return (rdb !== null && refuses.has(rdb)) || (inParts && isBefore7(version));
 }
 
