@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { cluster, NOW, seedCluster } from "../../test/kit/cluster.ts";
 import { can } from "./can.ts";
-import { bestCandidate } from "./candidates.ts";
+import { bestCandidate, bestOfOldest } from "./candidates.ts";
 import type { SentinelSeen } from "./snapshot.ts";
 import { viewOf } from "./view.ts";
 
@@ -84,6 +84,16 @@ describe("the best candidate", () => {
       .replica("redis-slave-1", { offset: 900 })
       .replica("redis-slave-2", { offset: 1000 });
     expect(best(equal.sentinels(3))).toBe("redis-slave-2");
+  });
+
+  it("is of the oldest version where we choose, and not where Sentinel does", () => {
+    const built = cluster()
+      .master("redis-master")
+      .replica("redis-slave-1", { offset: 1000, version: "8.0.10" })
+      .replica("redis-slave-2", { offset: 900, version: "8.0.9" })
+      .sentinels(3);
+    expect(best(built)).toBe("redis-slave-1");
+    expect(bestOfOldest(viewOf(built.topology, built.snapshot))).toBe("redis-slave-2");
   });
 
   it("is nobody who is unfit", () => {

@@ -1,4 +1,5 @@
 import type { NodeId, RedisNode } from "../topology/model.ts";
+import { isOlder } from "./build.ts";
 import type { Refusal } from "./refusal.ts";
 import type { RedisSeen, SentinelSeen } from "./snapshot.ts";
 import { configured, listed, nameAt, sameNode, type View } from "./view.ts";
@@ -74,11 +75,25 @@ function byTheSentinels(view: View, seen: RedisSeen): Refusal | null {
 }
 
 /**
- * The node that a switchover without `--to` moves the master to: as Sentinel chooses (sentinelSelectSlave: priority,
- * then offset, then run id), but by what the replicas say now, not by its last poll. Null when none is fit.
+ * The node that would take over: as Sentinel chooses (sentinelSelectSlave: priority, then offset, then run id), but by what the
+ * replicas say now, not by its last poll. Null when none is fit.
  */
 export function bestCandidate(view: View): NodeId | null {
-  const fit = view.snapshot.nodes.filter((node) => unfit(view, node.node) === null);
+  return bestOf(view, fitIn(view));
+}
+
+/** The node that a switchover without `--to` moves the master to. Half way through an upgrade older replicas might not read what a newer one sends. */
+export function bestOfOldest(view: View): NodeId | null {
+  const fit = fitIn(view);
+  const oldest = fit.filter((one) => !fit.some((other) => isOlder(other, one)));
+  return bestOf(view, oldest);
+}
+
+function fitIn(view: View): RedisSeen[] {
+  return view.snapshot.nodes.filter((node) => unfit(view, node.node) === null);
+}
+
+function bestOf(view: View, fit: readonly RedisSeen[]): NodeId | null {
   const rank = (node: RedisSeen) => configured(view, node.node)?.priority ?? Infinity;
   const [best] = fit.toSorted(
     (one, other) =>

@@ -1,4 +1,4 @@
-import { bestCandidate } from "../../cluster/candidates.ts";
+import { bestOfOldest } from "../../cluster/candidates.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { masterName, viewOf } from "../../cluster/view.ts";
 import { nodeAt, type NodeId, type Topology } from "../../topology/model.ts";
@@ -32,7 +32,7 @@ export function planSwitchover(
   wanted: NodeId | null,
 ): SwitchoverPlan | null {
   const from = masterName(snapshot);
-  const to = wanted ?? bestCandidate(viewOf(topology, snapshot));
+  const to = wanted ?? bestOfOldest(viewOf(topology, snapshot));
   if (from === null || to === null) return null;
   const pauseMs = Math.min(LONGEST_PAUSE_MS, Math.floor(topology.sentinel.downAfterMs / 2));
   const nodes = topology.redis.nodes.map((node) => node.id);
