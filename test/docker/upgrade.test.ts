@@ -32,4 +32,24 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
     }
     expect(await writer.lost(true)).toEqual([]);
   });
+
+  it("go back to what their tag meant before it was pulled anew", async () => {
+    const cluster = shared();
+    const [{ PATH }, programs] = [process.env, join(cluster.dir, "next")];
+    const versions = async () => (await cluster.settled()).nodes.map(({ version }) => version);
+    const before = await versions();
+    const typed = async (...args: string[]) => {
+      const done = await vedetteInline(cluster.dir, "upgrade", ...args, "--yes");
+      expect(done.code, done.err).toBe(0);
+    };
+    process.env["PATH"] = `${programs}:${PATH}`;
+    await importRedisImage(place.engine(), "redis:moving").finally(() => (process.env["PATH"] = PATH));
+    await typed("--to", "redis:moving");
+    const newer = await versions();
+    await importRedisImage(place.engine(), "redis:moving");
+    await typed();
+    expect(await versions()).toEqual(before);
+    await typed("--back");
+    expect(await versions()).toEqual(newer);
+  });
 });

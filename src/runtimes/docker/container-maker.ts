@@ -9,7 +9,7 @@ import { guestsInTheWay } from "./clear-network.ts";
 import type { ContainerTable } from "./container-table.ts";
 import { inspectContainer, type Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
-import { ensureImage } from "./images.ts";
+import { ensureImage, imageId } from "./images.ts";
 import { obstaclesTo } from "./network.ts";
 import type { ComposeProject } from "./project.ts";
 
@@ -24,7 +24,7 @@ export class ContainerMaker {
   ) {}
 
   async make(ids: readonly NodeId[]): Promise<void> {
-    const outdated = await this.outdated(ids);
+    const outdated = [...new Set([...(await this.outdated(ids)), ...(await this.ofEarlierImage(ids))])];
     if (outdated.length === 0) return;
     await this.refuseForeign(allNodes(this.topology).map(({ id }) => id));
     await ensureImage(this.engine, this.topology.docker.images.redis, this.report);
@@ -48,6 +48,13 @@ export class ContainerMaker {
     await this.project.write();
     const stopped = ids.filter((id) => containers.find(({ node }) => node === id)?.pid == null);
     return this.project.outdated(stopped, new Set(containers.map(({ node }) => node)));
+  }
+
+  /** Those that do not run, and were made before the tag of their image was pulled anew: nothing in Compose's file tells. */
+  private async ofEarlierImage(ids: readonly NodeId[]): Promise<NodeId[]> {
+    const stopped = (await this.table.all()).filter(({ node, pid }) => pid === null && ids.includes(node));
+    const now = stopped.length === 0 ? null : await imageId(this.engine, this.topology.docker.images.redis);
+    return stopped.filter((each) => now !== null && each.imageId !== now).map(({ node }) => node);
   }
 
   private async withImages(all: readonly Contained[]): Promise<NodeId[]> {

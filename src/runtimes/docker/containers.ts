@@ -25,6 +25,8 @@ export interface Container {
   /** Paths inside, of what is mounted. */
   mounts: string[];
   image: string;
+  /** What that name meant when it was made. */
+  imageId: string | null;
   /** The command by which the engine finds out whether it is healthy; null when it does not. */
   healthCheck: string[] | null;
 }
@@ -34,6 +36,7 @@ const Listed = z.array(z.object({ Id: z.string(), Labels: z.record(z.string(), z
 const Inspected = z.object({
   Id: z.string(),
   Name: z.string(),
+  Image: z.string().optional(),
   State: z.object({
     Status: z.enum(["created", "running", "paused", "restarting", "removing", "exited", "dead"]),
     Pid: z.number(),
@@ -78,7 +81,7 @@ export async function inspectContainer(
 }
 
 export function parseContainer(answer: unknown): Container {
-  const { Id, Name, State, Config, Mounts, NetworkSettings } = Inspected.parse(answer);
+  const { Id, Name, Image, State, Config, Mounts, NetworkSettings } = Inspected.parse(answer);
   const labels = Config.Labels ?? {};
   const lives = State.Status === "running" || State.Status === "paused";
   return {
@@ -98,6 +101,7 @@ export function parseContainer(answer: unknown): Container {
     ),
     mounts: Mounts.map(({ Destination }) => Destination),
     image: Config.Image,
+    imageId: Image ?? null,
     healthCheck: commandOf(Config.Healthcheck?.Test ?? []),
   };
 }

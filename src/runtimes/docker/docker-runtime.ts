@@ -35,7 +35,7 @@ import { endContainer, endRestarts } from "./end-container.ts";
 import { engineSocket } from "./endpoint.ts";
 import { Engine } from "./engine.ts";
 import { causeFault } from "./faults.ts";
-import { ensureImage } from "./images.ts";
+import { ensureImage, keptImage } from "./images.ts";
 import { readLog } from "./multiplexed.ts";
 import { dockerNewWay } from "./new-way.ts";
 import { NodeVolumes } from "./node-volumes.ts";
@@ -264,7 +264,8 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async ranBy(id: NodeId): Promise<string | null> {
-    return (await this.table.all()).find(({ node }) => node === id)?.image ?? null;
+    const container = (await this.table.all()).find(({ node }) => node === id);
+    return container === undefined ? null : keptImage(this.engine, container);
   }
 
   async healthCommands(): Promise<ReadonlyMap<NodeId, readonly string[] | null>> {

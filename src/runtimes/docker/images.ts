@@ -1,6 +1,7 @@
 import { createInterface } from "node:readline";
 import * as z from "zod";
 import { VedetteError } from "../../errors.ts";
+import type { Container } from "./containers.ts";
 import { EngineError, type Engine } from "./engine.ts";
 
 /** Has the engine fetch an image unless it has it, telling of the progress. */
@@ -36,6 +37,17 @@ export async function imageId(engine: Engine, image: string): Promise<string | n
     if (error instanceof EngineError && error.status === 404) return null;
     throw error;
   }
+}
+
+/** A name of the image that a container was made of. Where its tag has been pulled anew since, it gets one that stays. */
+export async function keptImage(engine: Engine, { image, imageId: made }: Container): Promise<string> {
+  if (made === null || (await imageId(engine, image)) === made) return image;
+  const query = {
+    repo: image.replace(/(?::[^/:@]+)?(?:@.*)?$/, ""),
+    tag: `kept-${made.replace(/^.*:/, "").slice(0, 12)}`,
+  };
+  await engine.json("POST", `/images/${made}/tag`, { doing: `keeping what ${image} was`, query });
+  return `${query.repo}:${query.tag}`;
 }
 
 const Image = z.object({ Id: z.string() });

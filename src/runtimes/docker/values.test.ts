@@ -49,6 +49,7 @@ describe("a container", () => {
       mounts: ["/data"],
       networks: { "a-redis-network": "c0ffee", none: "" },
       image: "redis:7.4.2",
+      imageId: null,
       healthCheck: null,
     });
   });
