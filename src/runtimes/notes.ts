@@ -82,6 +82,8 @@ const GuestShape = AdmissionShape.extend({
   owner: z.number().nullable(),
   /** All nodes have copied it. Until then nothing is different for anybody. */
   copied: z.boolean(),
+  /** `adopt --back` has begun to leave it as it was: it may not know our users any more. */
+  leaving: z.boolean().optional(),
   /** Those that watched it before, and decide together with ours since. */
   sentinels: z.array(AdmissionShape.extend({ host: z.string(), port: z.number() })).default([]),
 });

@@ -8,6 +8,8 @@ import { connect } from "../../src/redis/client.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { findings } from "../../src/cluster/findings.ts";
 import { GUEST } from "../../src/runtimes/notes.ts";
+import { goBack } from "../../src/operations/adopt/go-back.ts";
+import { underLease } from "../../src/operations/context.ts";
 import { dismissSentinels } from "../../src/operations/adopt/old-sentinels.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
@@ -86,6 +88,15 @@ it.each([
   there.close();
   expect(kept).toBe(writer.acknowledged.length);
 
+  // Cut short once that server has forgotten us, and a node is master.
+  const report = (line: string) => {
+    if (line.includes("redis-sentinel-3 started")) throw new Error("cut short");
+  };
+  const ctx = { ...running.ctx, report };
+  await expect(underLease(ctx, "adopt", "change", (lease) => goBack(ctx, lease, OPEN))).rejects.toThrow(
+    "could not",
+  );
+  await cluster.eventually("a node is master", ({ master }) => master?.node === "redis-master");
   await type("adopt", "--back");
   expect(await old.call("ROLE")).toEqual(["master", expect.anything(), []]);
   expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);

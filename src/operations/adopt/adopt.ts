@@ -193,7 +193,7 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
     // Of two groups of Sentinels the one with the higher epoch is believed.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
     await run(ctx, "adopt", lease, await stepsTo(ctx, snapshot, server, epoch));
-    await store.write(GUEST, { ...guest, copied: true });
+    await store.write(GUEST, { ...guest, copied: true, leaving: false });
   } catch (error) {
     throw new VedetteError(explain(error), {
       cause: error,

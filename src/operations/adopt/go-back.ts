@@ -5,6 +5,7 @@ import { VedetteError } from "../../errors.ts";
 import { OPEN } from "../../redis/access.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import { parseInfo, replicationInfo } from "../../redis/info.ts";
+import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
 import type { NodeId } from "../../topology/model.ts";
@@ -39,6 +40,7 @@ export async function proposeBack(ctx: Context): Promise<Proposal<AdoptPlan>> {
 export async function goBack(ctx: Context, lease: Lease, typed: Login): Promise<KeysOfBoth | null> {
   const { guest, snapshot, leaves } = await whereWeAre(ctx);
   if (!leaves) {
+    await ctx.runtime.store.write(GUEST, { ...guest, leaving: false });
     await giveBack(ctx, snapshot, guest);
     await run(ctx, "adopt --back", lease, await stepsTo(ctx, snapshot, guest));
     return countKeys(ctx, guest);
@@ -47,9 +49,10 @@ export async function goBack(ctx: Context, lease: Lease, typed: Login): Promise<
   const parted = steps.findIndex((step) => step.do === "appoint");
   const login = await loginOf(ctx, typed);
   await returnSentinels(ctx, guest, login); // first: it may be refused
+  await ctx.runtime.store.write(GUEST, { ...guest, leaving: true });
   await run(ctx, "adopt --back", lease, steps.slice(0, parted));
-  const redis = await enter(ctx, guest);
-  await dismiss(ctx, redis, guest).finally(() => redis.close());
+  const redis = await enterUnlessLeft(ctx, guest);
+  if (redis !== null) await dismiss(ctx, redis, guest).finally(() => redis.close());
   // Before ours name a master of their own: those that still listen at our nodes would believe them.
   await partSentinels(ctx, guest, login);
   await run(ctx, "adopt --back", lease, steps.slice(parted));
@@ -72,12 +75,12 @@ export async function stepsTo(
 async function whereWeAre(ctx: Context): Promise<{ guest: Guest; snapshot: Snapshot; leaves: boolean }> {
   const guest = await requireGuest(ctx);
   const doing = `going back to ${nameOf(guest)}`;
-  const redis = await enter(ctx, guest);
-  const role = await redis.call("ROLE").finally(() => redis.close());
-  const leaves = Array.isArray(role) && String(role[0]) === "master";
+  const redis = await enterUnlessLeft(ctx, guest);
+  const role = await redis?.call("ROLE").finally(() => redis.close());
+  const leaves = redis === null || (Array.isArray(role) && String(role[0]) === "master");
   const snapshot = withoutOwnOperation(await look(ctx));
   const heir = snapshot.master?.node ?? null;
-  if (leaves && guest.copied && heir !== null)
+  if (leaves && guest.copied && heir !== null && guest.leaving !== true)
     throw new VedetteError(
       `${doing}: ${heir} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks; nothing was touched`,
       {
@@ -89,9 +92,21 @@ async function whereWeAre(ctx: Context): Promise<{ guest: Guest; snapshot: Snaps
   return { guest, snapshot, leaves };
 }
 
-/** Who goes on as master where the cluster goes on alone: all have copied the same. */
-function heir({ topology }: Context, { nodes }: Snapshot): string {
-  return nodes.find(({ state, link }) => state === "up" && link === "up")?.node ?? topology.redis.nodes[0].id;
+/** Null where a command that was cut short has taken our users from it. */
+async function enterUnlessLeft(ctx: Context, guest: Guest): Promise<RedisConnection | null> {
+  try {
+    return await enter(ctx, guest);
+  } catch (error) {
+    if (guest.leaving === true && error instanceof RedisError && error.kind === "auth") return null;
+    throw error;
+  }
+}
+
+/** Who goes on as master where the cluster goes on alone: all have copied the same, unless a command that was cut short has made one master. */
+function heir({ topology }: Context, { master, nodes }: Snapshot): string {
+  const up = nodes.filter(({ state }) => state === "up");
+  const best = up.find(({ role }) => role === "master") ?? up.find(({ link }) => link === "up");
+  return master?.node ?? best?.node ?? topology.redis.nodes[0].id;
 }
 
 /** Has the old server be master again with every write that the cluster has taken. The pause ends when the nodes follow it. */
