@@ -1,9 +1,13 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:net";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { systemClock, until } from "../../src/clock.ts";
+import type { Snapshot } from "../../src/cluster/snapshot.ts";
+import { askWrites } from "../../src/operations/inspect/writes.ts";
+import type { RedisNode } from "../../src/topology/model.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { OldServer } from "../kit/old-server.ts";
 import { Patient } from "../kit/patient.ts";
 import { lacks } from "../kit/watched-cluster.ts";
 
@@ -78,6 +82,29 @@ it("status begins with whether clients can write, which is asked of the master; 
   await cluster.call(master, "CONFIG", "SET", "min-replicas-to-write", "0");
   expect(await waiting).toMatchObject({ code: 0 });
   expect(await cluster.call(master, "DBSIZE")).toBe(0);
+});
+
+it("takes a replica that is named master, and a master that has paused its writers, for no writes", async () => {
+  const snapshot = await cluster.look();
+  const [master, replica] = cluster.topology.redis.nodes as [RedisNode, RedisNode];
+  const askedOf = ({ id, host, port }: RedisNode) =>
+    askWrites(cluster.ctx, { ...snapshot, master: { ...snapshot.master!, node: id, host, port } });
+  expect(await askedOf(master)).toMatchObject({ ok: true });
+  expect(await askedOf(replica)).toMatchObject({
+    ok: false,
+    reason: expect.stringContaining("it is a replica now"),
+  });
+
+  // Not the cluster's own: Sentinels would take one that holds back their hello for down.
+  const paused = await OldServer.start();
+  onTestFinished(() => paused.stop());
+  const { port } = paused;
+  const guest = { host: master.host, port, copied: true } as NonNullable<Snapshot["guest"]>;
+  const asked = () =>
+    askWrites(cluster.ctx, { ...snapshot, guest, master: { ...snapshot.master!, node: null, port } });
+  expect(await asked()).toMatchObject({ ok: true });
+  await paused.call("CLIENT", "PAUSE", "60000", "WRITE");
+  expect(await asked()).toMatchObject({ ok: false, reason: expect.stringContaining("does not answer") });
 });
 
 describe("Sentinels", () => {

@@ -68,6 +68,8 @@ it("takes other ports without a client that notices, and leads on from the old o
   watching.stdout?.on("data", (chunk: Buffer) => (shown = String(chunk)));
   expect(await until(async () => shown.includes("writes OK"), { deadlineMs: 20_000 })).toBe(true);
   await otherPorts();
+  // Clients can be told before anything changes.
+  expect(await typed("connect-info")).toContain(`:${cluster().topology.sentinel.nodes[0].port}`);
   expect(await typed("up")).toContain("clients may still come in the old way as well");
   const now = cluster();
   expect(now.topology.redis.nodes[0].port).not.toBe(master.port);
