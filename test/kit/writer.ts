@@ -4,6 +4,8 @@ import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
+const NO_SENTINEL = new Error("no Sentinel answers");
+
 /**
  * A client that follows Sentinel and writes unique numbers, remembering outside Redis what was acknowledged.
  *
@@ -12,7 +14,7 @@ import type { LiveCluster } from "./live-cluster.ts";
 export class Writer {
   readonly acknowledged: number[] = [];
   readonly confirmed: number[] = [];
-  /** How often a write or a connection failed, but for those that a busy machine was too slow for. */
+  /** How often a write or a connection failed, but for those that a busy machine was too slow for, and the search for a master after that. */
   failed = 0;
   /** When each acknowledged write was: monotonic ms. */
   private readonly times: number[] = [];
@@ -67,13 +69,17 @@ export class Writer {
 
   private async run(): Promise<void> {
     let redis: RedisConnection | null = null;
+    let hasGivenUp = false;
     while (!this.stopping) {
       try {
         redis ??= await this.connectToMaster();
+        hasGivenUp = false;
         await this.write(redis);
         await delay(8);
       } catch (error) {
-        if (!(error instanceof RedisError && error.kind === "timeout")) this.failed++;
+        const isLate = error instanceof RedisError && error.kind === "timeout";
+        hasGivenUp ||= isLate;
+        if (!isLate && !(hasGivenUp && error === NO_SENTINEL)) this.failed++;
         // Whoever has lost its master asks for another at once, and then as often as client libraries do: three Sentinels a time.
         await delay(redis === null ? 50 : 10);
         redis?.close();
@@ -106,7 +112,7 @@ export class Writer {
       const address = await this.askSentinel(sentinel.host, sentinel.port);
       if (address !== null) return connect({ ...address, ...this.access, deadlineMs: 300 });
     }
-    throw new Error("no Sentinel answers");
+    throw NO_SENTINEL;
   }
 
   private async askSentinel(host: string, port: number): Promise<{ host: string; port: number } | null> {

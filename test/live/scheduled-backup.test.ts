@@ -1,8 +1,9 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import { parseManifest } from "../../src/operations/backup/manifest.ts";
+import { readText } from "../../src/runtimes/state/files.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
@@ -24,7 +25,8 @@ const note = () => cluster.runtime.store.read(scheduled("backup"));
 function ids(): string[] {
   const { backupDir } = cluster.topology;
   const names = readdirSync(backupDir).filter((name) => name.endsWith(".json"));
-  return names.map((name) => parseManifest(readFileSync(join(backupDir, name), "utf8"))?.id ?? name);
+  const texts = names.flatMap((name) => readText(join(backupDir, name)) ?? []); // one may be pruned meanwhile
+  return texts.map((text) => parseManifest(text)?.id ?? text);
 }
 
 it("a steward makes none for what was due before it knew of the schedule", async () => {
