@@ -141,8 +141,8 @@ let releasePod: (() => Promise<void>) | null = null;
 /** Without its Lease the steward ends, and its container with all commands in it. */
 async function takeOver(runtime: PodsRuntime): Promise<void> {
   if (releasePod === null) {
-    keepPod();
     const say = (line: string) => void process.stdout.write(`${stamped(line)}\n`);
+    keepPod(say);
     const end = new AbortController();
     const kept = (await patiently(() => runtime.store.takeOver(say), say)).keep(end.signal).catch(fail);
     releasePod = () => {

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { rm } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
-import { UsageError, VedetteError } from "../../errors.ts";
+import { explain, UsageError, VedetteError } from "../../errors.ts";
 import { namesPath } from "../../operations/restore/bring-here.ts";
 import { POD_SECRET_VISITORS, POD_VISITORS } from "../../render/kubernetes/places.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
@@ -105,7 +105,9 @@ function visitorOf(file: NamedFile, dirThere: string): Visitor {
   const named = { ...file, name: basename(whole), dirHere: dirname(whole), dirThere };
   if (isRead(file)) {
     if (isThere) return named;
-    throw new UsageError(`reading ${path}: there is no such file here`);
+    throw new UsageError(`reading ${path}: there is no such file here`, {
+      next: "name one of this machine, or one of the pod by its whole path; vedette backup list has the backups",
+    });
   }
   const isDir = path.endsWith("/") || (isThere && statSync(path).isDirectory());
   const choosesName = use === "made" && flag === "--output" && isDir;
@@ -197,7 +199,11 @@ class PodFiles {
 
   /** Never fails: what the command has done is done. */
   async remove(...dirs: string[]): Promise<void> {
-    await this.kubectl.run("clearing files away", this.shell('rm -rf "$@"', ...dirs)).catch(() => {});
+    await this.kubectl
+      .run("clearing files away", this.shell('rm -rf "$@"', ...dirs))
+      .catch((error: unknown) => {
+        this.outside.io.note(`${explain(error)}; the steward does it after a day`);
+      });
   }
 
   private shell(script: string, ...args: string[]): string[] {
