@@ -215,6 +215,9 @@ describe.skipIf(NO_HELM !== null)(`the Helm chart${NO_HELM === null ? "" : ` (${
     ["redis-0", { tls: { existingSecret: "ours" } }, /tls.existingSecret: .*helm uninstall/],
     ["redis-0", { auth: { enabled: false } }, /auth.enabled: .*helm uninstall/],
     ["redis-0", { config: { sentinel: { port: 27000 } } }, /config.sentinel.port: .* port 26379/],
+    ["redis-0", { replica: { persistence: { size: "20Gi" } } }, /replica.persistence.size: .*edit pvc/],
+    ["nobody", { replica: { replicas: 2 } }, /replica.replicas: .*with 3 first/],
+    ["nobody", { auth: { enabled: false }, replica: { persistence: { size: "20Gi" } } }, /^made$/],
   ])(
     "beside four nodes with %s as master, refuses what pods cannot take: %j",
     async (master, given, said) => {
@@ -230,7 +233,7 @@ describe.skipIf(NO_HELM !== null)(`the Helm chart${NO_HELM === null ? "" : ` (${
       const running = new HelmAlone(
         "policy/v1",
         Object.fromEntries([
-          at("apps/v1", "StatefulSet", "cache-redis", { spec: { replicas: 4 } }),
+          at("apps/v1", "StatefulSet", "cache-redis", { spec: { replicas: master === "nobody" ? 0 : 4 } }),
           at("v1", "ConfigMap", "cache-topology", { data: { "vedette.yaml": fileOf(await install({})) } }),
           at("v1", "Pod", `cache-${master}`, {}, { [ROLE]: "master" }),
         ]),
@@ -251,6 +254,16 @@ describe.skipIf(NO_HELM !== null)(`the Helm chart${NO_HELM === null ? "" : ` (${
 });
 
 describe("the schemas of Kubernetes", () => {
+  it.each([
+    [KUBERNETES_1_19, "policy/v1beta1"],
+    [KUBERNETES_TODAY, "policy/v1"],
+  ])("%s take all that `vedette up` makes", async (version, budgets) => {
+    const file =
+      "name: cache\nruntime: kubernetes\nsecurity: on\nmonitoring: on\nkubernetes: { networkPolicy: on }\n";
+    const program = { parts: [""], id: "", scripts: [] };
+    expect(await faults(version, kubernetesObjects(topologyOf(file), file, program, budgets))).toEqual([]);
+  });
+
   const set = (spec: object) => ({
     apiVersion: "apps/v1",
     kind: "StatefulSet",

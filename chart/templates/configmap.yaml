@@ -12,6 +12,8 @@ metadata:
     app.kubernetes.io/name: "vedette"
     app.kubernetes.io/instance: "{{ $v.name }}"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
+  annotations:
+    helm.sh/resource-policy: "keep"
 data:
   vedette.yaml: {{ toJson $v.file }}
   {{- with include "vedette.newborn" $ | trim }}

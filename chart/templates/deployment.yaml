@@ -76,6 +76,12 @@ spec:
               drop:
                 - "ALL"
             readOnlyRootFilesystem: true
+          resources:
+            requests:
+              cpu: "50m"
+              memory: "32Mi"
+            limits:
+              memory: "512Mi"
           volumeMounts:
             - name: "tmp"
               mountPath: "/state"

@@ -14,6 +14,8 @@ metadata:
     app.kubernetes.io/instance: "{{ $v.name }}"
     app.kubernetes.io/component: "redis"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
+  annotations:
+    helm.sh/resource-policy: "keep"
 spec:
   publishNotReadyAddresses: true
   selector:
@@ -38,6 +40,8 @@ metadata:
     app.kubernetes.io/instance: "{{ $v.name }}"
     app.kubernetes.io/component: "sentinel"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
+  annotations:
+    helm.sh/resource-policy: "keep"
 spec:
   publishNotReadyAddresses: true
   selector:

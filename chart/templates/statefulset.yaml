@@ -77,6 +77,12 @@ spec:
               drop:
                 - "ALL"
             readOnlyRootFilesystem: true
+          resources:
+            requests:
+              cpu: "50m"
+              memory: "32Mi"
+            limits:
+              memory: "512Mi"
           volumeMounts:
             - name: "data"
               mountPath: "/data"
@@ -352,6 +358,12 @@ spec:
               drop:
                 - "ALL"
             readOnlyRootFilesystem: true
+          resources:
+            requests:
+              cpu: "50m"
+              memory: "32Mi"
+            limits:
+              memory: "512Mi"
           volumeMounts:
             - name: "data"
               mountPath: "/data"
@@ -628,6 +640,12 @@ spec:
               drop:
                 - "ALL"
             readOnlyRootFilesystem: true
+          resources:
+            requests:
+              cpu: "50m"
+              memory: "32Mi"
+            limits:
+              memory: "512Mi"
           volumeMounts:
             - name: "state"
               mountPath: "/state"

@@ -3,7 +3,7 @@ import { mkdirSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { vedette, vedetteWith } from "../kit/cli.ts";
-import { KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
+import { inTheEnd, KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
 import { makeClientPods, RESTRICTED, writingBeside } from "../kit/pod-writer.ts";
 
 /** The chart on the Kubernetes that kubectl reaches, by the `helm` on PATH. */
@@ -48,8 +48,24 @@ it("a release of the version before is upgraded while clients write", async () =
   );
 });
 
+it("a release that is installed anew has the data of the one before, whose master had moved, and other users", async () => {
+  if ((await cluster.master()) === "redis-0")
+    await inTheEnd(() => cluster.vedette("switchover", "--yes"), 60_000);
+  await cluster.vedette("connect-master", "--", "SET", "outlives", "its release");
+  for (const auth of [false, true]) {
+    await cluster.helm("uninstall", "cache");
+    const ours = ["get", "pods", "-o", "name", "-l", "app.kubernetes.io/name=vedette"];
+    await inTheEnd(async () => expect(await cluster.kubectl(...ours)).toBe(""));
+    const fewer = cluster.helm("install", "cache", "./chart", "--set", "replica.replicas=1");
+    await expect(fewer).rejects.toThrow("with 2 first");
+    await cluster.helm("install", "cache", "./chart", ...VALUES, "--set", `auth.enabled=${auth}`);
+    await cluster.whole();
+    expect(await cluster.vedette("connect-master", "--", "GET", "outlives")).toBe("its release");
+  }
+});
+
 it("a release of the chart is a cluster like any other, but for who changes its objects", async () => {
-  await cluster.vedette("switchover", "--yes");
+  await inTheEnd(() => cluster.vedette("switchover", "--yes"), 60_000);
   expect(vedette(dir, "up")).toMatchObject({
     code: 1,
     err: expect.stringMatching(/release of Helm[^]*helm upgrade/),
@@ -59,7 +75,7 @@ it("a release of the chart is a cluster like any other, but for who changes its 
   await takeOver();
   await cluster.helm("uninstall", "cache");
   await cluster.vedette("clean", "--yes");
-  expect(await cluster.kubectl("get", "pvc,lease", "-o", "name")).toBe("");
+  expect(await cluster.kubectl("get", "pvc,lease,service", "-o", "name")).toBe("");
 });
 
 /** Vedette as it was before the chart's last change, built: its directory. */

@@ -112,10 +112,11 @@ function conditionOf(text: string): string | undefined {
 function inTemplate(object: KubernetesObject, { monitoring }: Topology): object {
   if (object.kind === "PrometheusRule" && monitoring !== null) return withAlerts(object, monitoring);
   if (object.kind === "StatefulSet" || object.kind === "Deployment") return counted(object);
+  if (/\$(?:redis|sentinel)\b/.test(object.metadata.name ?? "")) return kept(object);
   const { data } = object as ConfigMap;
   if (data?.[TOPOLOGY_FILE] !== undefined) {
     const newborn = new Under('with include "vedette.newborn" $ | trim', "{{ . }}\n");
-    return { ...object, data: { ...data, [NEWBORN_FILE]: newborn } };
+    return { ...kept(object), data: { ...data, [NEWBORN_FILE]: newborn } };
   }
   if (!/-dashboard-/.test(object.metadata.name ?? "") || data === undefined) return object;
   const files = Object.keys(data).map((file) => [
@@ -123,6 +124,11 @@ function inTemplate(object: KubernetesObject, { monitoring }: Topology): object 
     code(`(trim ($.Files.Get "${DASHBOARDS}/${file}"))`) as string,
   ]);
   return { ...object, data: Object.fromEntries(files) as object };
+}
+
+/** Disks outlive a release, and remember the addresses of the nodes' Services; the next one is checked against its topology file. */
+function kept(object: KubernetesObject): object {
+  return { ...object, metadata: { ...object.metadata, annotations: { "helm.sh/resource-policy": "keep" } } };
 }
 
 function withAlerts(object: KubernetesObject, monitoring: Monitoring): object {

@@ -91,6 +91,8 @@ function preparing(topology: Topology, disk: Container["volumeMounts"] = []): Co
     image: vedetteImage ?? image,
     command: ["sh", "-c", `${UNPACK} && exec node ${POD_SHARED}/dist/pod.js`],
     securityContext: CONFINED,
+    // A namespace with a quota takes no container without them.
+    resources: { requests: { cpu: "50m", memory: "32Mi" }, limits: { memory: "512Mi" } },
     volumeMounts: [
       ...disk,
       ...(hasState ? [] : [{ name: "tmp", mountPath: POD_STATE }]),
