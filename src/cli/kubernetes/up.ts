@@ -32,7 +32,7 @@ export async function up(outside: FromOutside): Promise<number> {
   if (options.dryRun === true) {
     const changes = await changesOf(topology);
     if (options.json === true) json(io, { schema: 1, cluster: topology.name, changes });
-    else io.out(changes.join("\n"));
+    else io.out(changes.join("\n") || "Kubernetes has all as vedette.yaml says");
     return 0;
   }
   const isWell = await bringUp(outside);
@@ -46,7 +46,7 @@ async function bringUp(outside: FromOutside): Promise<boolean> {
   const report = (line: string) => io.note(`  ${line} ...`);
   const images = await imagesOf(topology);
   const pods = images?.pods ?? 0;
-  await assertMayChange(topology, pods);
+  await assertMayChange(topology, images?.pods ?? null);
   await beforeUpgrade(outside, images, report);
   if (pods > topology.redis.nodes.length) {
     await moveMasterToOneThatStays(topology, report);
@@ -80,8 +80,8 @@ function quietly({ topology }: FromOutside, ...typed: string[]): Promise<boolean
 }
 
 /**
- * Before pods get another image. Kubernetes replaces them from the last to the first, so with the first as master no replica is ever older
- * than its master, whose data it might not read.
+ * Before pods get another image. Kubernetes replaces them from the last to the first, so with the first as master no replica is older than
+ * its master on the way to a newer one. On the way back one that cannot read the master's data ends it, while the master still serves.
  */
 async function beforeUpgrade(
   { topology, options }: FromOutside,

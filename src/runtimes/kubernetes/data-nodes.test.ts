@@ -1,12 +1,13 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
-import { whyNotOneByOne } from "./data-nodes.ts";
+import { whyNotOneByOne, whyNotOtherDisks } from "./data-nodes.ts";
 
 const read = (yaml: string) =>
   parseTopology(`name: cache\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml", "kubernetes").topology;
 
 it.each([
-  ["redis: { replicas: 1, config: { maxmemory: 1gb } }", undefined, undefined],
+  ["redis: { replicas: 4, config: { maxmemory: 1gb } }", undefined, undefined],
+  ["redis: { replicas: 1 }", undefined, "nodes that would leave"],
   ["security: on", "without TLS", undefined],
   ["security: { auth: off }", "security.auth: acl", undefined],
   ["redis: { port: 7000 }", "6379 and 26379", "6379 and 26379"],
@@ -16,4 +17,11 @@ it.each([
   expect([why(true), why(false)]).toEqual(
     [running, down].map((part) => part && expect.stringContaining(part)),
   );
+});
+
+it("names the key of a disk that would be another", () => {
+  const why = (yaml: string) => whyNotOtherDisks(read(""), read(yaml))?.[0];
+  expect(why("kubernetes: { storage: 8Gi }")).toBeUndefined();
+  expect(why("kubernetes: { storage: 20Gi }")).toContain("kubernetes.storage: 8Gi");
+  expect(why("kubernetes: { storageClass: fast }")).toContain("kubernetes.storageClass: none");
 });

@@ -31,14 +31,23 @@ export function fileThere(kubectl: Kubectl, name: string): Promise<string> {
   return kubectl.run(`reading how ${name} is made`, asked);
 }
 
-/** @param pods how many data nodes there are @throws for a change that pods cannot take one by one */
-export async function assertMayChange(topology: Topology, pods: number): Promise<void> {
-  const text = await fileThere(new Kubectl(topology.kubernetes), topology.name);
+/**
+ * @param pods how many data nodes there are; null without their StatefulSet
+ * @throws for a change that pods cannot take one by one
+ */
+export async function assertMayChange(topology: Topology, pods: number | null): Promise<void> {
+  const [kubectl, doing] = [new Kubectl(topology.kubernetes), `bringing cluster ${topology.name} up`];
+  const text = await fileThere(kubectl, topology.name);
   const there = text === "" ? null : readIfSound(text);
-  const refusal = there && whyNotOneByOne(there, topology, pods > 0);
+  if (there === null) return;
+  // Pods outlive a StatefulSet that was deleted for other disks.
+  const first = ["get", "pod", objectName(topology.name, "redis-0"), "--ignore-not-found", "-o", "name"];
+  const runs = pods === null ? (await kubectl.run(doing, first)) !== "" : pods > 0;
+  const refusal =
+    (pods === null ? null : whyNotOtherDisks(there, topology)) ?? whyNotOneByOne(there, topology, runs);
   if (refusal === null) return;
   const [why, next] = refusal;
-  throw new VedetteError(`bringing cluster ${topology.name} up: ${why}; nothing was touched`, { next });
+  throw new VedetteError(`${doing}: ${why}; nothing was touched`, { next });
 }
 
 /** One of another Vedette's that this one refuses must not keep a sound one away. */
@@ -58,13 +67,33 @@ export function whyNotOneByOne(there: Topology, wanted: Topology, runs: boolean)
       `its nodes remember one another at the ports ${portsOf(there)}`,
       "leave them: each node has an address of its own. Or have a cluster in another namespace adopt this one",
     ];
-  if (!runs) return null;
+  if (!runs) return whyNotFewer(there, wanted);
   const next = "vedette down, then vedette up: nobody reads or writes for about a minute, and all data stays";
   const { tls, auth } = there.security;
   if ((tls === null) !== (wanted.security.tls === null))
     return [`it runs ${tls === null ? "without" : "with"} TLS, and cannot change that as it runs`, next];
   if (auth === wanted.security.auth) return null;
   return [`it runs with security.auth: ${auth}, and cannot change that as it runs`, next];
+}
+
+const DISKS = ["storage", "storageClass", "stewardStorage"] as const;
+
+export function whyNotOtherDisks(there: Topology, wanted: Topology): [string, string] | null {
+  const disk = DISKS.find((key) => there.kubernetes[key] !== wanted.kubernetes[key]);
+  if (disk === undefined) return null;
+  return [
+    `its disks were made with kubernetes.${disk}: ${there.kubernetes[disk] ?? "none"}, and Kubernetes changes that of no StatefulSet`,
+    `put it back; a disk grows by its PersistentVolumeClaim (kubectl edit pvc). For those to come: kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${there.name}, which leaves all pods, then vedette up with no other change`,
+  ];
+}
+
+/** Sentinels whose master is no node any more would begin anew, and no node believes those. */
+function whyNotFewer({ redis: { nodes } }: Topology, wanted: Topology): [string, string] | null {
+  if (wanted.redis.nodes.length >= nodes.length) return null;
+  return [
+    "it is down, and its master may be one of the nodes that would leave",
+    `vedette up with redis.replicas: ${nodes.length - 1} first, then with fewer`,
+  ];
 }
 
 /** Has the pods end that the topology no longer has, and waits for that. */

@@ -1,22 +1,16 @@
 import { readFileSync } from "node:fs";
 import { OPERATOR } from "../../render/kubernetes/monitoring.ts";
 import { kubernetesObjects, manifest } from "../../render/kubernetes/manifest.ts";
-import {
-  labelsOf,
-  metadata,
-  usersSecret,
-  type Component,
-  type KubernetesObject,
-} from "../../render/kubernetes/objects.ts";
+import { labelsOf, type Component, type KubernetesObject } from "../../render/kubernetes/objects.ts";
 import { NEWBORN_FILE } from "../../render/kubernetes/places.ts";
 import { NOTES, STEWARD } from "../../render/kubernetes/steward.ts";
-import { passwordKeys } from "../../render/kubernetes/users.ts";
 import { APPLY, Kubectl } from "./kubectl.ts";
 import { dataNodes, refuseHelms } from "./data-nodes.ts";
 import { packProgram } from "./program.ts";
 import { keepCertificate } from "./certificate.ts";
 import { rolloutOf, type Rollout } from "./rollout.ts";
-import { newPassword } from "../state/password.ts";
+import { makeUsers } from "./users-secret.ts";
+import { changesBetween, nameOf } from "./changes.ts";
 import { until } from "../../clock.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
@@ -98,7 +92,8 @@ export async function deploy(
     rolledOut(kubectl, doing, topology, report),
     kubectl.run(doing, [...steward, `--timeout=${STUCK_MS}ms`]).then(meanwhile),
   ]);
-  await forgetObjects(kubectl, doing, topology, objects);
+  const left = await leftOver(kubectl, doing, topology, objects);
+  if (left.length > 0) await kubectl.run(doing, ["delete", ...left]);
 }
 
 /** Without any disk there is no data, and the first master need not wait until all others have said so: one may find no machine. */
@@ -115,20 +110,19 @@ async function firstLife(
 /** Time to find machines and to fetch images. A master that took writes has others who follow it long before somebody deletes its disk. */
 const NEWBORN_MS = 5 * 60_000;
 
-/** What the topology no longer has: the addresses of nodes, whose disks stay, and what a Prometheus was told. */
-async function forgetObjects(
+/** What the topology no longer has: the addresses of nodes, whose disks stay, a network policy, and what a Prometheus was told. */
+async function leftOver(
   kubectl: Kubectl,
   doing: string,
   topology: Topology,
   objects: readonly KubernetesObject[],
-): Promise<void> {
-  const kinds = ["service", "configmap", ...(await kindsOfOperator(kubectl, doing))].join();
+): Promise<string[]> {
+  const kinds = ["service", "configmap", "networkpolicy", ...(await kindsOfOperator(kubectl, doing))].join();
   const said = await kubectl.run(doing, ["get", kinds, "-o", "name", "-l", selector(topology)]);
-  const wanted = new Set(objects.map(({ kind, metadata }) => `${kind.toLowerCase()}/${metadata.name}`));
+  const wanted = new Set(objects.map(nameOf));
   wanted.add(`configmap/${objectName(topology.name, NOTES)}`);
   // `podmonitor.monitoring.coreos.com/NAME`
-  const left = said.split("\n").filter((name) => name !== "" && !wanted.has(name.replace(/\..*\//, "/")));
-  if (left.length > 0) await kubectl.run(doing, ["delete", ...left]);
+  return said.split("\n").filter((name) => name !== "" && !wanted.has(name.replace(/\..*\//, "/")));
 }
 
 /** Of the objects that Prometheus' operator has, where there is one. */
@@ -194,9 +188,13 @@ export async function replacePods(
 export async function changesOf(topology: Topology): Promise<string[]> {
   const doing = `comparing cluster ${topology.name} with what runs`;
   const kubectl = new Kubectl(topology.kubernetes);
-  const text = manifest(await objectsFor(kubectl, topology, doing));
-  const said = await kubectl.run(doing, [...APPLY, "--dry-run=server"], text);
-  return said.split("\n").filter((line) => line !== "");
+  const objects = await objectsFor(kubectl, topology, doing);
+  const [now, then, left] = await Promise.all([
+    kubectl.run(doing, ["get", "--ignore-not-found", "-o", "json", "-f", "-"], manifest(objects)),
+    kubectl.run(doing, [...APPLY, "--dry-run=server", "-o", "json"], manifest(objects)),
+    leftOver(kubectl, doing, topology, objects),
+  ]);
+  return [...changesBetween(now, then), ...left.map((name) => `${name} deleted`)];
 }
 
 /** Ends all pods. What is on their disks stays. */
@@ -237,27 +235,9 @@ export async function remove(topology: Topology): Promise<void> {
   const next = "first: helm uninstall; then vedette clean deletes what that leaves, such as disks";
   refuseHelms(await dataNodes(kubectl, doing, topology), doing, next);
   const ours =
-    "statefulset,deployment,poddisruptionbudget,networkpolicy,service,configmap,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
+    "statefulset,deployment,poddisruptionbudget,networkpolicy,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
   const kinds = [ours, ...(await kindsOfOperator(kubectl, doing))].join();
   await kubectl.run(doing, ["delete", kinds, "--wait", "-l", selector(topology)]);
-}
-
-/** Makes the passwords once: whoever has them in a Secret of his own keeps them. */
-async function makeUsers(kubectl: Kubectl, topology: Topology, doing: string): Promise<void> {
-  const secret = usersSecret(topology);
-  const said = `go-template=there {{range $key, $value := .data}}{{$key}} {{end}}`;
-  const found = await kubectl.run(doing, ["get", "secret", secret, "--ignore-not-found", "-o", said]);
-  const keys = passwordKeys(topology);
-  if (found === "" && topology.kubernetes.usersSecret === null) {
-    const stringData = Object.fromEntries(keys.map((name) => [name, newPassword()]));
-    const made = { apiVersion: "v1", kind: "Secret", metadata: metadata(topology, "users"), stringData };
-    return kubectl.apply(doing, [made]);
-  }
-  const lacking = keys.filter((key) => !found.split(" ").includes(key));
-  if (lacking.length > 0)
-    throw new VedetteError(`${doing}: there is no ${lacking.join(", ")} in the Secret ${secret}`, {
-      next: `it has a password for each of ${keys.join(", ")}: kubectl create secret generic ${secret} --from-file=${keys[0]} ...`,
-    });
 }
 
 function selector(topology: Topology, component?: Component): string {

@@ -1,0 +1,66 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { vedette } from "../kit/cli.ts";
+import { KubernetesCluster } from "../kit/kubernetes-cluster.ts";
+
+/** The commands with which docs/kubernetes.md begins, none of them typed twice, and what people change next. */
+
+const cluster = new KubernetesCluster();
+const OPEN = "redis: { replicas: 2 }\nsecurity: { auth: off }\n";
+
+beforeAll(async () => {
+  await cluster.create();
+  cluster.configure(OPEN, ", networkPolicy: on");
+  await cluster.kubectl("create", "quota", "shared", "--hard=requests.cpu=8,requests.memory=16Gi");
+});
+afterAll(() => cluster.destroy());
+
+const changes = async () =>
+  (JSON.parse(await cluster.vedette("up", "--dry-run", "--json")) as { changes: string[] }).changes;
+
+const refused = (words: string) => ({ code: 1, err: expect.stringContaining(words) });
+
+it("five commands lead from nothing to a drill that passes, in a namespace with a quota", async () => {
+  expect(await changes()).toContain("statefulset/cache-redis created");
+  await cluster.vedette("up");
+  expect(await cluster.vedette("status")).toContain("writes OK");
+  await cluster.vedette("switchover", "--yes");
+  expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
+});
+
+it("what is down gets users and loses its network policy, but neither nodes nor other disks", async () => {
+  await cluster.whole();
+  await cluster.vedette("connect-master", "--", "SET", "kept", "1");
+  await cluster.vedette("down");
+  cluster.configure("redis: { replicas: 1 }\n");
+  expect(vedette(cluster.dir, "up")).toMatchObject(refused("redis.replicas: 2 first"));
+  cluster.configure(OPEN, ", stewardStorage: 2Gi");
+  expect(vedette(cluster.dir, "up")).toMatchObject(refused("--cascade=orphan"));
+
+  cluster.configure("redis: { replicas: 2 }\n");
+  expect(await changes()).toEqual(
+    expect.arrayContaining([
+      "statefulset/cache-redis changed",
+      expect.stringMatching(/^networkpolicy.* deleted$/),
+    ]),
+  );
+  await cluster.vedette("up");
+  expect(await changes()).toEqual([]);
+  expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
+  expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "PING")).toContain("NOAUTH");
+});
+
+it("disks to come are others once the StatefulSets are made anew, as that refusal says", async () => {
+  cluster.configure("redis: { replicas: 2 }\n", ", stewardStorage: 2Gi");
+  await cluster.kubectl(
+    "delete",
+    "statefulset",
+    "--cascade=orphan",
+    "-l",
+    "app.kubernetes.io/instance=cache",
+  );
+  await cluster.vedette("up");
+  expect(await cluster.field("statefulset/cache-steward", ".spec.volumeClaimTemplates[0]..storage")).toBe(
+    "2Gi",
+  );
+  expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
+});
