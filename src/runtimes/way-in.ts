@@ -36,9 +36,6 @@ const LOGIN = new Set([
   "sentinel auth-user",
   "sentinel sentinel-pass",
   "sentinel sentinel-user",
-  // As Valkey rewrites `masterauth` and `masteruser`. Redis would not start with them.
-  "primaryauth",
-  "primaryuser",
 ]);
 
 /** Without these replicas and Sentinels do not find one another's doors open. */

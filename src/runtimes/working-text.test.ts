@@ -33,6 +33,19 @@ it("a Sentinel that watches somebody else's server is told another master only w
   expect(next("127.0.0.1")).toContain("sentinel myid 89ab");
 });
 
+it("what Valkey has rewritten under names of its own is changed as the topology says, and is Redis' to read again", () => {
+  const [node] = topology.redis.nodes;
+  const installed = "slowlog-max-len 128\nslowlog-log-slower-than 10\nmasterauth old\n";
+  const live =
+    'commandlog-slow-execution-max-len 128\ncommandlog-execution-slower-than 10\nprimaryauth "old"\n';
+  const template = "slowlog-max-len 256\nslowlog-log-slower-than 10\n";
+  const lines = broughtUpToDate(topology, node, { live, installed }, template, null).split("\n");
+  expect(lines.filter((line) => /^\w/.test(line)).toSorted()).toEqual([
+    "slowlog-log-slower-than 10",
+    "slowlog-max-len 256",
+  ]);
+});
+
 it("a node whose data directory was deleted while it ran is told again where its data is", () => {
   const [node] = topology.redis.nodes;
   const template = "port 6379\ndir /srv/data\n";

@@ -54,8 +54,8 @@ export function broughtUpToDate(
   const stale =
     copy.live !== null && (watchesNothing(node, copy.live) || isOverruled(topology, node, copy.live, first));
   if (copy.live !== null && !stale) {
-    const changes = pendingIn(copy, template);
-    const text = changes.length === 0 ? copy.live : applyChanges(copy.live, changes);
+    const [live, changes] = [withRedisNames(copy.live), pendingIn(copy, template)];
+    const text = changes.length === 0 ? live : applyChanges(live, changes);
     return withDirOf(template, withSavesOf(template, withWayInOf(template, withSoundUsers(template, text))));
   }
   if (first === null) throw missingCopy(node);
@@ -98,6 +98,19 @@ function isOverruled(
 /** A Sentinel writes down that it was told SENTINEL REMOVE. With our other lines about its master it would not start. */
 function watchesNothing({ kind }: ClusterNode, conf: string): boolean {
   return kind === "sentinel" && !/^sentinel monitor /m.test(conf);
+}
+
+/** What Valkey has renamed. It reads both names, and rewrites its configuration with its own. */
+const REDIS_NAMES = new Map([
+  ["primaryauth", "masterauth"],
+  ["primaryuser", "masteruser"],
+  ["commandlog-execution-slower-than", "slowlog-log-slower-than"],
+  ["commandlog-slow-execution-max-len", "slowlog-max-len"],
+]);
+
+/** A copy with the names that the template has, and with which Redis starts on the way back from Valkey. */
+function withRedisNames(conf: string): string {
+  return conf.replaceAll(/^[a-z-]+(?= )/gm, (name) => REDIS_NAMES.get(name) ?? name);
 }
 
 /**
