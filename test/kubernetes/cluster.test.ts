@@ -63,12 +63,14 @@ describe("on Kubernetes", () => {
         "-p",
         JSON.stringify({ spec: { holderIdentity } }),
       );
+    // Not afterwards by --previous: the kubelet may have cleared the container away by then.
+    const lastWords = cluster.kubectl("logs", "--follow", "cache-steward-0", "-c", "steward");
     await cluster.vedette("ps");
     await holder("another pod");
     expect(await waiting).toBe("ended");
     await holder("");
     await cluster.whole();
-    expect(await cluster.kubectl("logs", "cache-steward-0", "--previous")).toContain("no longer this pod's");
+    expect(await lastWords).toContain("no longer this pod's");
   });
 
   it("a Service leads to the next master also while there is no steward, whose machine may be lost with the master's", async () => {
