@@ -292,7 +292,8 @@ describe("without a steward", () => {
     await cluster.runtime.fault("redis-slave-1", "kill");
     expect(await until(async () => ended.length > 0, { deadlineMs: 5_000, everyMs: 5 })).toBe(true);
     expect(ended).toEqual([replica?.port]);
-    expect((await look({ ...cluster.ctx, pool })).nodes[1]?.state).toBe("down");
+    // The kernel closes the sockets of a dead process one by one: a connection that its listener still takes is reset, not refused.
+    await expect.poll(async () => (await look({ ...cluster.ctx, pool })).nodes[1]?.state).toBe("down");
     pool.close();
     expect(ended).toHaveLength(1);
     const [{ host, port }] = cluster.topology.redis.nodes;
