@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import {
   cpSync,
   existsSync,
@@ -14,9 +15,10 @@ import { until } from "../../src/clock.ts";
 import { upgradeVerb } from "../../src/operations/upgrade.ts";
 import { findBinary } from "../../src/runtimes/state/binaries.ts";
 import { silentAtFirst } from "../kit/late-answers.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { installNextVersion } from "../kit/next-version.ts";
+import { seldom } from "../kit/seldom.ts";
 import { Writer } from "../kit/writer.ts";
 
 const PATH = process.env["PATH"] ?? "";
@@ -146,6 +148,35 @@ it("keeps the server that a package has replaced, for the way back", async () =>
   const kept = (await runtime.ranBy("redis-master")) ?? "";
   expect(kept).toContain(cluster.topology.stateDir);
   expect(readFileSync(join(kept, "redis-server")).equals(readFileSync(path))).toBe(true);
+});
+
+seldom("is killed at a Sentinel, at a replica and as the master moves, and goes on each time", async () => {
+  const own = await LiveCluster.started("", { steward: true });
+  onTestFinished(() => own.destroy());
+  await own.settled();
+  const installed = join(own.dir, "installed");
+  const next = installNextVersion(installed);
+  const isAway = (nodes: string[]) => async () =>
+    (await own.runtime.inspect()).some(({ node, pid }) => nodes.includes(node) && pid === null);
+  const moves = async () => (await own.runtime.store.operation())?.kind === "move-master";
+  const writer = new Writer(own).start();
+  onTestFinished(() => writer.stop());
+  for (const isThere of [isAway(own.sentinels()), isAway(own.redis()), moves]) {
+    const upgrading = vedetteRunning(own.dir, "upgrade", "--to", installed, "--yes");
+    const ended = once(upgrading, "close");
+    let said = "";
+    upgrading.stderr?.on("data", (part) => (said += part));
+    await until(async () => upgrading.exitCode !== null || isThere(), { deadlineMs: 60_000, everyMs: 2 });
+    upgrading.kill("SIGKILL");
+    expect(await ended, said).toEqual([null, "SIGKILL"]);
+    await writer.wroteAgain();
+  }
+  const done = await vedetteInline(own.dir, "upgrade", "--to", installed, "--yes");
+  expect(done.code, done.err).toBe(0);
+  await writer.stop();
+  const { nodes, sentinels } = await own.settled();
+  expect(new Set([...nodes, ...sentinels].map(({ version }) => version))).toEqual(new Set([next]));
+  expect(await writer.lost(true)).toEqual([]);
 });
 
 /** Directories with servers of later feature versions: what `make test ALL=1` installs where it can, and TEST_NEWER_REDIS=/opt/redis-8/bin. */

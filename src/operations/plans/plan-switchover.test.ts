@@ -26,6 +26,15 @@ describe("the plan of a switchover", () => {
     expect(planSwitchover(patient, snapshot, "redis-slave-1")?.pauseMs).toBe(pauseMs);
   });
 
+  it("goes to a replica of the oldest version, whose writes all others can read", () => {
+    const { topology, snapshot } = cluster()
+      .master("redis-master")
+      .replica("redis-slave-1", { offset: 1000, version: "8.0.10" })
+      .replica("redis-slave-2", { offset: 900, version: "8.0.9" })
+      .sentinels(3);
+    expect(planSwitchover(topology, snapshot, null)?.to).toBe("redis-slave-2");
+  });
+
   it("is none without a master, or without anybody to move it to", () => {
     const headless = seedCluster().names(null);
     expect(planSwitchover(headless.topology, headless.snapshot, null)).toBeNull();
