@@ -24,7 +24,9 @@ function every(ms: number, work: () => Promise<void>, say: (line: string) => voi
     void work().then(
       () => (told = ""),
       (error: unknown) => {
-        if (explain(error) !== told) say(`housekeeping has failed: ${(told = explain(error))}`);
+        if (explain(error) === told) return;
+        told = explain(error);
+        say(`housekeeping has failed, and is tried again: ${told}; see whether a disk of this pod is full`);
       },
     );
   attempt();
