@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { parseTopology } from "../topology/load.ts";
 import { allNodes } from "../topology/model.ts";
 import { followed, livedEpoch, sentinelRecord } from "./read-records.ts";
-import { readdressed, type Placed } from "./readdress.ts";
+import { hasOtherPlaces, readdressed, withPlaces, type Placed } from "./readdress.ts";
 
 const topologyAt = (port: number) =>
   parseTopology(`redis: { port: ${port} }`, "/srv/vedette.yaml", "vedette.yaml").topology;
@@ -76,6 +76,14 @@ sentinel known-replica mymaster 127.0.0.1 7002`;
     "monitor mymaster 127.0.0.1 7001 2",
     "known-replica mymaster 127.0.0.1 7002",
   ]);
+});
+
+it("a configuration tells by itself that nodes have moved, and where they were", () => {
+  const written = withPlaces(topologyAt(6379), conf(6380, 6379));
+  expect([6379, 7000].map((port) => hasOtherPlaces(topologyAt(port), written))).toEqual([false, true]);
+  const now = readdressed(topologyAt(7000), { conf: written, started: null }, []).conf ?? "";
+  expect(now).toContain("replicaof 127.0.0.1 7000");
+  expect(hasOtherPlaces(topologyAt(7000), now)).toBe(false);
 });
 
 it("nothing is made of nothing, nor of a cluster that has no marker", () => {

@@ -40,6 +40,14 @@ export function readdressed(
   };
 }
 
+/** Whether a configuration says of a node that it is elsewhere than the topology has it. */
+export function hasOtherPlaces(topology: Topology, conf: string): boolean {
+  return placesIn(conf).some(({ id, host, port }) => {
+    const node = findNode(topology, id);
+    return node !== null && (node.host !== host || node.port !== port);
+  });
+}
+
 /** A configuration that says where every node is now, of one that names the others there already. */
 export function withPlaces(topology: Topology, conf: string): string {
   const places = allNodes(topology).map(({ id, host, port }) => `# ${id} is at ${host} ${port}`);

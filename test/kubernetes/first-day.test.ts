@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { vedette } from "../kit/cli.ts";
-import { KubernetesCluster } from "../kit/kubernetes-cluster.ts";
+import { inTheEnd, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
 
 /** The commands with which docs/kubernetes.md begins, none of them typed twice, and what people change next. */
 
@@ -47,6 +47,21 @@ it("what is down gets users and loses its network policy, but neither nodes nor 
   expect(await changes()).toEqual([]);
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
   expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "PING")).toContain("NOAUTH");
+});
+
+it("disks find one another behind Services that were made anew, under the master that they had", async () => {
+  const master = (await cluster.master()) === "redis-1" ? "redis-2" : "redis-1";
+  await inTheEnd(() => cluster.vedette("switchover", "--to", master, "--yes"), 60_000);
+  const address = () => cluster.field(`service/cache-${master}`, ".spec.clusterIP");
+  const before = await address();
+  await cluster.kubectl("delete", "services", "--all");
+  await cluster.vedette("down");
+  await cluster.vedette("up");
+  await cluster.whole();
+  expect(await address()).not.toBe(before);
+  expect(await cluster.master()).toBe(master);
+  expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
+  expect(cluster.dropped).toEqual([]);
 });
 
 it("disks to come are others once the StatefulSets are made anew, as that refusal says", async () => {

@@ -126,7 +126,7 @@ function inTemplate(object: KubernetesObject, { monitoring }: Topology): object 
   return { ...object, data: Object.fromEntries(files) as object };
 }
 
-/** Disks outlive a release, and remember the addresses of the nodes' Services; the next one is checked against its topology file. */
+/** The nodes' Services outlive a release as its disks do, for a certificate names their addresses; the next one is checked against its topology file. */
 function kept(object: KubernetesObject): object {
   return { ...object, metadata: { ...object.metadata, annotations: { "helm.sh/resource-policy": "keep" } } };
 }

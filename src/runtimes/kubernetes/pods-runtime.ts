@@ -17,7 +17,6 @@ import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult } f
 import { notSaved } from "../not-saved.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
 import { unknownRedis, unknownSentinel } from "../read-records.ts";
-import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Program, ProgramUse, RedisProgram, Runtime, Wish } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
@@ -80,9 +79,12 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     await this.pods.labelRoles(snapshot);
   }
 
-  /** The marker has the cluster's identity, by which it knows its backups in a bucket. */
+  /**
+   * The marker has the cluster's identity, by which it knows its backups in a bucket. Other addresses than it has are no reason to refuse:
+   * nodes start beside this pod, not after it.
+   */
   override async claimState(): Promise<void> {
-    await super.claimState();
+    await this.takePlaces();
     await this.store.keep(this.paths.marker);
   }
 
@@ -174,7 +176,9 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
   }
 
   async setInitialMaster(id: NodeId, first: InitialMaster): Promise<void> {
-    await this.files.appoint(this.diskOf(id), this.node(id), first);
+    const [disk, node] = [this.diskOf(id), this.node(id)];
+    await this.files.appoint(disk, node, first);
+    await this.files.readdress(disk, node, allNodes(this.topology)); // a copy made anew has to say where they are
   }
 
   /** The Secret first: should this pod end in between, it begins anew with what is there. */
@@ -215,10 +219,8 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     };
   }
 
-  protected async readdress(placed: readonly Placed[]): Promise<void> {
-    const nodes = allNodes(this.topology);
-    await Promise.all(nodes.map((node) => this.files.readdress(this.diskOf(node.id), node, placed)));
-  }
+  /** Each pod does that for itself before its server starts (prepare-pod.ts). */
+  protected async readdress(): Promise<void> {}
 
   /** Kubernetes has it run. */
   override async startSteward(): Promise<{ pid: number; already: boolean }> {

@@ -24,6 +24,7 @@ import { isIp } from "../../topology/names.ts";
 import { makeDir, readText, replaceFile } from "../state/files.ts";
 import { statePaths } from "../state/paths.ts";
 import { heldDir } from "../node-data.ts";
+import { hasOtherPlaces, readdressed, withPlaces } from "../readdress.ts";
 import { ownFile } from "../state/rotation-files.ts";
 import { readSecrets } from "../state/secrets.ts";
 import { broughtUpToDate, workingTemplate } from "../working-text.ts";
@@ -69,14 +70,23 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   makeDir(POD_NODE);
   forgetHandedOver();
   const conf = join(POD_NODE, `${node.kind}.conf`);
-  const copy = { live: readText(conf), installed: readText(`${conf}.rendered`) };
+  const copy = { live: followServices(topology, readText(conf)), installed: readText(`${conf}.rendered`) };
   const template = workingTemplate(topology, node, renderInside(within, inside), [], secrets);
   const first = { master: { host: master.host, port: master.port }, epoch: 0 };
-  replaceFile(conf, broughtUpToDate(topology, node, copy, template, first));
+  replaceFile(conf, withPlaces(topology, broughtUpToDate(topology, node, copy, template, first)));
   replaceFile(`${conf}.rendered`, template);
   replaceFile(join(POD_NODE, "start.env"), startText(within, inside, conf));
   replaceFile(join(POD_NODE, "secret"), secrets.passwords?.operator ?? "");
   replaceFile(join(POD_NODE, NEWBORN_FILE), readText(join(POD_PARTS, NEWBORN_FILE)) ?? "");
+}
+
+/** Services that were made anew, as when a namespace is brought back from a backup, have other addresses than the disk remembers. */
+function followServices(topology: Topology, conf: string | null): string | null {
+  if (conf === null || !hasOtherPlaces(topology, conf)) return conf;
+  const started = join(POD_NODE, "started");
+  const now = readdressed(topology, { conf, started: readText(started) }, []);
+  if (now.started !== null) replaceFile(started, now.started);
+  return now.conf;
 }
 
 /**
