@@ -278,6 +278,22 @@ describe("what a node starts as", () => {
     expect(await start("redis-slave-2")).toContain("--replica-priority 0");
   });
 
+  it.each([
+    [7777, "yes", /--replica-priority 0/],
+    [7777, "", /^waits/],
+    [7778, "yes", /^waits/],
+  ])(
+    "that has copied %i goes on with that server alone, and only in a pod (%j)",
+    async (copied, inPod, then) => {
+      const adopted = { names: 7777, epoch: 1 };
+      sentinels(adopted, adopted, adopted);
+      keep("redis-slave-1", "secret", "password");
+      conf("redis-slave-1", copied);
+      launch("redis-slave-1", { KERNEL_NET: join(fake, "none"), COPIES_ON: inPod });
+      expect(await outcome("redis-slave-1")).toMatch(then);
+    },
+  );
+
   it("says no password where another user has taken the port of a Sentinel", async () => {
     const [first, ...others] = topology.sentinel.nodes.map(({ port }) => port);
     const named = { names: topology.redis.nodes[0].port };

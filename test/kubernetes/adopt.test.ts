@@ -73,6 +73,16 @@ it("takes the place of a release of Bitnami's chart, whose Sentinels lead its cl
   const env = { REDISCLI_AUTH: PASSWORD };
   const adopted = vedetteWith(env, cluster.dir, "adopt", `${await toldByOld(0)}:6379`, "--yes");
   expect(adopted, adopted.err).toMatchObject({ code: 0 });
+  // Pods that are replaced meanwhile go on with it.
+  await cluster.kubectl("delete", "pod", "cache-redis-1", ...[0, 1, 2].map((at) => `cache-sentinel-${at}`));
+  await inTheEnd(() => cluster.kubectl("wait", "--for=condition=Ready", "pods", "--all", "--timeout=10s"));
+  expect(await cluster.kubectl("logs", "cache-sentinel-0", "-c", "sentinel")).not.toContain(
+    `+monitor master cache ${await cluster.field("service/cache-redis-0", ".spec.clusterIP")} `,
+  );
+  await inTheEnd(
+    async () => expect(await cluster.kubectl("logs", "cache-redis-1", "-c", "redis")).toContain("is in sync"),
+    60_000,
+  );
   await atOld(0, 6379, "SET", "until", "the end");
   const writer = await PodWriter.start(cluster);
   await inTheEnd(() => cluster.vedette("switchover", "--yes"), 60_000);

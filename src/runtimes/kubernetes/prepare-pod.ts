@@ -24,6 +24,7 @@ import { isIp } from "../../topology/names.ts";
 import { makeDir, readText, replaceFile } from "../state/files.ts";
 import { statePaths } from "../state/paths.ts";
 import { heldDir } from "../node-data.ts";
+import { sentinelRecord } from "../read-records.ts";
 import { hasOtherPlaces, readdressed, withPlaces } from "../readdress.ts";
 import { ownFile } from "../state/rotation-files.ts";
 import { readSecrets } from "../state/secrets.ts";
@@ -72,7 +73,10 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   const conf = join(POD_NODE, `${node.kind}.conf`);
   const copy = { live: followServices(topology, readText(conf)), installed: readText(`${conf}.rendered`) };
   const template = workingTemplate(topology, node, renderInside(within, inside), [], secrets);
-  const first = { master: { host: master.host, port: master.port }, epoch: 0 };
+  // A Sentinel that watches a server which is being adopted is not to be overruled.
+  const watches =
+    node.kind === "sentinel" && sentinelRecord(node.id, topology.name, copy.live).master !== null;
+  const first = watches ? null : { master: { host: master.host, port: master.port }, epoch: 0 };
   replaceFile(conf, withPlaces(topology, broughtUpToDate(topology, node, copy, template, first)));
   replaceFile(`${conf}.rendered`, template);
   replaceFile(join(POD_NODE, "start.env"), startText(within, inside, conf));
@@ -127,6 +131,7 @@ function startText(topology: Topology, node: ClusterNode, conf: string): string 
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
     ...(topology.security.tls !== null && tlsFacts(TLS_INSIDE)),
     RESTART_GRACE,
+    COPIES_ON: "yes",
   };
   return Object.entries({ ...facts, ...asked })
     .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
