@@ -6,6 +6,7 @@ import { POD_NODE, POD_PID, POD_PROGRAM } from "../../render/kubernetes/places.t
 import { OWN_POD } from "../../render/kubernetes/steward.ts";
 import { shellQuote } from "../../render/shell-word.ts";
 import { allNodes, findNode, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
+import { isIp } from "../../topology/names.ts";
 import type { Passwords, User } from "../../topology/users.ts";
 import { readForNow } from "../for-now.ts";
 import { localStage } from "../local/local-stage.ts";
@@ -26,6 +27,7 @@ import { logFilesOf } from "../state/log-files.ts";
 import { readPositions } from "../state/positions.ts";
 import { adoptedFiles } from "../state/rotation-files.ts";
 import { readSecrets } from "../state/secrets.ts";
+import { writeMarker } from "../state/state-dir.ts";
 import { readWanted } from "../state/supervision.ts";
 import { KubernetesApi } from "./api.ts";
 import { ObjectStore } from "./object-store.ts";
@@ -80,11 +82,12 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
   }
 
   /**
-   * The marker has the cluster's identity, by which it knows its backups in a bucket. Other addresses than it has are no reason to refuse:
-   * nodes start beside this pod, not after it.
+   * The marker has the cluster's identity, by which it knows its backups in a bucket. Behind other Services than it names this may be the copy of a
+   * namespace whose original runs on, and must not prune that one's backups.
    */
   override async claimState(): Promise<void> {
-    await this.takePlaces();
+    const hosts = [this.placed()[0]?.host ?? "", this.topology.redis.nodes[0].host];
+    writeMarker(this.topology, this.paths, hosts.every(isIp) && hosts[0] !== hosts[1]);
     await this.store.keep(this.paths.marker);
   }
 

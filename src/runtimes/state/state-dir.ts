@@ -42,10 +42,11 @@ export function readMarker(paths: StatePaths): StateMarker | null {
   return isMarker(value) ? value : null;
 }
 
-export function writeMarker(topology: Topology, paths: StatePaths): void {
+/** @param mayBeCopy where a runtime knows more of that than the directory tells */
+export function writeMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
   makeDir(paths.root);
   const before = readMarker(paths);
-  const parted = isCopy(before, paths) ? randomUUID() : before?.parted;
+  const parted = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.parted;
   const nodes = allNodes(topology).map(({ id, host, port, reach }) => ({ id, host, port, reach }));
   const left = (before?.nodes ?? []).filter((was) =>
     nodes.some(({ id, host, port }) => id === was.id && (host !== was.host || port !== was.port)),
