@@ -13,8 +13,9 @@ interface Turn {
   firstWriteMs: number;
   crash: Written;
   alone: Written;
-  drain: Written;
+  deletion: Written;
   /** Null where no machine may be touched. */
+  drain: Written | null;
   loss: Written | null;
   lossWithSteward: Written | null;
 }
@@ -34,9 +35,10 @@ export async function kubernetes(bench: Bench): Promise<Figure[]> {
     turns.flatMap((turn) => turn[of]?.longestGapMs ?? []);
   const most = (value: number) => ({ targets: [{ of: "ours", at: "most", value } as const] });
   const other = { what: "Sentinel alone", samples: gaps("alone") };
-  const lost = turns.flatMap(({ crash, drain, loss, lossWithSteward }) => [
+  const lost = turns.flatMap(({ crash, deletion, drain, loss, lossWithSteward }) => [
     crash.confirmedLost,
-    drain.lost,
+    deletion.lost,
+    drain?.lost ?? 0,
     loss?.confirmedLost ?? 0,
     lossWithSteward?.confirmedLost ?? 0,
   ]);
@@ -49,10 +51,11 @@ export async function kubernetes(bench: Bench): Promise<Figure[]> {
       most(20_000),
     ),
     figure("kubernetes", "the master's process crashes: gap", "ms", gaps("crash"), { other, ...most(500) }),
-    figure("kubernetes", "its pod is evicted: gap", "ms", gaps("drain"), { other, ...most(500) }),
+    figure("kubernetes", "its pod is deleted: gap", "ms", gaps("deletion"), { other, ...most(500) }),
     ...(MACHINE === undefined
       ? []
       : [
+          figure("kubernetes", "its machine is drained: gap", "ms", gaps("drain"), { other, ...most(500) }),
           figure("kubernetes", "its machine is lost: gap", "ms", gaps("loss"), { other, ...most(6_000) }),
           figure("kubernetes", "the same with the steward on it: gap", "ms", gaps("lossWithSteward"), {
             other,
@@ -81,7 +84,7 @@ async function measure(cluster: KubernetesCluster): Promise<Turn> {
     });
   };
   const crash = await ofMaster((node) => cluster.signal(node, "KILL"));
-  const drain = await ofMaster((node) => cluster.kubectl("delete", "pod", `cache-${node}`));
+  const deletion = await ofMaster((node) => cluster.kubectl("delete", "pod", `cache-${node}`));
   const stewards = (count: number) =>
     cluster.kubectl("scale", "statefulset/cache-steward", `--replicas=${count}`);
   const alone = await ofMaster(
@@ -92,10 +95,12 @@ async function measure(cluster: KubernetesCluster): Promise<Turn> {
     },
     async (node) => void (await Promise.all([cluster.signal(node, "KILL"), stewards(1)])),
   );
-  const lose = async (where: "apart" | "with the steward") =>
+  const lose = async (where: "apart" | "with the steward", how: "drain" | "stop" = "stop") =>
     MACHINE === undefined
       ? null
-      : await writingWithout(cluster, (await cluster.placeMaster(where)).machine, "stop");
+      : await writingWithout(cluster, (await cluster.placeMaster(where)).machine, how);
+  const drain = await lose("apart", "drain");
   const [loss, lossWithSteward] = [await lose("apart"), await lose("with the steward")];
-  return { firstWriteMs: (first.writes[0]?.at ?? NaN) - begun, crash, drain, alone, loss, lossWithSteward };
+  const firstWriteMs = (first.writes[0]?.at ?? NaN) - begun;
+  return { firstWriteMs, crash, deletion, alone, drain, loss, lossWithSteward };
 }
