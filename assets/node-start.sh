@@ -318,7 +318,7 @@ trusted() {
   case "$REDIS_NODES
 " in *" $1
 "*) return 0 ;; esac
-  # One that is adopted (`vedette adopt`) has our users. Nobody tells a pod of it: that goes on with the one that it has copied.
+  # One that is adopted (`vedette adopt`) has our users. Nobody tells a container of it: that goes on with the one that it has copied.
   [ "$1" = "${GUEST:-}" ] || { [ -n "${COPIES_ON:-}" ] && [ "$1" = "$(recorded_master)" ]; }
 }
 

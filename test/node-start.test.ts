@@ -283,13 +283,13 @@ describe("what a node starts as", () => {
     [7777, "", /^waits/],
     [7778, "yes", /^waits/],
   ])(
-    "that has copied %i goes on with that server alone, and only in a pod (%j)",
-    async (copied, inPod, then) => {
+    "that has copied %i goes on with that server alone, and only in a container (%j)",
+    async (copied, isContained, then) => {
       const adopted = { names: 7777, epoch: 1 };
       sentinels(adopted, adopted, adopted);
       keep("redis-slave-1", "secret", "password");
       conf("redis-slave-1", copied);
-      launch("redis-slave-1", { KERNEL_NET: join(fake, "none"), COPIES_ON: inPod });
+      launch("redis-slave-1", { KERNEL_NET: join(fake, "none"), COPIES_ON: isContained });
       expect(await outcome("redis-slave-1")).toMatch(then);
     },
   );

@@ -318,7 +318,8 @@ trusted() {
   case "$REDIS_NODES
 " in *" $1
 "*) return 0 ;; esac
-  [ "$1" = "${GUEST:-}" ] # one that is adopted (`vedette adopt`) has our users
+  # One that is adopted (`vedette adopt`) has our users. Nobody tells a container of it: that goes on with the one that it has copied.
+  [ "$1" = "${GUEST:-}" ] || { [ -n "${COPIES_ON:-}" ] && [ "$1" = "$(recorded_master)" ]; }
 }
 
 # --------------------------------------------------------------------------------------------- our own records

@@ -130,6 +130,7 @@ export function renderComposeOverride(
           HOLD_FILE: `${INSIDE_RUN}/hold`,
           FORCE_FILE: `${INSIDE_RUN}/force`,
           CLEAN_STOP_FILE: `${INSIDE_RUN}/clean-stop`,
+          COPIES_ON: "yes",
         }),
         ...(node.kind === "sentinel" && { REST_FILE: `${INSIDE_RUN}/rest` }),
         PLACES_FILE: PLACES_INSIDE,

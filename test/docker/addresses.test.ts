@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import { askAddresses } from "../../src/operations/inspect/addresses.ts";
 import { networkName } from "../../src/topology/docker.ts";
@@ -13,6 +13,7 @@ import { dockerCluster, dockerPlace, hindrance, SMALL } from "../kit/docker-plac
 import { importCompanionImages } from "../kit/docker-image.ts";
 import { filtering } from "../kit/firewall.ts";
 import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
@@ -213,6 +214,28 @@ describe.skipIf(hindrance !== null)(`addresses of containers (${hindrance ?? "Do
   const lan = Object.values(networkInterfaces())
     .flat()
     .find((each) => each?.family === "IPv4" && !each.internal && !each.address.startsWith("172."))?.address;
+
+  (lan === undefined ? it.skip : seldom)(
+    "a server of the machine is adopted, also by a node that dies meanwhile",
+    async () => {
+      const old = await OldServer.start(null, ["--bind", "127.0.0.1", lan ?? "", "--protected-mode", "no"]);
+      onTestFinished(() => old.stop());
+      const cluster = await dockerCluster(`security: { auth: acl }\n${SMALL}`);
+      onTestFinished(() => cluster.destroy());
+      const type = async (...args: string[]) => {
+        const done = await vedetteInline(cluster.dir, ...args, "--yes");
+        expect(done.code, done.err).toBe(0);
+      };
+      await cluster.settled();
+      await type("adopt", `${lan}:${old.port}`);
+      await cluster.kill("redis-slave-1");
+      await old.call("SET", "from", "before");
+      await cluster.start("redis-slave-1");
+      await cluster.settled();
+      await type("switchover", "--to", "redis-slave-1");
+      expect(await cluster.call("redis-slave-1", "GET", "from")).toBe("before");
+    },
+  );
 
   (lan === undefined ? it.skip : seldom)(
     "may be one that other machines see, which every node then announces",

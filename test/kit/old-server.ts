@@ -25,7 +25,7 @@ export class OldServer {
     const dir = mkdtempSync(join(tmpdir(), "vedette-old-"));
     const args = ["--port", `${port}`, "--dir", dir, "--save", "", "--repl-diskless-sync-delay", "0"];
     const auth = password === null ? [] : ["--requirepass", password, "--masterauth", password];
-    const child = spawn("redis-server", [...args, ...auth, ...more, "--bind", "127.0.0.1"], {
+    const child = spawn("redis-server", [...args, ...auth, "--bind", "127.0.0.1", ...more], {
       stdio: "ignore",
     });
     const server = new OldServer(port, password, child, dir);

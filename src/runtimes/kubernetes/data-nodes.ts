@@ -87,7 +87,7 @@ export function whyNotOtherDisks(there: Topology, wanted: Topology): [string, st
   ];
 }
 
-/** Sentinels whose master is no node any more would begin anew, and no node believes those. */
+/** Sentinels whose master is no node any more would find no replica in sync with it to promote. */
 function whyNotFewer({ redis: { nodes } }: Topology, wanted: Topology): [string, string] | null {
   if (wanted.redis.nodes.length >= nodes.length) return null;
   return [
