@@ -1,8 +1,9 @@
-import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
+import { PROXY } from "../../topology/proxy.ts";
 import { ownIdentity } from "../state/identity.ts";
 import { statePaths, type StatePaths } from "../state/paths.ts";
 import { forgetNote, readSupervision, readWanted } from "../state/supervision.ts";
@@ -39,6 +40,13 @@ describe("a pid file", () => {
   ])("%s names none", (_, text) => {
     pidFile(text);
     expect(livingProcess(node.id, paths)).toBeNull();
+  });
+
+  it("names no proxy that somebody else has retired, though it lives on", () => {
+    writeFileSync(paths.pid(PROXY), `${pid} ${start} ${boot}\n`);
+    expect(livingProcess(PROXY, paths)).not.toBeNull();
+    rmSync(paths.pid(PROXY));
+    expect(livingProcess(PROXY, paths)).toBeNull();
   });
 
   it("is found of nodes that nobody names any more", () => {

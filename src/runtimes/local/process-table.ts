@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
+import { PROXY } from "../../topology/proxy.ts";
 import { readText } from "../state/files.ts";
 import { isAlive, type ProcessIdentity } from "../state/identity.ts";
 import { isOfOriginal } from "../state/other-clusters.ts";
@@ -20,7 +21,8 @@ export function livingProcess(node: NodeId, paths: StatePaths): ProcessIdentity 
     lastSeen.delete(file);
     return null;
   }
-  lastSeen.set(file, identity);
+  // A proxy that was retired lives on beside the next one, and another process than this one may have disowned it.
+  if (node !== PROXY) lastSeen.set(file, identity);
   return identity;
 }
 
