@@ -59,6 +59,7 @@ export interface Outcome {
 export class DrillTrial {
   private readonly troubled: readonly NodeId[];
   private faultAt = Infinity;
+  private hasMoved = false;
   private backedUpAt: number | null = null;
   private readonly marks: Outcome["marks"] = { switchedMs: null, reconfiguredMs: null, backMs: null };
 
@@ -99,15 +100,29 @@ export class DrillTrial {
       this.signal.throwIfAborted();
       return true;
     }
-    if (step.do === "await-other-master") return this.awaitOtherMaster();
+    if (step.do === "await-other-master") return this.hasMoved || this.awaitOtherMaster();
     if (step.do === "back-up") {
       this.backedUpAt = await this.faults.backUp();
       return true;
     }
     await this.faults.prepare(step);
     this.noteFault(step);
-    await this.faults.apply(step);
+    const applied = this.faults.apply(step);
+    await (step.do === "switchover" ? this.markBeside(applied) : applied);
     return true;
+  }
+
+  /** A switchover goes on for a second or more after clients have moved: marks that were taken at its end would tell of that. */
+  private async markBeside(switchover: Promise<void>): Promise<void> {
+    let isOver = false;
+    const over = Promise.allSettled([switchover]).then(() => (isOver = true));
+    try {
+      await this.wait(async () => isOver || this.otherMaster() !== null, failoverDeadlineMs(this.ctx));
+      this.hasMoved = this.otherMaster() !== null && (await this.awaitOtherMaster());
+    } finally {
+      await over;
+    }
+    await switchover;
   }
 
   private noteFault(step: DrillStep): void {
