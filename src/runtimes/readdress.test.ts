@@ -84,6 +84,8 @@ it("a configuration tells by itself that nodes have moved, and where they were",
   const now = readdressed(topologyAt(7000), { conf: written, started: null }, []).conf ?? "";
   expect(now).toContain("replicaof 127.0.0.1 7000");
   expect(hasOtherPlaces(topologyAt(7000), now)).toBe(false);
+  const atOtherHost = written.replace("is at 127.0.0.1", "is at 10.0.0.7");
+  expect(hasOtherPlaces(topologyAt(6379), atOtherHost)).toBe(true);
 });
 
 it("nothing is made of nothing, nor of a cluster that has no marker", () => {

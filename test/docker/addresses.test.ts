@@ -1,10 +1,11 @@
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { until } from "../../src/clock.ts";
 import { askAddresses } from "../../src/operations/inspect/addresses.ts";
 import { networkName } from "../../src/topology/docker.ts";
@@ -218,7 +219,11 @@ describe.skipIf(hindrance !== null)(`addresses of containers (${hindrance ?? "Do
   (lan === undefined ? it.skip : seldom)(
     "a server of the machine is adopted, also by a node that dies meanwhile",
     async () => {
-      const old = await OldServer.start(null, ["--bind", "127.0.0.1", lan ?? "", "--protected-mode", "no"]);
+      // Other machines can reach it.
+      const password = randomUUID();
+      vi.stubEnv("REDISCLI_AUTH", password);
+      onTestFinished(() => void vi.unstubAllEnvs());
+      const old = await OldServer.start(password, ["--bind", "127.0.0.1", lan ?? ""]);
       onTestFinished(() => old.stop());
       const cluster = await dockerCluster(`security: { auth: acl }\n${SMALL}`);
       onTestFinished(() => cluster.destroy());

@@ -166,8 +166,10 @@ seldom("is killed at a Sentinel, at a replica and as the master moves, and goes 
     const ended = once(upgrading, "close");
     let said = "";
     upgrading.stderr?.on("data", (part) => (said += part));
-    await until(async () => upgrading.exitCode !== null || isThere(), { deadlineMs: 60_000, everyMs: 2 });
+    const isTime = async () => upgrading.exitCode !== null || isThere();
+    const met = await until(isTime, { deadlineMs: 60_000, everyMs: 2 });
     upgrading.kill("SIGKILL");
+    expect(met, said).toBe(true);
     expect(await ended, said).toEqual([null, "SIGKILL"]);
     await writer.wroteAgain();
   }
