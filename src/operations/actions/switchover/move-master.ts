@@ -13,7 +13,7 @@ import { PROXY } from "../../../topology/proxy.ts";
 import { withoutOwnOperation } from "../../preconditions.ts";
 import { candidatesFor } from "../../history/promotion-choice.ts";
 import { requireNode, withLines, withNode, type Context } from "../../context.ts";
-import { look } from "../../look.ts";
+import { glance, look } from "../../look.ts";
 import { behindProxy } from "../../inspect/proxied.ts";
 import { requestFailover } from "../promotion/request-failover.ts";
 import { COMMAND_DEADLINE_MS as TELL_MS } from "../promotion/spread.ts";
@@ -62,10 +62,13 @@ export async function moveMaster(ctx: Context, move: Move): Promise<void> {
     // A PING to its replicas that the promoted one never got would cost a full copy.
     if (isProxied) await change(ctx, move.from, "repl-ping-replica-period", "3600");
     const moving = { ...move, line, open, to, now, isProxied };
-    const moved = await withLines(ctx, toBeTold(ctx, now), (ready) => pauseAndMove(ready, moving), TELL_MS);
-    await ctx.runtime.store.write(SWITCHOVER, { ...(await ownSwitchover(ctx)), moved });
-    await agreed(ctx, move.from);
-    if (moved.promoted === to.id) await untilFollowed(ctx, to);
+    const moveAndSee = async (ready: Context) => {
+      const moved = await pauseAndMove(ready, moving);
+      await ctx.runtime.store.write(SWITCHOVER, { ...(await ownSwitchover(ctx)), moved });
+      await agreed(ready, move.from);
+      if (moved.promoted === to.id) await untilFollowed(ready, to);
+    };
+    await withLines(ctx, toBeTold(ctx, now), moveAndSee, TELL_MS);
   } finally {
     line.close();
   }
@@ -246,7 +249,7 @@ async function untilProxyMoved(ctx: Context, line: RedisConnection): Promise<voi
 
 /** Until a majority names another master the old one could still be started as master, but for the hold. */
 async function agreed(ctx: Context, from: string): Promise<void> {
-  const moved = async () => ![null, undefined, from].includes((await look(ctx)).master?.node);
+  const moved = async () => ![null, undefined, from].includes((await glance(ctx, ctx.lines)).master?.node);
   const deadlineMs = AGREEMENT_DEADLINE_MS;
   if ((await until(moved, { deadlineMs, everyMs: 20, clock: ctx.clock })) !== null) return;
   throw new VedetteError(
@@ -270,7 +273,7 @@ async function untilFollowed(ctx: Context, { id, minReplicas }: RedisNode): Prom
   const { toWrite, maxLag } = minReplicas;
   if (toWrite === 0) return;
   const followed = async () => {
-    const seen = (await look(ctx)).nodes.find(({ node }) => node === id);
+    const seen = (await glance(ctx, ctx.lines)).nodes.find(({ node }) => node === id);
     return (seen?.connectedReplicas ?? 0) >= toWrite;
   };
   await until(followed, { deadlineMs: maxLag * 1_000, everyMs: 20, clock: ctx.clock });
