@@ -1,6 +1,7 @@
 import { allNodes, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
 import { isIp } from "../topology/names.ts";
-import type { ProxySettings } from "../topology/proxy.ts";
+import { PROXY_CLIENT, type ProxySettings } from "../topology/proxy.ts";
+import { NEW_MASTER } from "../topology/users.ts";
 import { asProxied } from "./proxied-places.ts";
 
 // How the proxy finds out who is master: lines of haproxy.cfg. docs/decisions/proxy.md has the reasons.
@@ -12,6 +13,10 @@ const INFO_BYTES = 80;
 
 export function backendAsking({ id }: ClusterNode): string {
   return `asks-${id}`;
+}
+
+export function backendHearing({ id }: ClusterNode): string {
+  return `hears-${id}`;
 }
 
 /** The variable with what it has answered last. */
@@ -32,6 +37,31 @@ export function answerCheck({ name }: Topology, node: ClusterNode, auth: boolean
     String.raw`tcp-check send "${command}\r\n"`,
     `tcp-check expect min-recv ${bytes} string "${answer}"`,
     `tcp-check set-var(${answerOf(node)}) res.payload(0,0)`,
+  ];
+}
+
+/**
+ * Asks the same, and then stays until the answer is out of date, so that nobody waits for the next round of checks: a Sentinel tells of
+ * another master, and a node's clients are ended when its role changes (sentinelSendSlaveOf). It decides nothing, and may miss a change.
+ */
+export function hearingCheck(topology: Topology, node: ClusterNode, auth: boolean): string[] {
+  const news =
+    node.kind === "redis"
+      ? // More than will ever come: HAProxy looks at what it has when the connection ends.
+        ['tcp-check expect min-recv 1000 string "+OK"']
+      : [
+          'tcp-check expect min-recv 3 string "+OK"',
+          String.raw`tcp-check send "SUBSCRIBE ${NEW_MASTER}\r\n"`,
+          'tcp-check expect string "message"',
+        ];
+  return [
+    'description "Never up: it asks again at once when something has changed"',
+    ...answerCheck(topology, node, auth),
+    String.raw`tcp-check send "CLIENT SETNAME ${PROXY_CLIENT}\r\n"`,
+    ...news,
+    "timeout check 1m",
+    // Only on its way up is a server checked at `fastinter` after a success; a short `inter` would bound the handshake, too.
+    "default-server rise 1000000000 fastinter 5ms downinter 500ms",
   ];
 }
 
@@ -80,7 +110,9 @@ export function renderServerStates(topology: Topology, { readPort }: ProxySettin
   const backends: [string, readonly ClusterNode[]][] = [
     ["master", redis.nodes],
     ...(readPort === null ? [] : [["replicas", redis.nodes] as [string, readonly ClusterNode[]]]),
-    ...allNodes(proxied).map((node): [string, readonly ClusterNode[]] => [backendAsking(node), [node]]),
+    ...[backendAsking, backendHearing].flatMap((backend) =>
+      allNodes(proxied).map((node): [string, readonly ClusterNode[]] => [backend(node), [node]]),
+    ),
   ];
   const rows = backends.flatMap(([backend, nodes]) =>
     nodes.map(({ id, host, port }, i) =>

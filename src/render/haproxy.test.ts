@@ -112,7 +112,7 @@ describe("haproxy.cfg", () => {
   it("checks the certificate of every node and Sentinel against its name", () => {
     const text = rendered(cluster("security: { tls: on }"), { ...PLAIN, tls: TLS });
     const servers = text.split("\n").filter((line) => line.startsWith("  server "));
-    expect(servers).toHaveLength(4 + 4 + 7);
+    expect(servers).toHaveLength(4 + 4 + 7 + 7);
     for (const line of servers)
       expect(line).toMatch(/server (\S+) .* ssl verify required ca-file "\/t\/ca.crt" .* verifyhost \1$/);
   });

@@ -9,7 +9,14 @@ import {
   type Topology,
 } from "../topology/model.ts";
 import { checkPatienceMs, type ProxySettings } from "../topology/proxy.ts";
-import { answerCheck, backendAsking, gateCheck, gateRules } from "./haproxy-checks.ts";
+import {
+  answerCheck,
+  backendAsking,
+  backendHearing,
+  gateCheck,
+  gateRules,
+  hearingCheck,
+} from "./haproxy-checks.ts";
 import { asProxied, nameToVerify } from "./proxied-places.ts";
 
 const HEADER =
@@ -39,7 +46,7 @@ export const ENDS_BY_ITSELF = "hard-stop-after 10s";
 /**
  * haproxy.cfg. docs/decisions/proxy.md has the reasons.
  *
- * One check asks each node and each Sentinel, and keeps the answer. `gate` says by these answers whether a node is master: in its own words
+ * One check asks each node and each Sentinel, and keeps the answer; another one renews it at a change. `gate` says by these answers whether a node is master: in its own words
  * and in those of a majority of the Sentinels. The backends of clients ask `gate` alone, and often: as soon as either is not true any more
  * the node goes down there, and its sessions with it.
  */
@@ -60,6 +67,7 @@ export function renderHaproxy(
     // Two at once: for the moment until the one before has asked `gate` again. Then neither.
     gated("master", "tcp-request content reject if { nbsrv(master) gt 1 }", topology, place),
     ...(proxy.readPort === null ? [] : [gated("replicas", "balance leastconn", topology, place)]),
+    ...allNodes(topology).map((node) => hearing(topology, node, place, auth)),
   ];
   return `${[HEADER, ...sections.map(section)].join("\n\n")}\n`;
 }
@@ -79,6 +87,8 @@ function globals({ tls, states }: ProxyPlace): Section {
     lines: [
       "log stdout format iso daemon notice",
       ENDS_BY_ITSELF,
+      // Nobody is led anywhere before the first checks, which HAProxy would spread over a whole `proxy.check`.
+      "max-spread-checks 500ms",
       `server-state-file ${quoted(states)}`,
       ...(tls === null
         ? []
@@ -217,6 +227,13 @@ function asking(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: 
   return {
     head: `backend ${backendAsking(node)}`,
     lines: ["log global", ...answerCheck(topology, node, auth), server(topology, node, place)],
+  };
+}
+
+function hearing(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: boolean): Section {
+  return {
+    head: `backend ${backendHearing(node)}`,
+    lines: [...hearingCheck(topology, node, auth), server(topology, node, place)],
   };
 }
 

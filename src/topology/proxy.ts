@@ -4,6 +4,9 @@ import { section, shownWhenOn, switchable, type ValuesOf } from "./sections.ts";
 
 const LOOPBACK = "127.0.0.1";
 
+/** What `CLIENT LIST` calls the connection that it keeps to each node and Sentinel. */
+export const PROXY_CLIENT = "vedette-proxy";
+
 const KEYS = {
   bind: addresses(LOOPBACK, "Addresses on which it takes clients"),
   writePort: port(6400, "Leads to the master, or nowhere"),

@@ -120,6 +120,9 @@ export function nodeRules(user: User, application: ApplicationRules): string[] {
   }
 }
 
+/** The channel in which a Sentinel tells that it names another master. */
+export const NEW_MASTER = "+switch-master";
+
 /** What each user may do at a Sentinel; null for those who have no business there. */
 export function sentinelRules(user: User): string[] | null {
   switch (user) {
@@ -131,7 +134,8 @@ export function sentinelRules(user: User): string[] | null {
     case "sentinel":
       return ["resetchannels", "&__sentinel__:hello", "-@all", ...PEER.map((each) => `+${each}`)];
     case "exporter":
-      return only("ping", "info", "client|setname", ...ASKING);
+      // The proxy's checks come as this user, too.
+      return [...only("ping", "info", "client|setname", "subscribe", ...ASKING), `&${NEW_MASTER}`];
     case "replication":
     case "backup":
       return null;

@@ -132,13 +132,13 @@ export const RIGHTS: readonly Rights[] = [
   {
     at: "sentinel",
     who: ["application"],
-    commands: `client|getname client|id psubscribe punsubscribe role subscribe unsubscribe`,
+    commands: `client|getname client|id psubscribe punsubscribe role unsubscribe`,
   },
   {
     at: "sentinel",
     who: ["application", "exporter"],
     commands: `info sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master sentinel|masters
-      sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves`,
+      sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves subscribe`,
   },
   {
     at: "sentinel",

@@ -4,14 +4,15 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createConnection, createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { connect as tlsConnect } from "node:tls";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { Diagnosis } from "../../src/cluster/doctor/diagnosis.ts";
-import { leadsToMaster } from "../../src/operations/inspect/proxied.ts";
+import { behindProxy, leadsToMaster } from "../../src/operations/inspect/proxied.ts";
 import { explain } from "../../src/errors.ts";
 import { beforeSwitchover, switchover } from "../../src/operations/switchover.ts";
 import type { Access } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
+import { parseInfo, serverInfo } from "../../src/redis/info.ts";
 import { checkPatienceMs, PROXY } from "../../src/topology/proxy.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { FEW_CLIENTS, freePorts, LiveCluster } from "../kit/live-cluster.ts";
@@ -377,4 +378,25 @@ proxy: { writePort: ${port}, readPort: ${port + 1} }
       reading.close();
     }
   });
+});
+
+it.skipIf(lacks("proxy"))("a proxy moves with the master without waiting for its next checks", async () => {
+  const port = await freePorts(1);
+  const yaml = "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl }\n";
+  const cluster = await LiveCluster.started(
+    `${yaml}proxy: { writePort: ${port}, readPort: off, check: 10s }\n`,
+  );
+  onTestFinished(() => cluster.destroy());
+  const leadsTo = async (id: string) => {
+    const { runId } = serverInfo(parseInfo(String(await cluster.call(id, "INFO", "server"))));
+    return (await behindProxy(cluster.ctx))?.runId === runId;
+  };
+  await cluster.settled();
+  expect(await until(() => leadsTo("redis-master"), DEADLINE)).toBe(true);
+  for (const next of ["redis-slave-1", "redis-master"]) {
+    const moved = await vedetteInline(cluster.dir, "switchover", "--to", next, "--yes");
+    expect(moved.code, moved.err).toBe(0);
+    expect(await leadsTo(next)).toBe(true); // the switchover has waited for it, for a third of a check at most
+    await cluster.settled();
+  }
 });

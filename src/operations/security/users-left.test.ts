@@ -24,6 +24,7 @@ it("are the clients of that user, without replicas and Sentinels, which have bee
     line({ flags: "M" }),
     line({ name: "sentinel-1f2e3d4c-cmd" }),
     line({ addr: "10.0.0.8:2", age: "900" }),
+    line({ name: "vedette-proxy" }),
     "",
   ].join("\n");
   expect(parseClients("a", text, "app")).toEqual([

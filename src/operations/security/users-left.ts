@@ -1,4 +1,5 @@
 import type { NodeId } from "../../topology/model.ts";
+import { PROXY_CLIENT } from "../../topology/proxy.ts";
 import type { User } from "../../topology/users.ts";
 import { allNodes } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
@@ -36,14 +37,15 @@ export function mayBeOlder({ ageSeconds }: UserLeft, seconds: number): boolean {
 }
 
 /**
- * The connections of a user in a CLIENT LIST, without those of nodes and Sentinels, which have been told the new password: a
- * replica's link (flags S and M), and Sentinel's (sentinelSetClientName).
+ * The connections of a user in a CLIENT LIST, without those of whom we tell the new password ourselves: a
+ * replica's link (flags S and M), Sentinel's (sentinelSetClientName) and the proxy's.
  */
 export function parseClients(node: NodeId, text: string, user: string): UserLeft[] {
   return text.split("\n").flatMap((line): UserLeft[] => {
     const field = (name: string) => new RegExp(`(?:^| )${name}=(\\S*)`).exec(line)?.[1] ?? "";
     if (field("user") !== user || /[SM]/.test(field("flags"))) return [];
     if (/^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(field("name"))) return [];
+    if (field("name") === PROXY_CLIENT) return [];
     return [{ node, from: field("addr"), name: field("name"), ageSeconds: Number(field("age")) }];
   });
 }
