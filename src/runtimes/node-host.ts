@@ -29,6 +29,14 @@ export interface StartResult {
   already: boolean;
 }
 
+/** What a node's process takes of its machine at this moment. */
+export interface Usage {
+  /** It computes, or would if there were a processor: neither stopped (SIGSTOP) nor waiting for a disk. */
+  computes: boolean;
+  /** Resident. */
+  memoryBytes: number;
+}
+
 /** Which master a configuration that is made for the first time starts from. */
 export interface InitialMaster {
   master: { host: string; port: number };
@@ -41,6 +49,7 @@ export interface InitialMaster {
 /**
  * What one machine does for the nodes that run there. Arguments and results are JSON, so that it may be another machine than the one on
  * which somebody types. test/kit/host-contract.ts has what any has to do, and is run over processes and containers behind JSON.
+ * Nodes go by their names. A `pid` in an answer is for people, and to tell one process of a node from the next: it may be none of this machine.
  *
  * No method decides who is master. Start always goes through safe start: a node that is started becomes a replica of the master that the
  * Sentinels name, or that master itself, or waits.
@@ -53,8 +62,8 @@ export interface NodeHost {
    * or nobody can tell.
    */
   progress(node: NodeId): Promise<Progress | null>;
-  /** Whether the next start of a node reads its append-only file and nothing else: an edited topology does not tell. */
-  startsFromAppendOnly(node: NodeId): Promise<boolean>;
+  /** Null without a process, and where nobody can tell. Cheap: it is asked for at each look. */
+  usage(node: NodeId): Promise<Usage | null>;
   /**
    * Whether a node that is told to end leaves all its data on disk, as far as that can be told without asking it: for one
    * that answers nobody.
@@ -73,13 +82,11 @@ export interface NodeHost {
   prepare(node: NodeId, first: InitialMaster | null): Promise<void>;
   /** Notes that pending changes were set on the running server. */
   markConfigApplied(node: NodeId): Promise<void>;
-  /** Drops what a node remembers of its last start, when a person has overruled it (`--force-master`). */
-  forget(node: NodeId): Promise<void>;
   /**
-   * Overrules what a stopped node remembers of roles, epochs and Sentinels: it starts as `first` says. For who has given the
-   * cluster other data, of which nothing that was written down before tells.
+   * Drops what a node remembers of its last start, when a person has overruled it (`--force-master`). With `first` also what a stopped one
+   * remembers of roles, epochs and Sentinels, so that it starts as that says: for who has given the cluster other data.
    */
-  setInitialMaster(node: NodeId, first: InitialMaster): Promise<void>;
+  overrule(node: NodeId, first: InitialMaster | null): Promise<void>;
   /** The process that answers at a node's address in its place, as `command (pid N) of cluster NAME in DIRECTORY`. */
   portOwner(node: NodeId): Promise<string>;
   /** Obstacles to starting these nodes (ports that somebody else has), as sentences. */

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Progress } from "../cluster/snapshot.ts";
+import type { Usage } from "./node-host.ts";
 
 /** O_ACCMODE and O_RDONLY of open(2). */
 const ACCESS = 3;
@@ -17,6 +18,17 @@ export function processProgress(pid: number): Progress | null {
     if (/^State:\s*T/m.test(readFileSync(`/proc/${pid}/status`, "utf8"))) return null;
     const files = readdirSync(`/proc/${pid}/fd`).map((fd) => progressOf(pid, fd));
     return files.find((file) => file !== null) ?? null;
+  } catch {
+    return null;
+  }
+}
+
+/** Null where nobody may know: on another system, or in another container. */
+export function processUsage(pid: number): Usage | null {
+  try {
+    const status = readFileSync(`/proc/${pid}/status`, "latin1");
+    const kilobytes = Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
+    return { computes: /^State:\s*R/m.test(status), memoryBytes: kilobytes * 1024 };
   } catch {
     return null;
   }

@@ -18,6 +18,10 @@ export abstract class RemoteNodes extends ControlPlane {
     return null;
   }
 
+  async usage(): Promise<null> {
+    return null;
+  }
+
   endingOf(): null {
     return null;
   }

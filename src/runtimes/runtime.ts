@@ -112,6 +112,8 @@ export interface Runtime extends NodeHost {
    * @param of whose way in it is; else that of the first that runs
    */
   inForce(of?: NodeId): Promise<InForce | null>;
+  /** Whether the next start of a node reads its append-only file and nothing else: an edited topology does not tell. */
+  startsFromAppendOnly(node: NodeId): Promise<boolean>;
   /** Null for whoever changes no nodes. */
   readonly newWay: NewWay | null;
   /** The steward that supervises this cluster, from its claim. */

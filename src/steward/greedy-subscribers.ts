@@ -1,8 +1,7 @@
-import { readFileSync } from "node:fs";
 import { explain } from "../errors.ts";
 import { requireNode, withNode, type Context } from "../operations/context.ts";
 import type { RedisConnection } from "../redis/client.ts";
-import type { NodeId } from "../topology/model.ts";
+import type { NodeId, SentinelNode } from "../topology/model.ts";
 
 /** A Sentinel has some 20 MB, and what its clients may take (`maxmemory-clients`) comes to 256 MB: bytes. */
 const MOST_BYTES = 512 * 1024 * 1024;
@@ -25,16 +24,11 @@ export class GreedySubscribers {
     const { clock, runtime, topology } = this.ctx;
     if (topology.security.auth !== "acl") return;
     const now = clock.monotonic();
-    const sentinels = new Set(topology.sentinel.nodes.map(({ id }) => id));
-    // Not the `process_id` that a Sentinel tells: in a container that is another's here.
-    const large = (await runtime.inspect()).filter(
-      ({ node, pid }) =>
-        sentinels.has(node) &&
-        pid !== null &&
-        memoryOf(pid) > MOST_BYTES &&
-        now - (this.ended.get(node) ?? -Infinity) > AGAIN_MS,
-    );
-    await Promise.all(large.map(({ node }) => this.end(node, now)));
+    const tend = async ({ id }: SentinelNode) => {
+      const isLarge = ((await runtime.usage(id))?.memoryBytes ?? 0) > MOST_BYTES;
+      if (isLarge && now - (this.ended.get(id) ?? -Infinity) > AGAIN_MS) await this.end(id, now);
+    };
+    await Promise.all(topology.sentinel.nodes.map(tend));
   }
 
   private async end(id: NodeId, now: number): Promise<void> {
@@ -50,15 +44,5 @@ export class GreedySubscribers {
     } catch (error) {
       report(`${id}: could not end what ${name} has subscribed to: ${explain(error)}`);
     }
-  }
-}
-
-/** Bytes; 0 where nobody can tell: on another system, or in another container. */
-function memoryOf(pid: number): number {
-  try {
-    const [, kilobytes] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "latin1")) ?? [];
-    return Number(kilobytes ?? 0) * 1024;
-  } catch {
-    return 0;
   }
 }

@@ -1,12 +1,13 @@
 import { expect, it } from "vitest";
 import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import type { Context } from "../operations/context.ts";
-import { StuckNodes, type Activity } from "./stuck-nodes.ts";
+import type { Usage } from "../runtimes/node-host.ts";
+import { StuckNodes } from "./stuck-nodes.ts";
 
 /** Looks once a second for a minute; tells which nodes were killed. */
 async function killed(
   seen: Partial<RedisSeen>,
-  activity: (second: number) => Activity | null,
+  usage: (second: number) => Usage | null,
   { appendOnly = true, snapshot = {} }: { appendOnly?: boolean; snapshot?: Partial<Snapshot> } = {},
 ): Promise<string[]> {
   let second = 0;
@@ -16,15 +17,12 @@ async function killed(
     topology: { sentinel: { downAfterMs: 5_000, failoverTimeoutMs: 10_000 } },
     runtime: {
       startsFromAppendOnly: async () => appendOnly,
+      usage: async () => usage(second),
       fault: async (node: string) => void found.push(node),
     },
     report: () => {},
   } as unknown as Context;
-  const stuck = new StuckNodes(
-    ctx,
-    async () => {},
-    () => activity(second),
-  );
+  const stuck = new StuckNodes(ctx, async () => {});
   const node = { node: "redis-master", state: "unreachable", pid: 7, progress: null, ...seen };
   const whole = {
     nodes: [node],
@@ -36,7 +34,7 @@ async function killed(
   for (; second < 60; second += 1) await stuck.looked(whole);
   return found;
 }
-const busy = () => ({ computes: true, pages: 100 });
+const busy = () => ({ computes: true, memoryBytes: 100 });
 
 it("ends a node that computes and hears nobody, after the Sentinels had their time", async () => {
   expect(await killed({}, busy)).toEqual(["redis-master"]);
@@ -45,8 +43,8 @@ it("ends a node that computes and hears nobody, after the Sentinels had their ti
 it("leaves alone who answers, reads or saves data, is frozen, waits for a disk or gives memory back", async () => {
   expect(await killed({ state: "up" }, busy)).toEqual([]);
   expect(await killed({ progress: { work: "save", done: 1, total: null, unit: "bytes" } }, busy)).toEqual([]);
-  expect(await killed({}, (second) => ({ computes: second % 20 !== 0, pages: 100 }))).toEqual([]);
-  expect(await killed({}, (second) => ({ computes: true, pages: 100 - second }))).toEqual([]);
+  expect(await killed({}, (second) => ({ computes: second % 20 !== 0, memoryBytes: 100 }))).toEqual([]);
+  expect(await killed({}, (second) => ({ computes: true, memoryBytes: 100 - second }))).toEqual([]);
   expect(await killed({}, () => null)).toEqual([]);
 });
 

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { acting } from "../cluster/acting.ts";
 import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
@@ -8,19 +7,11 @@ import type { NodeId } from "../topology/model.ts";
 /** Beyond what Sentinels may take to move the master: ms. */
 const PATIENCE_MS = 10_000;
 
-/** The state of a process at this moment. */
-export interface Activity {
-  /** It computes, or would if there were a processor: neither stopped (SIGSTOP) nor waiting for a disk. */
-  computes: boolean;
-  /** Of its memory. */
-  pages: number;
-}
-
 interface Silence {
   pid: number;
   /** Monotonic ms. */
   since: number;
-  pages: number;
+  memoryBytes: number;
 }
 
 /**
@@ -35,12 +26,12 @@ export class StuckNodes {
     private readonly ctx: Context,
     /** Told who is about to be killed: what they are started with may have to change first. */
     private readonly onStuck: (nodes: readonly NodeId[], seen: Snapshot) => Promise<void>,
-    private readonly activityOf: (pid: number) => Activity | null = activityHere,
   ) {}
 
   async looked(snapshot: Snapshot): Promise<void> {
-    const mayAct = acting(snapshot.operation) === null && snapshot.pause === null;
-    const stuck = mayAct ? snapshot.nodes.filter((seen) => this.isStuck(seen)) : [];
+    if (acting(snapshot.operation) !== null || snapshot.pause !== null) return;
+    const are = await Promise.all(snapshot.nodes.map((seen) => this.isStuck(seen)));
+    const stuck = snapshot.nodes.filter((_, i) => are[i]);
     if (stuck.length === 0) return;
     for (const { node } of stuck) this.silent.delete(node);
     await this.onStuck(
@@ -53,18 +44,17 @@ export class StuckNodes {
       );
   }
 
-  private isStuck({ node, state, pid, progress }: RedisSeen): boolean {
-    const activity =
-      state === "unreachable" && pid !== null && progress === null ? this.activityOf(pid) : null;
+  private async isStuck({ node, state, pid, progress }: RedisSeen): Promise<boolean> {
+    const usage = state === "unreachable" && progress === null ? await this.ctx.runtime.usage(node) : null;
     const known = this.silent.get(node);
     const now = this.ctx.clock.monotonic();
-    if (pid === null || !activity?.computes) {
+    if (pid === null || !usage?.computes) {
       this.silent.delete(node);
       return false;
     }
     // Memory is given back by one that empties its data for those of a master: that ends.
-    if (known?.pid !== pid || activity.pages < known.pages) {
-      this.silent.set(node, { pid, since: now, pages: activity.pages });
+    if (known?.pid !== pid || usage.memoryBytes < known.memoryBytes) {
+      this.silent.set(node, { pid, since: now, memoryBytes: usage.memoryBytes });
       return false;
     }
     const { downAfterMs, failoverTimeoutMs } = this.ctx.topology.sentinel;
@@ -80,16 +70,5 @@ export class StuckNodes {
     if (!copied && !(await runtime.startsFromAppendOnly(node))) return;
     report(`${node}: is killed, to be started again: it has computed for long and heard nobody`);
     await runtime.fault(node, "kill");
-  }
-}
-
-/** Null where nobody can tell: on another system, or in another container. */
-function activityHere(pid: number): Activity | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" "); // from the third on
-    return { computes: fields[0] === "R", pages: Number(fields[21]) };
-  } catch {
-    return null;
   }
 }

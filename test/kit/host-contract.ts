@@ -49,7 +49,8 @@ export function hostContract(
     const { pid } = (await processOf("redis-master")) ?? {};
     expect(await host.start("redis-master")).toEqual({ pid, already: true });
     expect(await host.pending("redis-master")).toEqual([]);
-    expect(await host.startsFromAppendOnly("redis-master")).toBe(true);
+    expect(await ctx.runtime.startsFromAppendOnly("redis-master")).toBe(true);
+    expect((await host.usage("redis-master"))?.memoryBytes).toBeGreaterThan(2 ** 20);
     expect(await host.ranBy("redis-master")).toEqual(expect.any(String));
   });
 
@@ -58,6 +59,7 @@ export function hostContract(
     expect(await host.stop(node, "graceful", 30_000)).toMatchObject({ node, how: "graceful" });
     expect(await processOf(node)).toMatchObject({ state: "stopped", pid: null });
     expect(await host.stop(node, "kill", 30_000)).toMatchObject({ node, how: "already" });
+    expect(await host.usage(node)).toBeNull();
     await expect(host.fault(node, "hang")).rejects.toThrow(node);
     expect(await host.start(node)).toMatchObject({ already: false });
     await cluster.hurry();
@@ -92,15 +94,14 @@ export function hostContract(
 const HOST: Record<keyof NodeHost, true> = {
   inspect: true,
   progress: true,
-  startsFromAppendOnly: true,
+  usage: true,
   leavesData: true,
   records: true,
   dataSets: true,
   pending: true,
   prepare: true,
   markConfigApplied: true,
-  forget: true,
-  setInitialMaster: true,
+  overrule: true,
   portOwner: true,
   obstacles: true,
   start: true,

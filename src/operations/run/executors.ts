@@ -40,7 +40,7 @@ export const executors: Executors = {
   "claim-state": async (ctx) => ctx.runtime.claimState(),
   prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.first),
   want: async (ctx, step) => ctx.runtime.want(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),
-  forget: async (ctx, step) => ctx.runtime.forget(step.node),
+  forget: async (ctx, step) => ctx.runtime.overrule(step.node, null),
   start: async (ctx, step) => {
     const { pid, already } = await ctx.runtime.start(step.node, { force: step.force });
     if (pid === null) ctx.report(`${step.node} started, and has ended again`);
@@ -103,7 +103,7 @@ export const executors: Executors = {
   },
   "take-back": async (ctx, step) => ctx.runtime.data.takeBack(step.node, step.stamp, step.merge),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
-  appoint: async (ctx, step) => ctx.runtime.setInitialMaster(step.node, step.first),
+  appoint: async (ctx, step) => ctx.runtime.overrule(step.node, step.first),
   "await-synced": async (ctx, step) => awaitSynced(ctx, step.node, step.patienceMs),
   "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node),
   "renew-certificates": async (ctx) => ctx.runtime.renewCertificates(),

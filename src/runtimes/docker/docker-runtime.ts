@@ -8,11 +8,11 @@ import { isOurs } from "../../topology/companions.ts";
 import type { CompanionHost } from "../companion-host.ts";
 import type { NodeData } from "../node-data.ts";
 import { NodeFiles, type NodeDisk } from "../node-files.ts";
-import { processProgress } from "../process-progress.ts";
+import { processProgress, processUsage } from "../process-progress.ts";
 import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Secrets } from "../secrets.ts";
-import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult } from "../node-host.ts";
+import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult, Usage } from "../node-host.ts";
 import type { NewWay, OwnedResource, Program, ProgramUse, RedisProgram, Runtime } from "../runtime.ts";
 import { concernsData } from "../unread-data.ts";
 import type { WorkingCopy } from "../working-text.ts";
@@ -117,6 +117,11 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     return pid === null ? null : processProgress(pid);
   }
 
+  async usage(id: NodeId): Promise<Usage | null> {
+    const pid = (await this.table.all()).find(({ node }) => node === id)?.pid ?? null;
+    return pid === null ? null : processUsage(pid);
+  }
+
   /** Has the engine tell what happens to containers, until `signal` aborts. */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     await this.table.watch(signal, onChange);
@@ -157,13 +162,9 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     await this.files.markUpToDate(this.diskOf(id), this.node(id));
   }
 
-  async forget(id: NodeId): Promise<void> {
-    await this.files.forget(this.diskOf(id));
-  }
-
-  async setInitialMaster(id: NodeId, first: InitialMaster): Promise<void> {
-    if (!(await this.containerOf(id).then((it) => (it?.pid ?? null) === null)))
-      throw new VedetteError(`telling ${id} who is master: it runs`);
+  async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {
+    if (first === null) return this.files.forget(this.diskOf(id));
+    if ((await this.containerOf(id))?.pid) throw new VedetteError(`telling ${id} who is master: it runs`);
     await this.maker.make([id]);
     await this.files.appoint(this.diskOf(id), this.node(id), first);
   }

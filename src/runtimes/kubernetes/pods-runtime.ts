@@ -174,12 +174,9 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     await this.files.markUpToDate(this.diskOf(id), this.node(id));
   }
 
-  async forget(id: NodeId): Promise<void> {
-    await this.files.forget(this.diskOf(id));
-  }
-
-  async setInitialMaster(id: NodeId, first: InitialMaster): Promise<void> {
+  async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {
     const [disk, node] = [this.diskOf(id), this.node(id)];
+    if (first === null) return this.files.forget(disk);
     await this.files.appoint(disk, node, first);
     await this.files.readdress(disk, node, allNodes(this.topology)); // a copy made anew has to say where they are
   }

@@ -7,11 +7,11 @@ import { allNodes, findNode, type ClusterNode, type NodeId } from "../../topolog
 import { isOurs } from "../../topology/companions.ts";
 import type { CompanionHost } from "../companion-host.ts";
 import type { NodeData } from "../node-data.ts";
-import { processProgress } from "../process-progress.ts";
+import { processProgress, processUsage } from "../process-progress.ts";
 import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Lease, LeaseWait } from "../cluster-store.ts";
-import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult } from "../node-host.ts";
+import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult, Usage } from "../node-host.ts";
 import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime } from "../runtime.ts";
 import { readForNow } from "../for-now.ts";
 import { concernsData } from "../unread-data.ts";
@@ -75,6 +75,11 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return process === null ? null : processProgress(process.pid);
   }
 
+  async usage(id: NodeId): Promise<Usage | null> {
+    const process = livingProcess(id, this.paths);
+    return process === null ? null : processUsage(process.pid);
+  }
+
   async records(): Promise<Records> {
     return readRecords(this.topology, this.paths, this.placed());
   }
@@ -97,18 +102,15 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     markUpToDate(this.topology, this.node(id), this.paths, this.secrets);
   }
 
-  async forget(id: NodeId): Promise<void> {
-    for (const memory of ["started", "sentinels"])
-      rmSync(`${this.dirOf(this.node(id))}/${memory}`, { force: true });
-  }
-
-  async setInitialMaster(id: NodeId, first: InitialMaster): Promise<void> {
+  async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {
     const node = this.node(id);
-    if (livingProcess(id, this.paths) !== null)
-      throw new VedetteError(`telling ${id} who is master: it runs`);
-    makeNodeDirs(node, this.paths);
-    appointNode(this.topology, node, this.paths, this.secrets, first);
-    await this.forget(id);
+    if (first !== null) {
+      if (livingProcess(id, this.paths) !== null)
+        throw new VedetteError(`telling ${id} who is master: it runs`);
+      makeNodeDirs(node, this.paths);
+      appointNode(this.topology, node, this.paths, this.secrets, first);
+    }
+    for (const memory of ["started", "sentinels"]) rmSync(`${this.dirOf(node)}/${memory}`, { force: true });
   }
 
   async stage(): Promise<Stage> {

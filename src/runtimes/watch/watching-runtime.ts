@@ -72,11 +72,7 @@ export class WatchingRuntime extends RemoteNodes implements Runtime {
     return this.refuse();
   }
 
-  async forget(): Promise<void> {
-    return this.refuse();
-  }
-
-  async setInitialMaster(): Promise<void> {
+  async overrule(): Promise<void> {
     return this.refuse();
   }
 
