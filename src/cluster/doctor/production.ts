@@ -77,7 +77,7 @@ function authentication({ topology }: Given): Judged {
     auth === "password"
       ? "one password for all: whoever breaks into an application may do everything"
       : "nobody is asked for a password",
-    "security: on in vedette.yaml, then vedette restart --all-at-once",
+    "security.auth: acl in vedette.yaml, then vedette up: clients go on as before until they are told",
   );
 }
 
@@ -85,7 +85,7 @@ function encryption({ topology }: Given): Judged {
   if (topology.security.tls !== null) return pass("nodes and Sentinels speak TLS");
   return fail(
     "passwords and data are said in plain text",
-    `${topology.security.auth === "off" ? "security: on" : "security.tls: on"} in vedette.yaml, then vedette restart --all-at-once`,
+    "security.tls: on in vedette.yaml, and other ports, so that the old ones lead on; then vedette up",
   );
 }
 
