@@ -3,6 +3,7 @@ import { cluster, NOW, seedCluster } from "../../test/kit/cluster.ts";
 import { can } from "./can.ts";
 import { bestCandidate, bestOfOldest } from "./candidates.ts";
 import type { SentinelSeen } from "./snapshot.ts";
+import type { GuestSeen } from "./upkeep-seen.ts";
 import { viewOf } from "./view.ts";
 
 type Built = ReturnType<typeof cluster>;
@@ -24,6 +25,18 @@ describe("can switchover", () => {
   it("allows it on a healthy cluster, to any replica", () => {
     expect(refusal(seedCluster())).toBeNull();
     expect(refusal(seedCluster(), "redis-slave-3")).toBeNull();
+  });
+
+  it("leaves an adopted server only once it is copied, and not while it is being left as it was", () => {
+    const { topology, snapshot } = seedCluster();
+    const server = { host: "10.0.0.5", port: 6379 };
+    const why = (guest: Pick<GuestSeen, "copied" | "leaving">) => {
+      const seen = { ...snapshot, master: { ...server, node: null }, guest: { ...server, ...guest } };
+      return can(topology, seen, { operation: "switchover", to: null, lastMoveAt: null })?.reason ?? "";
+    };
+    expect(why({ copied: false })).toBe("the adoption of 10.0.0.5:6379 was cut short");
+    expect(why({ copied: true, leaving: true })).toBe("leaving 10.0.0.5:6379 was cut short");
+    expect(why({ copied: true, leaving: false })).not.toContain("cut short");
   });
 
   it.each<[string, Built, string | null, RegExp]>([

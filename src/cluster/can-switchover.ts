@@ -15,7 +15,7 @@ import {
   writable,
   type Condition,
 } from "./conditions.ts";
-import { isGuest } from "./guest.ts";
+import { cutShort, isGuest } from "./guest.ts";
 import { overrule } from "./judge/foreign-replicas.ts";
 import type { Refusal } from "./refusal.ts";
 import type { View } from "./view.ts";
@@ -29,6 +29,7 @@ export function switchover(wish: { to: NodeId | null; lastMoveAt: number | null 
     notPaused,
     quorum,
     leavable,
+    adoptedWhole,
     oneMaster,
     writable,
     noFailover,
@@ -50,6 +51,12 @@ function leavable(view: View): Refusal | null {
   if (topology.security.auth === "off" || isGuest(snapshot, master)) return null;
   const reason = `the master ${master.host}:${master.port} is not yours, and nobody tells it a password to stop its writes`;
   return { reason, next: overrule(view) };
+}
+
+/** Half way in, or out again, its own Sentinels may not know our users, and the note would tell of a way back that is none. */
+function adoptedWhole({ snapshot }: View): Refusal | null {
+  const { guest, master } = snapshot;
+  return guest && master !== null && isGuest(snapshot, master) ? cutShort(guest) : null;
 }
 
 function agreed({ snapshot, reachable }: View): Refusal | null {

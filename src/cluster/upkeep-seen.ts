@@ -101,6 +101,8 @@ export interface GuestSeen {
   port: number;
   /** All nodes have copied it. */
   copied: boolean;
+  /** `adopt --back` has begun to leave it as it was. */
+  leaving?: boolean | undefined;
   /** Those that watched it before: they are meant to be there as long as it is. */
   sentinels?: { host: string; port: number }[];
 }

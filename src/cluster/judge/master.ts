@@ -1,7 +1,7 @@
 import prettyMs from "pretty-ms";
 import type { Finding } from "../finding.ts";
 import type { RedisSeen, SentinelSeen } from "../snapshot.ts";
-import { isGuest } from "../guest.ts";
+import { cutShort, isGuest } from "../guest.ts";
 import { isAway } from "../stale.ts";
 import { pauseSentence } from "../pause.ts";
 import { isFull, NOT_YET } from "../trouble.ts";
@@ -71,10 +71,8 @@ function adopting({ topology, snapshot, reachable }: View): Finding | null {
   const found = (severity: Finding["severity"], message: string, action: string): Finding => {
     return { code: "ADOPTING", severity, node: null, message, action };
   };
-  if (!guest.copied) {
-    const action = `vedette adopt ${server} goes on with it; vedette adopt --back leaves that server as it was`;
-    return found("warning", `the adoption of ${server} was cut short`, action);
-  }
+  const half = cutShort(guest);
+  if (half !== null) return found("warning", half.reason, half.next);
   if (master !== null && isGuest(snapshot, master))
     return found(
       "info",
