@@ -128,6 +128,6 @@ export async function isOldWayOver({ runtime, clock, report }: Context, finish: 
   return isOver;
 }
 
-export function isUnused({ clients, last }: OldWaySeen, now: number): boolean {
+function isUnused({ clients, last }: OldWaySeen, now: number): boolean {
   return clients.length === 0 && now - last >= QUIET_MS;
 }

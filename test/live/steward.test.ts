@@ -80,6 +80,18 @@ describe("a steward", () => {
     }
   });
 
+  it("tells how a node has ended that it had started itself", async () => {
+    const node = "redis-slave-2";
+    for (let kills = 0; kills < 2; kills++) {
+      const before = (await pids())[node];
+      await cluster.runtime.fault(node, "kill");
+      await back(node, before);
+      await cluster.settled();
+    }
+    const ends = readHistory(cluster.runtime.paths.history).filter(({ kind }) => kind === "node-down");
+    expect(ends.at(-1)).toMatchObject({ node, cause: expect.stringContaining("ended by SIGKILL") });
+  });
+
   it("leaves alone what was stopped on purpose", async () => {
     const { stopNode } = await import("../../src/operations/one-node.ts");
     await stopNode(cluster.ctx, "redis-slave-1", false);
