@@ -2,8 +2,9 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
+import type { Address } from "../../src/cluster/snapshot.ts";
 import { vedette, vedetteRunning } from "../kit/cli.ts";
-import { inTheEnd, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
+import { inTheEnd, KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
 import { freePorts } from "../kit/live-cluster.ts";
 import { makeClientPods, writingBeside } from "../kit/pod-writer.ts";
 
@@ -32,10 +33,41 @@ async function expectHandedOver(work: () => Promise<unknown>): Promise<void> {
 describe("on Kubernetes", () => {
   it("a pod that is deleted, as when its machine is drained, takes no write with it", async () => {
     const old = await cluster.master();
+    const announced = async () => {
+      const { nodes } = JSON.parse(await cluster.vedette("status", "--json")) as { nodes: Address[] };
+      return nodes.map(({ host }) => host);
+    };
+    const [before, pod] = [await announced(), await cluster.addressOf(old)];
     await expectHandedOver(() => cluster.kubectl("delete", "pod", `cache-${old}`));
     const next = await cluster.master();
     expect(next).not.toBe(old);
     await inTheEnd(async () => expect(await cluster.led()).toBe(await cluster.addressOf(next)), 30_000);
+    // Its pod has another address, the node the same.
+    expect(await cluster.addressOf(old)).not.toBe(pod);
+    expect(await announced()).toEqual(before);
+    expect(before).toContain(await cluster.field(`service/cache-${old}`, ".spec.clusterIP"));
+  });
+
+  it("a Service leads to the replicas, and to them alone", async () => {
+    const master = await cluster.master();
+    const replicas = cluster.topology.redis.nodes.filter(({ id }) => id !== master);
+    const pods = await Promise.all(replicas.map(({ id }) => cluster.addressOf(id)));
+    const led = () => cluster.field("endpoints/cache-replicas", ".subsets[*].addresses[*].ip");
+    await inTheEnd(async () => expect((await led()).split(" ").sort()).toEqual(pods.toSorted()), 30_000);
+  });
+
+  it("a second data node is not evicted before the first is back", async () => {
+    const evict = (node: string) => {
+      const name = `cache-${node}`;
+      const path = `/api/v1/namespaces/${cluster.namespace}/pods/${name}/eviction`;
+      const eviction = { apiVersion: "policy/v1beta1", kind: "Eviction", metadata: { name } };
+      return output("kubectl", ["create", "--raw", path, "-f", "-"], JSON.stringify(eviction));
+    };
+    const master = await cluster.master();
+    const [first, second] = cluster.topology.redis.nodes.filter(({ id }) => id !== master);
+    await inTheEnd(() => evict(first!.id), 30_000);
+    await expect(evict(second!.id)).rejects.toThrow("disruption budget");
+    await inTheEnd(() => evict(second!.id));
   });
 
   it("a master whose disk comes back empty is a replica, and empties nobody", async () => {

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { vedette } from "../kit/cli.ts";
 import { inTheEnd, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
 
@@ -19,12 +19,23 @@ const changes = async () =>
 
 const refused = (words: string) => ({ code: 1, err: expect.stringContaining(words) });
 
-it("five commands lead from nothing to a drill that passes, in a namespace with a quota", async () => {
+const isNewborn = async () => (await cluster.field("configmap/cache-topology", ".data.newborn")) !== "";
+
+it("five commands lead from nothing to a drill that passes", async () => {
+  const plain = new KubernetesCluster();
+  onTestFinished(() => plain.destroy());
+  await plain.create();
+  await plain.vedette("up");
+  expect(await plain.vedette("status")).toContain("writes OK");
+  await plain.vedette("switchover", "--yes");
+  expect(await plain.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
+});
+
+it("comes up in a namespace with a quota, where its first master waits for no one", async () => {
   expect(await changes()).toContain("statefulset/cache-redis created");
   await cluster.vedette("up");
   expect(await cluster.vedette("status")).toContain("writes OK");
-  await cluster.vedette("switchover", "--yes");
-  expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
+  expect(await isNewborn()).toBe(true);
 });
 
 it("what is down gets users and loses its network policy, but neither nodes nor other disks", async () => {
@@ -45,6 +56,7 @@ it("what is down gets users and loses its network policy, but neither nodes nor 
   );
   await cluster.vedette("up");
   expect(await changes()).toEqual([]);
+  expect(await isNewborn()).toBe(false);
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
   expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "PING")).toContain("NOAUTH");
 });

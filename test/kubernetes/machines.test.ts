@@ -48,6 +48,8 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
     const machine = await cluster.machineOf(old);
     const inside = await PodWriter.start(cluster, `=${machine}`);
     const first = inside.writes[0]?.master;
+    const pod = () => cluster.field(`pod/cache-${old}`, ".metadata.uid");
+    const before = await pod();
     let replacedAt = 0;
     const outside = await writingWithout(cluster, machine, "cut", async ({ writes }) => {
       replacedAt = writes.find(({ master }) => master !== first)?.at ?? 0;
@@ -65,6 +67,7 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
       expect(cluster.dropped.at(-1)).toBeGreaterThanOrEqual(lost);
     }, 30_000);
     expect(await cluster.master()).not.toBe(old);
+    expect(await pod()).toBe(before); // there was no second one meanwhile
   });
 
   it("all machines lose their power, and the master's comes back last", async () => {

@@ -80,3 +80,19 @@ test("is YAML with one object a document", () => {
   if (!Array.isArray(read)) throw new Error("it is empty");
   expect(read.map((each) => each.toJS() as unknown)).toEqual(JSON.parse(JSON.stringify(all)));
 });
+
+test.each(["redis", "sentinel"])("keeps %s pods apart from one another, by machine and by zone", (kind) => {
+  const { template, selector } = set(objects(), `cache-${kind}`).spec ?? {};
+  const rules = template?.spec?.affinity?.podAntiAffinity?.preferredDuringSchedulingIgnoredDuringExecution;
+  expect(rules?.map(({ podAffinityTerm }) => podAffinityTerm)).toEqual([
+    { topologyKey: "kubernetes.io/hostname", labelSelector: selector },
+    { topologyKey: "topology.kubernetes.io/zone", labelSelector: selector },
+  ]);
+});
+
+test("never ends a data node for starting late, and has it ready only by its own word", () => {
+  const [server] = set(objects(), "cache-redis").spec?.template.spec?.containers ?? [];
+  expect(server?.startupProbe?.failureThreshold).toBe(2 ** 31 - 1);
+  expect(server?.readinessProbe?.exec?.command?.at(-1)).toMatch(/\/ready$/);
+  expect(server?.livenessProbe?.exec?.command?.at(-1)).toBe("started");
+});

@@ -22,6 +22,11 @@ it("waits with a start script whose server does not answer yet", () => {
   expect(seen.state).toBe("waiting");
 });
 
+it("names the machine of a pod that has one", () => {
+  expect(processOfPod("redis-0", { spec: { nodeName: "node-2", containers: [] } }).machine).toBe("node-2");
+  expect(processOfPod("redis-0", {}).machine).toBeUndefined();
+});
+
 it("says why there is no process", () => {
   expect(processOfPod("redis-0", null)).toMatchObject({ state: "stopped", reason: "it has no pod" });
   const killed = pod({
