@@ -50,6 +50,12 @@ const END = `${POD_SCRIPT} end "$1" "$2"`;
 const START_MS = 5_000;
 
 /**
+ * A machine that dies may refuse a connection first, and say nothing from then on. The steward that waited for it had the lease when the
+ * Sentinels had decided, and could not spread that: ms.
+ */
+const HOLD_WITHIN_MS = 3_000;
+
+/**
  * Nodes as pods, seen from the steward's, in which all commands run. Kubernetes starts what has ended, and who comes back as what is
  * decided in the pod, by assets/node-start.sh.
  */
@@ -122,7 +128,13 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     const { host, port } = this.node(id);
     if (await refuses(host, port)) return;
     const line = shellQuote(`${Math.ceil(untilMs / 1000)} ${reason}`);
-    await this.whereItRuns(id, this.inPod(id, `${POD_SCRIPT} hold ${line}`, `holding ${id} back`));
+    const doing = `holding ${id} back`;
+    const over = new AbortController();
+    const silence = this.clock.sleep(HOLD_WITHIN_MS, over.signal).then(() => {
+      throw new VedetteError(`${doing}: its pod has not answered within ${HOLD_WITHIN_MS / 1000} s`);
+    });
+    const held = Promise.race([this.inPod(id, `${POD_SCRIPT} hold ${line}`, doing), silence]);
+    await this.whereItRuns(id, held).finally(() => over.abort());
   }
 
   async releaseHold(id: NodeId): Promise<void> {
