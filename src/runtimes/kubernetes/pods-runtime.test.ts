@@ -6,7 +6,6 @@ import { processOfPod } from "./pod-process.ts";
 import { PodsRuntime } from "./pods-runtime.ts";
 import { Pods } from "./pods.ts";
 
-vi.mock("./api.ts");
 afterEach(() => vi.restoreAllMocks());
 
 it("gives up a hold on a pod whose machine says nothing, while Kubernetes still takes it for running", async () => {
