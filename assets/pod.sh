@@ -32,7 +32,7 @@ ask() { # ask HOST PORT COMMAND...
     export REDISCLI_AUTH
   fi
   timeout "$patience" "$REDIS_CLI" -h "$ask_host" -p "$ask_port" ${CLI_USER:+--user "$CLI_USER"} \
-    ${TLS_CA:+--tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY"} "$@" 2>/dev/null
+    ${TLS_CA:+--tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY"} "$@" 2>/dev/null 4>&- # or busybox's timeout keeps `open_lines` open
 }
 ask_self() { ask "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 # To the log of the server.
@@ -219,8 +219,10 @@ SENTINELS
 
 # ------------------------------------------------------------------------------------------------------------- before the end
 
-# How long clients are kept waiting at most: ms. Longer than all that follows.
+# How long clients are kept waiting after this has last said so: ms. Longer than any step that follows.
 PAUSE=15000
+NEWLINE='
+'
 
 # tell_self COMMAND...: several through one redis-cli, for each process that is started costs clients a moment here.
 tell_self() { printf '%s\n' "$@" | ask_self; }
@@ -245,21 +247,102 @@ pause_writes() {
     END { for (at in has) if (has[at] + 0 < offset + 0) lacking++; print offset == "" ? replicas : lacking + 0 }')
 }
 
-# fails_over: has one of the Sentinels begun a failover, or somebody asked for it before? The last one first: clients ask in order, and the one
-# that leads is the last to tell of the new master.
+# note_sentinels: sets to_ask, those that answer, the last one first: clients ask in order, and the one that leads is the last to tell of the new
+# master. That one is leader, "host port", with leader_id.
+note_sentinels() {
+  to_ask='' leader=''
+  while read -r s_host s_port; do
+    [ -n "$s_host" ] && id=$(ask "$s_host" "$s_port" SENTINEL MYID </dev/null) || continue
+    leader="$s_host $s_port" leader_id=$id
+    to_ask=$(printf '%s\n' "$leader" "$to_ask")
+  done <<SENTINELS
+$SENTINELS
+SENTINELS
+}
+
+# fails_over: has one of the Sentinels begun a failover, or somebody asked for it before?
 fails_over() {
   while read -r s_host s_port; do
     [ -n "$s_host" ] || continue
     case $(ask "$s_host" "$s_port" SENTINEL FAILOVER "$MASTER_NAME") in OK | *INPROG*) return 0 ;; esac
   done <<SENTINELS
-$(printf '%s\n' "$SENTINELS" | sed '1!G;h;$!d')
+$to_ask
 SENTINELS
   return 1
 }
 
+# open_lines: to the leader, before clients wait: on a machine that is drained each process that is started then costs them 0.05 to 0.2 s. Its events
+# come on descriptor 3; a redis-cli takes commands on 4 and answers on 5. Both end by themselves, so that no `read` waits for good.
+open_lines() {
+  lines=$node_dir/lines
+  rm -rf "$lines"
+  [ -n "$leader" ] && mkdir "$lines" && mkfifo "$lines/events" "$lines/in" "$lines/out" || return 1
+  (patience=4 && ask "${leader% *}" "${leader#* }" PSUBSCRIBE '*') >"$lines/events" 2>/dev/null </dev/null &
+  (patience=4 && ask "${leader% *}" "${leader#* }") <"$lines/in" >"$lines/out" 2>/dev/null &
+  exec 3<"$lines/events" 4<>"$lines/in" 5<"$lines/out" # 4 both ways: to write when it has ended is no SIGPIPE
+  rm -rf "$lines"
+  read -r word <&3 && [ "$word" = psubscribe ]
+}
+
+# note_followers INFO: sets them, "host port" of each replica. Fails with one that `spread` cannot tell: a stranger, or one that is silent.
+note_followers() {
+  followers=$(printf '%s\n' "$REDIS_NODES" "$1" | awk -F '[ ,=]' '
+    NF == 3 { ours[$2 " " $3] }
+    /^slave[0-9]+:/ { if (!(($2 " " $4) in ours) || $10 + 0 > 2) exit 1; print $2, $4 }')
+}
+
+# leader_promotes: follows it until it has told a replica to be master. Sets chosen, "host port", and epoch, which is in none of its replies before
+# the switch: sentinelStartFailover tells `+new-epoch` right before `+try-failover`.
+leader_promotes() {
+  channel='' entered='' epoch=''
+  while read -r word _ c_host c_port _ <&3; do
+    case $channel in
+      +new-epoch) entered=$word ;;
+      +try-failover) epoch=$entered ;;
+      +failover-state-wait-promotion) chosen="$c_host $c_port" && [ -n "$epoch" ]; return ;;
+      -failover-abort-*) break ;;
+    esac
+    channel=$word
+  done
+  return 1
+}
+
+# chosen_obeys: waits until it answers as master. One question is always ahead, for the promotion ends the connection and may swallow one.
+chosen_obeys() {
+  case $NEWLINE$followers$NEWLINE in *"$NEWLINE$chosen$NEWLINE"*) ;; *) return 1 ;; esac # a stranger would be told the password
+  printf '%s\n' "connect $chosen" ROLE ROLE >&4
+  while read -r word <&5; do
+    case $word in master) return 0 ;; slave) echo ROLE >&4 ;; esac
+  done
+  return 1
+}
+
+# at_each PLACES BUT COMMAND: has redis-cli give it at each "host port" but one.
+at_each() {
+  while read -r place; do
+    [ -z "$place" ] || [ "$place" = "$2" ] || printf '%s\n' "connect $place" "$3"
+  done <<PLACES
+$1
+PLACES
+}
+
+# spread: tells replicas and Sentinels what the leader has decided, as it will itself up to a second later (spread.ts). The steward would, but it may
+# be leaving the same machine. Replicas first: a leader that hears its own decision back does not point them any more.
+spread() {
+  hello="${leader% *},${leader#* },$leader_id,$epoch,$MASTER_NAME,${chosen% *},${chosen#* },$epoch"
+  {
+    printf '%s\n' "connect ${LOCAL_HOST:-127.0.0.1} $PORT" "REPLICAOF $chosen" 'CLIENT KILL TYPE normal'
+    at_each "$followers" "$chosen" "REPLICAOF $chosen"
+    at_each "$to_ask" "$leader" "PUBLISH __sentinel__:hello $hello"
+    at_each "$followers" "$chosen" 'CONFIG REWRITE'
+  } >&4
+  exec 4>&-
+  while read -r _ <&5; do :; done
+}
+
 # promoted: sets successor, "host port" of another node that is master by now.
 promoted() {
-  successor=$(tell_self "$roll_call" | awk -F, '$1 == "node" { at = $2 " " $3; getline; if ($1 == "master") { print at; exit } }')
+  successor=$(tell_self "CLIENT PAUSE $PAUSE WRITE" "$roll_call" | awk -F, '$1 == "node" { at = $2 " " $3; getline; if ($1 == "master") { print at; exit } }')
   [ -n "$successor" ]
 }
 
@@ -280,34 +363,53 @@ is_left_to_us() {
   return 1
 }
 
+# await_successor: sets it, by asking the replicas.
+await_successor() {
+  tries=0
+  until promoted; do
+    tries=$((tries + 1))
+    [ "$tries" -le 100 ] || return 1
+    sleep 0.05
+  done
+}
+
+# follow SUCCESSOR: clients that wait are sent away: they have written nothing, and find the new master at once. The pause ends only for a replica:
+# the steward or a Sentinel may end this connection, and redis-cli goes on without the command that it had sent.
+follow() {
+  case $(tell_self "REPLICAOF $1" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' ROLE) in *slave*) ask_self CLIENT UNPAUSE >/dev/null ;; esac
+}
+
 hand_over() {
   is_left_to_us || return 0
   note_replicas "$info"
   [ "$replicas" -gt 0 ] || return 0 # nobody to hand over to
   held=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
+  note_sentinels
+  spreads='' answer=''
+  if [ "${SPREAD_DECISION:-on}" = on ] && note_followers "$info" && open_lines; then spreads=yes; fi
   tries=0
   while pause_writes && [ "$lacking" -gt 0 ] && [ "$tries" -lt 40 ]; do
     tries=$((tries + 1))
     sleep 0.05
     note_replicas "$(ask_self INFO replication)" # one may have fallen silent
   done
-  if ! fails_over; then
-    say 'ends as master: no Sentinel begins a failover'
+  if [ -n "$spreads" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r answer <&5; fi
+  case $answer in
+    OK | *INPROG*) ;;
+    *) fails_over || { say 'ends as master: no Sentinel begins a failover'; return; } ;;
+  esac
+  if [ "$answer" = OK ] && leader_promotes && chosen_obeys; then
+    successor=$chosen
+  elif await_successor; then
+    spreads=''
+  else
+    say 'ends as master: the Sentinels have promoted no other node in time'
     return
   fi
-  tries=0
-  until promoted; do
-    tries=$((tries + 1))
-    if [ "$tries" -gt 100 ]; then
-      say 'ends as master: the Sentinels have promoted no other node in time'
-      return
-    fi
-    sleep 0.05
-  done
   # Whatever is set aside of this node's files from now on has nothing that its successor lacks: the next start of the pod throws it away.
   [ "$lacking" -gt 0 ] || printf '%s\n' "$held" >"$node_dir/handed-over"
-  # Clients that wait are sent away: they have written nothing, and find the new master at once.
-  tell_self "REPLICAOF $successor" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' 'CLIENT UNPAUSE' >/dev/null
+  [ -z "$spreads" ] || spread
+  follow "$successor"
   say "has handed over to $successor"
 }
 

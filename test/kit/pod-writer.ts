@@ -29,6 +29,8 @@ export async function makeClientPods(cluster: KubernetesCluster): Promise<void> 
     name: "writer",
     image: cluster.topology.kubernetes.image,
     command: ["sleep", "86400"],
+    // A pod that asks for nothing gets 2 shares in 1024: beside pods that start, its own stalls of 1 to 2 s passed for the cluster's.
+    resources: { requests: { cpu: "100m" } },
     securityContext: RESTRICTED,
     volumeMounts: volumes.map(({ name }) => ({ name, mountPath: `/${name}` })),
   };

@@ -8,6 +8,7 @@ import { until } from "../../src/clock.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import type { LiveCluster } from "../kit/live-cluster.ts";
 import { sharedWhole } from "../kit/shared-cluster.ts";
+import { watchSentinels } from "../kit/watch-sentinels.ts";
 import { Writer } from "../kit/writer.ts";
 
 /** What Kubernetes runs in a pod, with nodes that are plain processes: all of them are started from the same files. */
@@ -29,6 +30,58 @@ it("moves the master before its node ends, and nothing that was acknowledged is 
   await writer.stop();
   expect(await cluster.master()).not.toBe(from);
   expect(await writer.lost(true)).toEqual([]);
+});
+
+/** Hands over, and waits until all follow: what the Sentinels told meanwhile, and how many replicas the pod has pointed. */
+async function handOver(env: Record<string, string> = {}): Promise<{ told: string[]; pointed: number }> {
+  const from = await cluster.master();
+  const others = cluster.redis().filter((node) => node !== from);
+  await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
+  const told: string[] = [];
+  const stop = await watchSentinels(cluster.ctx, ({ event }) => told.push(event.channel));
+  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "hand-over"];
+  await promisify(execFile)("sh", script, { env: { ...process.env, ...env } });
+  await cluster.settled();
+  stop();
+  const counts = await Promise.all(others.map((node) => cluster.call(node, "INFO", "commandstats")));
+  // Sentinel says SLAVEOF.
+  return { told, pointed: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length };
+}
+
+it("tells the other Sentinels and replicas before the leader does, without a steward", async () => {
+  // Now and then the leader's own poll comes right after the promotion.
+  const wasFirst = async () => {
+    const { told, pointed } = await handOver();
+    expect(told.filter((channel) => channel === "+try-failover")).toHaveLength(1);
+    expect(told.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]); // the hello is the leader's, to its id and address
+    const first = told.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
+    return first === "+config-update-from" && pointed === cluster.redis().length - 2;
+  };
+  expect(await until(wasFirst, { deadlineMs: 60_000 })).toBe(true);
+});
+
+it("leaves that to the leader with spreadDecision: off", async () => {
+  const { told, pointed } = await handOver({ SPREAD_DECISION: "off" });
+  expect(told).toContain("+promoted-slave");
+  expect(pointed).toBe(0);
+});
+
+it("leaves it to the leader, too, beside a replica that is none of ours", async () => {
+  const master = await cluster.master();
+  const stranger = cluster.redis().find((node) => node !== master) ?? "";
+  const file = `${cluster.runtime.paths.redis(master)}/start.env`;
+  const facts = readFileSync(file, "utf8");
+  writeFileSync(file, facts.replace(new RegExp(`${stranger} \\S+ \\d+\n`), ""));
+  await cluster.call(stranger, "CONFIG", "SET", "replica-priority", "0");
+  await cluster.eventually("all Sentinels know that it is not to be master", ({ sentinels }) =>
+    sentinels.every((each) => each.up && each.replicas.some(({ priority }) => priority === 0)),
+  );
+  await cluster.call(master, "CONFIG", "RESETSTAT");
+  await ask(master, "hand-over");
+  writeFileSync(file, facts);
+  await cluster.call(stranger, "CONFIG", "SET", "replica-priority", "100");
+  // To spread begins with one more.
+  expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
 });
 
 it("waits for a replica that lacks writes before it asks for the failover", async () => {

@@ -143,5 +143,6 @@ function startsWith(topology: Topology, nodes: readonly ClusterNode[], scripts: 
     return node === undefined ? "" : renderInside(within, node);
   });
   const { auth, application } = topology.security;
-  return fingerprint(...scripts, auth, JSON.stringify(application), ...texts);
+  const spreads = String(topology.failover.spread);
+  return fingerprint(...scripts, auth, JSON.stringify(application), spreads, ...texts);
 }

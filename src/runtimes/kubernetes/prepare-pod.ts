@@ -132,6 +132,7 @@ function startText(topology: Topology, node: ClusterNode, conf: string): string 
     ...(topology.security.tls !== null && tlsFacts(TLS_INSIDE)),
     RESTART_GRACE,
     COPIES_ON: "yes",
+    SPREAD_DECISION: topology.failover.spread ? "on" : "off",
   };
   return Object.entries({ ...facts, ...asked })
     .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
