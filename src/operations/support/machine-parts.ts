@@ -40,8 +40,13 @@ const OF_A_PROCESS =
   /^(?:State|VmSize|VmRSS|VmSwap|VmPeak|Threads|voluntary_ctxt_switches|nonvoluntary_ctxt_switches):/;
 
 /** The machine on which we are. Its name is not among it. */
-export async function hostPart(topology: Topology, snapshot: Snapshot): Promise<Gathered> {
+export async function hostPart({ topology, runtime }: Context, snapshot: Snapshot): Promise<Gathered> {
   const processes = [...snapshot.nodes, ...snapshot.sentinels, ...snapshot.companions];
+  // The pid of a pod is none of this machine, where it may be somebody else's.
+  const described = async ({ node, pid }: (typeof processes)[number]) =>
+    pid === null || (await runtime.usage(node)) === null
+      ? { node, pid }
+      : { node, pid, ...processFigures(pid) };
   const what = "this machine: memory, load, disks, kernel settings, limits of processes";
   const host = {
     time: { utc: new Date().toISOString(), zone: Intl.DateTimeFormat().resolvedOptions().timeZone },
@@ -52,11 +57,7 @@ export async function hostPart(topology: Topology, snapshot: Snapshot): Promise<
     kernel: Object.fromEntries(Object.entries(KERNEL_FILES).map(([name, file]) => [name, textOf(file)])),
     disks: await disks(topology),
     ownLimits: textOf("/proc/self/limits")?.split("\n") ?? null,
-    processes: processes.map(({ node, pid }) => ({
-      node,
-      pid,
-      ...(pid === null ? {} : processFigures(pid)),
-    })),
+    processes: await Promise.all(processes.map(described)),
   };
   return only(jsonPart("host.json", what, host));
 }

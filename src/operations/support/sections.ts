@@ -64,7 +64,7 @@ export function sections(ctx: Context, request: BundleRequest, snapshot: Snapsho
     section("putting the history together", "history.json", () => pastParts(ctx, since)),
     section("rendering configurations", "topology/as-written.yaml", () => writtenPart(resolved.topology)),
     section("rendering configurations", "topology", rendered),
-    section("looking at the machine", "host.json", () => hostPart(topology, snapshot)),
+    section("looking at the machine", "host.json", () => hostPart(ctx, snapshot)),
     section("looking at the machine", "versions.json", () => versionsPart(ctx, version)),
     section("reading what is written down", "state", async () => stateParts(topology.stateDir)),
     ...(topology.security.tls === null
