@@ -162,7 +162,7 @@ export const FINDINGS = {
   },
   ONE_HOST: { group: "cluster", risk: "when the machine dies everything is gone with it" },
   SENTINELS_TOGETHER: { group: "cluster", risk: "one machine that dies ends failover" },
-  NODES_TOGETHER: { group: "cluster", risk: "one machine that dies stops all writes" },
+  NODES_TOGETHER: { group: "cluster", risk: "the loss of one machine stops writes, or loses some" },
   FEW_SENTINELS: { group: "cluster", risk: "one lost Sentinel ends failover" },
   NO_REPLICAS: {
     group: "cluster",

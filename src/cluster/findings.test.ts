@@ -496,7 +496,8 @@ describe("the cluster", () => {
     expect(on("confirmed", "m1", "m2", "m3", "m4")).toBeUndefined();
     expect(on("fenced", "m1", "m2", "m3", "m1")).toBeUndefined();
     expect(on("fenced", "m1", "m2", "m2", "m2")).toMatch(/are on m2/);
-    expect(on("async", "m1", "m2", "m2", "m2")).toBeUndefined();
+    expect(on("async", "m1", "m2", "m2", "m2")).toMatch(/are on m2: when that machine is cut off/);
+    expect(on("async", "m1", "m1", "m2", "m2")).toBeUndefined();
   });
 
   it("tells errors before warnings before advice", () => {

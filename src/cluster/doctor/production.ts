@@ -203,7 +203,7 @@ function writes({ topology }: Given): Judged {
   if (topology.redis.nodes.every(({ minReplicas }) => minReplicas.toWrite > 0))
     return pass(`durability: ${topology.durability}; a master without replicas refuses writes`);
   return fail(
-    "a master that is cut off goes on taking writes",
+    `a master that is cut off goes on taking writes${topology.runtime === "kubernetes" ? " for some seconds" : ""}`,
     "durability: fenced (or confirmed) in vedette.yaml, then vedette up",
   );
 }

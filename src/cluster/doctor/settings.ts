@@ -93,7 +93,7 @@ function noWriteFence({ topology }: Case): Diagnosis | null {
     message:
       "min-replicas-to-write is 0: a master that is cut off goes on taking writes that a failover throws away",
     action: "for data you must keep set durability: fenced (or confirmed) in vedette.yaml, then vedette up",
-    risk: "acknowledged writes are lost in a partition, for as long as it lasts",
+    risk: `acknowledged writes are lost in a partition, ${topology.runtime === "kubernetes" ? "for some seconds, until its pod notices" : "for as long as it lasts"}`,
     evidence: { "min-replicas-to-write": 0 },
     remedy: null,
   };

@@ -99,16 +99,23 @@ function nodesTogether({ topology, snapshot: { machines } }: View): Finding | nu
   const { nodes } = topology.redis;
   const needed = Math.max(...nodes.map(({ minReplicas }) => minReplicas.toWrite));
   const on = (place: string) => nodes.filter(({ id }) => machines?.get(id) === place).map(({ id }) => id);
-  const machine = [...new Set(machines?.values())].find((place) => {
-    const left = nodes.length - on(place).length;
-    return on(place).length > 1 && left > 0 && left - 1 < needed;
-  });
+  const costOf = (there: number) => {
+    const left = nodes.length - there;
+    if (there < 2 || left === 0) return null;
+    if (left - 1 < needed)
+      return "when that machine dies, too few replicas are left, and all writes are refused";
+    // A master that most of its replicas hear takes itself for within reach (assets/pod.sh, `guard`).
+    return (there - 1) * 2 > nodes.length - 1
+      ? "when that machine is cut off, a master there goes on taking writes that the failover throws away"
+      : null;
+  };
+  const machine = [...new Set(machines?.values())].find((place) => costOf(on(place).length) !== null);
   if (machine === undefined) return null;
   return {
     code: "NODES_TOGETHER",
     severity: "info",
     node: null,
-    message: `${listed(on(machine))} are on ${machine}: when that machine dies, too few replicas are left, and all writes are refused`,
+    message: `${listed(on(machine))} are on ${machine}: ${costOf(on(machine).length)}`,
     action: `have no more data nodes than machines (redis.replicas); or, once there is another one: ${moved(on(machine).at(-1))}`,
   };
 }
