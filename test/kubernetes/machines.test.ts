@@ -70,25 +70,28 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
     expect(await pod()).toBe(before); // there was no second one meanwhile
   });
 
-  it("all machines lose their power, and the master's comes back last", async () => {
-    const last = await cluster.machineOf(await cluster.master());
-    const others = (await cluster.field("pods", ".items[*].spec.nodeName"))
-      .split(" ")
-      .filter((each) => each !== last);
-    const machines = [...new Set(others), last];
-    const writer = await PodWriter.start(cluster);
-    await Promise.all(machines.map((machine) => haveMachine("stop", machine)));
-    for (const machine of machines) {
-      await haveMachine("start", machine);
-      const there = `--field-selector=spec.nodeName=${machine}`;
-      const pod = await cluster.kubectl("get", "pods", "-l", "app=writer", there, "-o", "name");
-      await inTheEnd(() => cluster.kubectl("exec", pod, "--", "true"));
-    }
-    const next = await PodWriter.start(cluster);
-    await cluster.whole();
-    for (const each of [writer, next]) expect((await each.end()).confirmedLost).toBe(0);
-    expect(next.writes[0]?.at).toBeLessThan((await cluster.lastStart()) + cluster.topology.slo.writeGapMs);
-  });
+  it.each(["first", "last"])(
+    "all machines lose their power, and the master's comes back %s",
+    async (when) => {
+      const masters = await cluster.machineOf(await cluster.master());
+      const others = (await cluster.field("pods", ".items[*].spec.nodeName"))
+        .split(" ")
+        .filter((each) => each !== masters);
+      const machines = when === "first" ? [masters, ...new Set(others)] : [...new Set(others), masters];
+      const writer = await PodWriter.start(cluster);
+      await Promise.all(machines.map((machine) => haveMachine("stop", machine)));
+      for (const machine of machines) {
+        await haveMachine("start", machine);
+        const there = `--field-selector=spec.nodeName=${machine}`;
+        const pod = await cluster.kubectl("get", "pods", "-l", "app=writer", there, "-o", "name");
+        await inTheEnd(() => cluster.kubectl("exec", pod, "--", "true"));
+      }
+      const next = await PodWriter.start(cluster);
+      await cluster.whole();
+      for (const each of [writer, next]) expect((await each.end()).confirmedLost).toBe(0);
+      expect(next.writes[0]?.at).toBeLessThan((await cluster.lastStart()) + cluster.topology.slo.writeGapMs);
+    },
+  );
 
   it("a steward whose machine is lost for good is replaced by one that has its notes, and never beside it", async () => {
     await cluster.placeMaster("apart");

@@ -37,6 +37,14 @@ it("says which Kubernetes it is about when that does not answer", () => {
   expect(said.err).toContain("kubectl config get-contexts");
 });
 
+it("renders manifests of any topology with --runtime kubernetes, and asks nobody", () => {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
+  writeFileSync(join(dir, "vedette.yaml"), "name: cache\n");
+  const { code, out } = vedetteWith({ KUBECONFIG: "/nowhere" }, dir, "render", "--runtime", "kubernetes");
+  expect(code).toBe(0);
+  expect(out).toMatch(/^kind: StatefulSet\nmetadata:\n {2}name: cache-redis$/m);
+});
+
 it("deletes nothing without a person or --yes", () => {
   const said = typed("exit 0", "clean");
   expect(said.code).not.toBe(0);
