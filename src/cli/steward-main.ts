@@ -83,6 +83,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
   let figures: StewardFigures | null = null;
   const pool = new ConnectionPool((host, port) => steward?.connectionEnded(host, port));
   const ctx = { ...context(topology, runtime, secrets, log), pool };
+  const gate = new SentinelGate(ctx);
   try {
     figures = stewardFigures(topology, place.history, watchOnly, log, (why) => place.noteUnserved(why));
     // Where no node can be started or stopped there are no files of theirs to be had either.
@@ -97,7 +98,6 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
           new StewardLostWrites(ctx, runtime, log),
         ];
     const strangers = new StrangersKeeper(ctx, pool);
-    const gate = new SentinelGate(ctx);
     const subscribers = new GreedySubscribers(ctx);
     const endless = new EndlessScripts(ctx);
     const nodeGate = new NodeGate(ctx);
@@ -130,6 +130,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
   } finally {
     figures?.close();
     pool.close();
+    gate.close();
     if (place.stillOurs()) held.release();
   }
   return 0;

@@ -46,6 +46,10 @@ export class SentinelGate {
     await Promise.allSettled(ready.map((node) => this.connection(node)));
   }
 
+  close(): void {
+    this.pool.close();
+  }
+
   /** Both take longer than from one look to the next, and nobody is let in later for it: over one connection the last word counts. */
   private async once(what: "shut" | "let in", work: () => Promise<void>): Promise<void> {
     if (this.underWay.has(what)) return;

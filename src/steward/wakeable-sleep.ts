@@ -14,8 +14,13 @@ export class WakeableSleep {
 
   /** Returns after `ms`, or once it is woken or `signal` aborts. */
   async sleep(ms: number, signal: AbortSignal): Promise<void> {
-    this.waker = new AbortController();
-    if (!this.woken) await this.clock.sleep(ms, AbortSignal.any([signal, this.waker.signal]));
+    const waker = new AbortController();
+    this.waker = waker;
+    // Not AbortSignal.any: Node.js 20 keeps 57 bytes of each call for as long as `signal` lives, which was 10 MB a day.
+    const end = () => waker.abort();
+    signal.addEventListener("abort", end);
+    if (!this.woken && !signal.aborted) await this.clock.sleep(ms, waker.signal);
+    signal.removeEventListener("abort", end);
     this.woken = false;
   }
 }

@@ -93,8 +93,12 @@ export class SentinelSubscription {
     const { redis } = this;
     if (redis === null || signal.aborted) return Promise.resolve();
     return new Promise((resolve) => {
-      redis.onClose(resolve);
-      signal.addEventListener("abort", () => resolve(), { once: true });
+      const ended = () => {
+        signal.removeEventListener("abort", ended);
+        resolve();
+      };
+      signal.addEventListener("abort", ended);
+      redis.onClose(ended);
     });
   }
 }
