@@ -1,4 +1,5 @@
-import type { Topology } from "../../topology/model.ts";
+import { allNodes, majority, type ClusterNode, type Topology } from "../../topology/model.ts";
+import { waysOf } from "../../topology/ways.ts";
 import type { Examination } from "./examination.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { agoOf, spanOf, within } from "./ages.ts";
@@ -96,7 +97,7 @@ function alerts({ topology, snapshot }: Given): Judged {
   if (monitoring === null || !runs("prometheus"))
     return fail("no Prometheus watches the cluster", "monitoring in vedette.yaml, then vedette up");
   const { alertmanager } = monitoring;
-  if (alertmanager === null || (alertmanager.webhook ?? alertmanager.email ?? alertmanager.slack) === null)
+  if (alertmanager === null || waysOf(alertmanager).length === 0)
     return fail(
       "alerts fire in Prometheus, and nobody is told",
       "monitoring.alertmanager with a webhook, email or slack",
@@ -189,14 +190,26 @@ function pooling({ examination }: Given): Judged {
   return most < 20 ? pass(seen) : fail(seen, "keep connections open in the client: vedette connect-info");
 }
 
-function machines({ topology }: Given): Judged {
-  const hosts = new Set([...topology.redis.nodes, ...topology.sentinel.nodes].map(({ host }) => host));
-  if (topology.runtime === "local" || topology.docker.network === "bridge" || hosts.size < 3)
+function machines({ topology, snapshot }: Given): Judged {
+  if (topology.runtime !== "kubernetes")
     return fail(
       "all nodes are on this machine",
-      "run replicas and Sentinels on at least three machines; until then backups must lie on another one (backup.s3)",
+      "run replicas and Sentinels on at least three machines (runtime: kubernetes); until then backups must lie on another one (backup.s3)",
     );
-  return pass(`nodes and Sentinels are on ${hosts.size} machines`);
+  const of = ({ id }: ClusterNode) => snapshot.machines?.get(id);
+  const all = new Set(allNodes(topology).flatMap((node) => of(node) ?? []));
+  const beside = (machine: string, nodes: readonly ClusterNode[]) =>
+    nodes.filter((node) => (of(node) ?? machine) !== machine).length;
+  const needed = [...all].find(
+    (each) =>
+      beside(each, topology.redis.nodes) === 0 || beside(each, topology.sentinel.nodes) < majority(topology),
+  );
+  return all.size > 0 && needed === undefined
+    ? pass(`nodes and Sentinels are on ${all.size} machines`)
+    : fail(
+        `without ${needed ?? "a machine"} no data node is left, or no majority of the Sentinels`,
+        "have three machines; vedette status says who is to move",
+      );
 }
 
 function writes({ topology }: Given): Judged {
