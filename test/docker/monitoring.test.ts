@@ -1,4 +1,4 @@
-import { mkdtempSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -6,6 +6,7 @@ import { until } from "../../src/clock.ts";
 import { clusterAlerts, prometheusOf } from "../../src/operations/monitoring/alerts.ts";
 import { connect } from "../../src/redis/client.ts";
 import { findProgram } from "../../src/runtimes/local/companion-programs.ts";
+import { companions } from "../../src/topology/companions.ts";
 import { allNodes } from "../../src/topology/model.ts";
 import { importCompanionImages } from "../kit/docker-image.ts";
 import { dockerCluster, dockerPlace, hindrance, SMALL } from "../kit/docker-place.ts";
@@ -59,6 +60,12 @@ security: { passwordFile: ${secret}, tls: on }
   it("is not taken for strange, and starts nothing twice", async () => {
     expect(await cluster.runtime.droppedNodes()).toEqual([]);
     expect(await cluster.runtime.companions.pending()).toEqual([]);
+  });
+
+  it("has the log of Prometheus", async () => {
+    const prometheus = companions(cluster.topology).find(({ kind }) => kind === "prometheus");
+    const [file = ""] = await cluster.runtime.logFiles(prometheus?.id ?? "");
+    expect(readFileSync(file, "utf8")).toContain("Server is ready");
   });
 
   it("tells of a failover, and then who is master", async () => {

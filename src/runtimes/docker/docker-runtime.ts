@@ -256,7 +256,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async logFiles(id: NodeId): Promise<string[]> {
-    if (findNode(this.topology, id) === null) return logFilesOf(this.paths.log(id)); // the steward's
+    if (id === "steward") return logFilesOf(this.paths.log(id)); // a process of this machine
     return this.logs.files(id, (await this.containerOf(id))?.id ?? null);
   }
 
