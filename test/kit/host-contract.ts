@@ -52,6 +52,12 @@ export function hostContract(
     expect(await ctx.runtime.startsFromAppendOnly("redis-master")).toBe(true);
     expect((await host.usage("redis-master"))?.memoryBytes).toBeGreaterThan(2 ** 20);
     expect(await host.ranBy("redis-master")).toEqual(expect.any(String));
+    expect(await host.leavesData("redis-master")).toBe(true);
+  });
+
+  it("tells no node that runs who is master", async () => {
+    const first = { master: { host: "127.0.0.1", port: 1 }, epoch: 9 };
+    await expect(host.overrule("redis-master", first)).rejects.toThrow("it runs");
   });
 
   it("tells how a node has ended, and that one had already", async () => {
@@ -87,6 +93,19 @@ export function hostContract(
     await start();
     expect(await cluster.master()).toBe(master);
     expect(await cluster.call(master, "GET", "kept")).toBe("1");
+  });
+
+  it("has a master that is held wait, with the reason, until it is released", async () => {
+    const master = await cluster.master();
+    const patience = ["SET", cluster.topology.name, "down-after-milliseconds", "120000"];
+    for (const sentinel of cluster.sentinels()) await cluster.call(sentinel, "SENTINEL", ...patience);
+    await host.hold(master, Date.now() + 120_000, "a test says so");
+    await host.stop(master, "kill", 30_000);
+    await host.start(master);
+    const reason = async () => (await processOf(master))?.reason;
+    await expect.poll(reason, { timeout: 60_000, interval: 200 }).toContain("a test says so");
+    await host.releaseHold(master);
+    await cluster.eventually("it is back", ({ nodes }) => nodes.every(({ state }) => state === "up"));
   });
 }
 
