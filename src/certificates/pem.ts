@@ -100,3 +100,15 @@ export function isSameOwners({ raw, subjectAltName }: X509Certificate, der: Buff
 export function commonName(subject: string): string {
   return /(?:^|\n)CN=(.*)/.exec(subject)?.[1] ?? subject.replaceAll("\n", ", ");
 }
+
+/** Those of the wanted hosts for which a certificate is not good. */
+export function lacking({ hosts }: CertificateFacts, wanted: readonly string[]): string[] {
+  const has = new Set(hosts.map(canonical));
+  return wanted.filter((host) => !has.has(canonical(host)));
+}
+
+/** X509Certificate spells IPv6 addresses out. */
+function canonical(host: string): string {
+  if (!host.includes(":")) return host.toLowerCase();
+  return new URL(`http://[${host}]`).hostname.toLowerCase();
+}

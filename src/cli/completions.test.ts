@@ -58,6 +58,8 @@ describe("completion offers", () => {
     [["-f", "vedette.yaml", "monitor", "redis-m"], ["redis-master"]],
     [["status", "--wa"], ["--watch"]],
     [["completion", "z"], ["zsh"]],
+    [["up", "--runtime", "k"], ["kubernetes"]],
+    [["restore", "redis"], []],
   ])("%j: %j", (words, expected) => {
     expect(offered(...words)).toEqual(expected);
   });

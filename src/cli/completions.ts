@@ -1,6 +1,7 @@
 import { RootCommand, type Command } from "@bomb.sh/tab";
 import { SCENARIOS } from "../operations/drill/scenarios.ts";
 import { CLIENTS } from "../render/clients/catalog.ts";
+import { RUNTIMES } from "../topology/settings.ts";
 import { COMMANDS } from "./commands.ts";
 import type { CommandSpec } from "./command.ts";
 
@@ -29,7 +30,7 @@ const SECTIONS =
 function optionValues({ redis, files }: Known): Record<string, readonly string[]> {
   return {
     file: files,
-    runtime: ["local"],
+    runtime: RUNTIMES,
     role: ["master", "replica"],
     fault: ["kill", "stop", "hang"],
     section: SECTIONS.split(" "),
@@ -41,11 +42,12 @@ function optionValues({ redis, files }: Known): Record<string, readonly string[]
   };
 }
 
-/** Values of arguments, by command; the others name any node. */
-function argumentValues(command: string, { redis, sentinels }: Known): readonly string[] {
+/** Values of arguments, by command and by their word in its usage. */
+function argumentValues(command: string, word: string, { redis, sentinels }: Known): readonly string[] {
   if (command === "completion") return ["bash", "zsh", "fish", "powershell"];
   if (command === "monitor") return redis;
   if (command === "drill") return ["all", ...SCENARIOS.map(({ id }) => id)];
+  if (!word.includes("node")) return [];
   const nodes = [...redis, ...sentinels];
   return command === "logs" ? [...nodes, "steward"] : nodes;
 }
@@ -74,7 +76,7 @@ function addCommand(root: RootCommand, { usage, summary, options = [] }: Command
   for (const word of words.filter((each) => /^[<[]/.test(each))) {
     command.argument(
       word.replaceAll(/[<>[\].]/g, ""),
-      offer(argumentValues(name, known)),
+      offer(argumentValues(name, word, known)),
       word.includes("..."),
     );
   }

@@ -180,7 +180,7 @@ export function candidate(view: View): Refusal | null {
   );
   if (taken.length > 0) return null;
   return {
-    reason: "no replica is known as good to every Sentinel yet: they ask every 10 s",
+    reason: `no replica is known as good to every Sentinel yet: they ask every ${view.topology.sentinel.periods.info / 1000} s`,
     next: "wait a little: vedette sentinel-status",
   };
 }

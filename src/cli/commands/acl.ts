@@ -1,6 +1,7 @@
 import { VedetteError } from "../../errors.ts";
 import { userReports } from "../../operations/security/acl.ts";
 import { allowScriptsVerb } from "../../operations/security/scripts.ts";
+import { wayOut } from "../../topology/apply-way.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
@@ -19,7 +20,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const elsewhere = await ctx.runtime.addressDrift();
   if (elsewhere !== null)
     throw new VedetteError(`asking who may do what at ${ctx.topology.name}: ${elsewhere}`, {
-      next: "vedette restart --all-at-once puts that in force",
+      next: wayOut(elsewhere),
     });
   const users = await userReports(ctx);
   if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, users });

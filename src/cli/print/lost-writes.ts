@@ -75,8 +75,9 @@ function named(keys: readonly string[]): string {
   return names.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
+/** In local time, as `history` prints it and `restore --to-time` reads it. Swedes write it as ISO does. */
 function clock(time: number | null): string {
-  return time === null ? "-" : new Date(time).toISOString().replace("T", " ").slice(0, 19);
+  return time === null ? "-" : new Date(time).toLocaleString("sv-SE");
 }
 
 /** One line, without what would steer a terminal. */

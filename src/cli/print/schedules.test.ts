@@ -12,5 +12,5 @@ it("schedules for cron and systemd survive a strange path", () => {
     `ExecStart="/usr/bin/node" "/opt/vedette.js" "-f" "/srv/it's 100%%/vedette.yaml" "backup"`,
   );
   const own = { ...topology, backup: { ...topology.backup, schedule: "30 4 * * 0" } };
-  expect(printSchedules(own, "n", "v")).toContain("\n30 4 * * 0 cd ");
+  expect(printSchedules(own, "n", "v")).toMatch(/\n30 4 \* \* 0 cd [^]*# Each night, not "30 4 \* \* 0"/);
 });

@@ -35,6 +35,11 @@ export function printSchedules(topology: Topology, node: string, vedette: string
     "[Unit]",
     `Description=Backups of the cluster ${name} (vedette)`,
     "[Timer]",
+    ...((backup.schedule ?? NIGHTLY) === NIGHTLY
+      ? []
+      : [
+          `# Each night, not "${backup.schedule}" of backup.schedule: systemd writes times in another way (man systemd.time).`,
+        ]),
     "OnCalendar=*-*-* 02:00:00",
     "Persistent=true",
     "[Install]",

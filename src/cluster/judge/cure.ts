@@ -79,8 +79,10 @@ function readAgain({ topology }: View, words: string): string {
   if (troubleOf(words) === "few databases")
     return `set redis.config.databases to as many as there were, ${again}`;
   const [, command] = /^Unknown command '([^']*)'/.exec(words) ?? [];
-  const docker = topology.runtime === "docker";
-  const newer = docker ? "set docker.images.redis to the newer Redis" : "install the newer Redis again";
+  const newer =
+    topology.runtime === "local"
+      ? "install the newer Redis again"
+      : "set docker.images.redis to the newer Redis";
   return command === undefined
     ? `${newer} that has written its data, ${again}`
     : `${newer}, or load the module, that knows ${command}, ${again}`;
@@ -104,8 +106,9 @@ function rebuild(view: View, id: string, words: string): string | null {
  * it may be all that there is.
  */
 function mendFiles({ topology }: View, node: RedisNode, words: string): string {
-  const place = topology.runtime === "docker" ? INSIDE_DATA : node.dataDir;
-  if (!node.appendOnly || /\bRDB\b|base/.test(words))
+  const place = topology.runtime === "local" ? node.dataDir : INSIDE_DATA;
+  // A pod whose server does not start has no container in which to type.
+  if (topology.runtime === "kubernetes" || !node.appendOnly || /\bRDB\b|base/.test(words))
     return `vedette restore latest, which keeps the damaged data aside; without a backup copy ${place} before you try to fix it`;
   const dir = `${place}/${directive(node, "appenddirname") ?? "appendonlydir"}`;
   const manifest = `${dir}/${directive(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
@@ -125,9 +128,9 @@ function checkAof(topology: Topology, node: RedisNode, dir: string, manifest: st
 /** The configuration that the server reads and rewrites. */
 function ownConf({ topology }: View, id: string): string {
   const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
-  return topology.runtime === "docker"
-    ? `${INSIDE_NODE}/${kind}.conf of its container`
-    : `${topology.stateDir}/${kind}/${id}/${kind}.conf`;
+  return topology.runtime === "local"
+    ? `${topology.stateDir}/${kind}/${id}/${kind}.conf`
+    : `${INSIDE_NODE}/${kind}.conf of its container`;
 }
 
 function directive({ directives }: RedisNode, key: string): string | undefined {

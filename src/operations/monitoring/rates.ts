@@ -6,15 +6,7 @@ import { look } from "../look.ts";
 import { parseInfo } from "../../redis/info.ts";
 
 /** Counters of a node, as rates per second. */
-export interface NodeRates {
-  commands: number;
-  hits: number;
-  misses: number;
-  input: number;
-  output: number;
-  evicted: number;
-  expired: number;
-}
+export type NodeRates = Record<keyof typeof FIELDS, number>;
 
 export interface Rates {
   snapshot: Snapshot;
@@ -42,8 +34,9 @@ export async function measureRates(ctx: Context): Promise<Rates> {
   const first = await counters(ctx);
   const begun = ctx.clock.monotonic();
   await ctx.clock.sleep(APART_MS); // allow-sleep: the second is what is measured over
-  const [second, snapshot] = [await counters(ctx), await look(ctx)];
+  const second = await counters(ctx);
   const seconds = (ctx.clock.monotonic() - begun) / 1000;
+  const snapshot = await look(ctx);
   const rates = new Map<NodeId, NodeRates>();
   for (const [node, later] of second) {
     const before = first.get(node);
@@ -78,5 +71,5 @@ export function difference(before: Counters, later: Counters, seconds: number): 
   const names = Object.keys(FIELDS) as (keyof NodeRates)[];
   const rate = (name: keyof NodeRates) =>
     (later[name] >= before[name] ? later[name] - before[name] : later[name]) / seconds;
-  return Object.fromEntries(names.map((name) => [name, rate(name)])) as unknown as NodeRates;
+  return Object.fromEntries(names.map((name) => [name, rate(name)])) as NodeRates;
 }

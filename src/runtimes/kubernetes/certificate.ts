@@ -1,5 +1,5 @@
 import type { Secret, Service } from "kubernetes-types/core/v1.d.ts";
-import { certificateFacts, isDue, type Pem } from "../../certificates/pem.ts";
+import { certificateFacts, isDue, lacking, type Pem } from "../../certificates/pem.ts";
 import { VedetteError } from "../../errors.ts";
 import { metadata, type KubernetesObject } from "../../render/kubernetes/objects.ts";
 import type { Topology } from "../../topology/model.ts";
@@ -85,6 +85,6 @@ function hostsOf(services: readonly Service[]): string[] {
 }
 
 function isFit(cert: string, hosts: readonly string[], now: number): boolean {
-  const { until, hosts: has } = certificateFacts(cert);
-  return !isDue(until, now) && hosts.every((host) => has.includes(host));
+  const facts = certificateFacts(cert);
+  return !isDue(facts.until, now) && lacking(facts, hosts).length === 0;
 }

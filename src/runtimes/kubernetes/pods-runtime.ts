@@ -131,7 +131,9 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     const doing = `holding ${id} back`;
     const over = new AbortController();
     const silence = this.clock.sleep(HOLD_WITHIN_MS, over.signal).then(() => {
-      throw new VedetteError(`${doing}: its pod has not answered within ${HOLD_WITHIN_MS / 1000} s`);
+      throw new VedetteError(`${doing}: its pod has not answered within ${HOLD_WITHIN_MS / 1000} s`, {
+        next: "try again; kubectl get nodes says whether its machine is there",
+      });
     });
     const held = Promise.race([this.inPod(id, `${POD_SCRIPT} hold ${line}`, doing), silence]);
     await this.whereItRuns(id, held).finally(() => over.abort());

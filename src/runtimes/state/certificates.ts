@@ -3,6 +3,7 @@ import { authorityIn } from "../../certificates/chain.ts";
 import {
   certificateFacts,
   isDue,
+  lacking,
   isServers,
   whyUnfit,
   type CertificateFacts,
@@ -116,17 +117,6 @@ function owners(topology: Topology): { who: string; hosts: string[] }[] {
       ? []
       : [{ who: CONSOLE, hosts: consoleNames(topology, topology.console, ownAddresses()) }];
   return [...nodes, ...proxy, ...page, { who: "client", hosts: [] }];
-}
-
-function lacking({ hosts }: CertificateFacts, wanted: readonly string[]): string[] {
-  const has = new Set(hosts.map(canonical));
-  return wanted.filter((host) => !has.has(canonical(host)));
-}
-
-/** X509Certificate spells IPv6 addresses out. */
-function canonical(host: string): string {
-  if (!host.includes(":")) return host.toLowerCase();
-  return new URL(`http://[${host}]`).hostname.toLowerCase();
 }
 
 /** @param signed of several authorities in a file the one is meant that this certificate rests on */
