@@ -1,6 +1,6 @@
 import { Presets, SingleBar } from "cli-progress";
-import prettyBytes from "pretty-bytes";
 import type { Io } from "./io.ts";
+import { showBytes } from "../topology/units.ts";
 
 /** How far a long work is. */
 export interface Amount {
@@ -25,7 +25,7 @@ export class ProgressLine {
     if (phase !== this.phase) this.begin(phase);
     if (!this.io.interactive || total === 0) return;
     const amount = (value: number) =>
-      unit === "bytes" ? prettyBytes(value, { binary: true }) : `${value} keys`;
+      unit === "bytes" ? showBytes(value) : `${value} keys`;
     const rate = amount(Math.round((done * 1000) / Math.max(1, performance.now() - this.since)));
     const told = { phase, rate };
     if (this.bar === null) {

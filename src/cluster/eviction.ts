@@ -1,4 +1,4 @@
-import type { RedisNode } from "../topology/model.ts";
+import { settingOf, type RedisNode } from "../topology/model.ts";
 import { parseSize } from "../topology/units.ts";
 import type { RedisSeen } from "./snapshot.ts";
 
@@ -8,9 +8,9 @@ type MemorySeen = Pick<RedisSeen, "memoryBytes" | "maxMemoryBytes" | "evictionPo
  * What a running node would drop of its keys at once if it got what the topology says of memory, beyond what it drops as it is:
  * bytes. A lower `maxmemory` is not refused by Redis, and deletes until it is met.
  */
-export function newlyEvicted({ directives }: RedisNode, seen: MemorySeen): number {
+export function newlyEvicted(node: RedisNode, seen: MemorySeen): number {
   const said = (name: string, usual: string) =>
-    directives.findLast((each) => each.name === name)?.args[0] ?? usual;
+    settingOf(node, name) ?? usual;
   const used = seen.memoryBytes ?? 0;
   const now = surplus(used, seen.maxMemoryBytes ?? 0, seen.evictionPolicy);
   const then = surplus(used, parseSize(said("maxmemory", "0")) ?? 0, said("maxmemory-policy", NEVER));

@@ -5,6 +5,7 @@ import { isGuest } from "./guest.ts";
 import { pauseSentence } from "./pause.ts";
 import type { RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
 import { listed, nameAt, viewOf, type View } from "./view.ts";
+import { showBytes } from "../topology/units.ts";
 
 /** One line of `vedette health`. */
 export interface HealthCheck {
@@ -133,11 +134,11 @@ function memory({ master }: View): Subject {
   const common = { check: "memory", kind: "memory" } as const;
   if (master === null || master.memoryBytes === null) return { ...common, seen: "not known", well: false };
   const limit = master.maxMemoryBytes
-    ? ` of ${prettyBytes(master.maxMemoryBytes, { binary: true })}`
+    ? ` of ${showBytes(master.maxMemoryBytes)}`
     : ", no limit";
   return {
     ...common,
-    seen: `the master uses ${prettyBytes(master.memoryBytes, { binary: true })}${limit}`,
+    seen: `the master uses ${showBytes(master.memoryBytes)}${limit}`,
     well: true,
   };
 }

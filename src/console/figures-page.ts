@@ -7,8 +7,8 @@ import type { Topology } from "../topology/model.ts";
 import { lineChart } from "./line-chart.ts";
 import type { Html } from "./sheet.ts";
 import type { Seen } from "./watch.ts";
+import { HOUR_MS } from "../topology/units.ts";
 
-const HOUR_MS = 3_600_000;
 /** Of slow commands. */
 const MOST = 10;
 

@@ -13,8 +13,8 @@ import type { Html } from "./sheet.ts";
 import { story } from "./story.ts";
 import { clock, moment } from "./times.ts";
 import type { Seen } from "./watch.ts";
+import { HOUR_MS } from "../topology/units.ts";
 
-const HOUR_MS = 3_600_000;
 const TONES = { error: "bad", warning: "poor", info: "plain" } as const;
 
 type Drawing = (topology: Topology, seen: Seen) => Html;

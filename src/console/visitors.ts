@@ -1,6 +1,8 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { Context as Request } from "hono";
 import { deleteCookie, getSignedCookie, setSignedCookie } from "hono/cookie";
+import { HOUR_MS } from "../topology/units.ts";
+
 import * as z from "zod";
 
 /** Who has shown that he may be here. */
@@ -13,7 +15,6 @@ export interface Visitor {
   until: number;
 }
 
-const HOUR_MS = 3_600_000;
 /** A working day; and for a screen on a wall, which nobody logs in again, a month from each start of its browser. */
 const LASTS_MS = { act: 12 * HOUR_MS, look: 31 * 24 * HOUR_MS };
 

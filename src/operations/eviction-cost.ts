@@ -1,8 +1,8 @@
-import prettyBytes from "pretty-bytes";
 import { newlyEvicted } from "../cluster/eviction.ts";
 import { asItRuns } from "./as-it-runs.ts";
 import type { Context } from "./context.ts";
 import { look } from "./look.ts";
+import { showBytes } from "../topology/units.ts";
 
 /** What a start with less memory than the keys take costs: Redis deletes until it fits. Null where all stays. */
 export async function evictionCost(ctx: Context): Promise<string | null> {
@@ -19,7 +19,7 @@ export async function evictionCost(ctx: Context): Promise<string | null> {
   const node = ctx.topology.redis.nodes.find(({ id }) => id === master.node);
   const bytes = node === undefined ? 0 : newlyEvicted(node, master);
   if (bytes === 0) return null;
-  const keys = prettyBytes(bytes, { binary: true });
+  const keys = showBytes(bytes);
   return `with the new maxmemory ${master.node} deletes ${keys} of keys at once, and its replicas do, too`;
 }
 

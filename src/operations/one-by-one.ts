@@ -3,7 +3,7 @@ import { backMsOf } from "../cluster/can-switchover.ts";
 import { unsettled } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain, VedetteError } from "../errors.ts";
-import { parseInfo, persistenceInfo } from "../redis/info.ts";
+import { persistenceInfo } from "../redis/info.ts";
 import type { NodeId, RedisNode, Topology } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { withNode, type Context } from "./context.ts";
@@ -12,6 +12,7 @@ import { restartOrder } from "./plans/plan-restart.ts";
 import { SETTLE_DEADLINE_MS } from "./plans/plan-up.ts";
 import { NotNow } from "./preconditions.ts";
 import { beforeSwitchover, switchover } from "./switchover.ts";
+import { askInfo } from "../redis/client.ts";
 
 /**
  * Every restart is an operation of its own and looks before it acts: should one of them fail, the others serve, and a second call
@@ -105,7 +106,7 @@ const REWRITE_MS = 120_000;
 async function untilRewritten(ctx: Context, signal: AbortSignal): Promise<boolean> {
   const rewrites = (node: RedisNode) =>
     withNode(ctx, node, async (redis) => {
-      const info = persistenceInfo(parseInfo(String(await redis.call("INFO", "persistence"))));
+      const info = persistenceInfo(await askInfo(redis, "persistence"));
       return info.aofRewriteInProgress === true || info.aofRewriteScheduled === true;
     }).catch(() => false); // whether one that does not answer stands in the way is for the step itself to say
   const over = ctx.clock.monotonic() + REWRITE_MS;

@@ -6,6 +6,7 @@ import { kindOf, reasonOf, refusal } from "./failure.ts";
 import { assertOurs } from "./peer.ts";
 import { RedisError } from "./redis-error.ts";
 import { SocketConnector, type Destination } from "./socket-connector.ts";
+import { parseInfo, type Info } from "./info.ts";
 
 export type RedisArgument = string | number | Buffer;
 
@@ -266,4 +267,9 @@ function label(command: string, args: readonly RedisArgument[]): string {
   const name = command.toUpperCase();
   const [sub] = args;
   return CONTAINERS.has(name) && typeof sub === "string" ? `${name} ${sub.toUpperCase()}` : name;
+}
+
+/** `INFO`, by section and field; without a section those that a server tells by default. */
+export async function askInfo(redis: RedisConnection, ...section: [] | [string]): Promise<Info> {
+  return parseInfo(String(await redis.call("INFO", ...section)));
 }

@@ -1,5 +1,5 @@
 import { ALERT_NAMES, ALERTS, type AlertName, type Severity } from "../topology/alerts.ts";
-import { majority, type RedisNode, type Topology } from "../topology/model.ts";
+import { majority, settingOf, type RedisNode, type Topology } from "../topology/model.ts";
 import type { Monitoring } from "../topology/monitoring.ts";
 import type { Recipe } from "./alert-recipe.ts";
 import { REDIS_ALERTS } from "./redis-alerts.ts";
@@ -52,9 +52,8 @@ export function alertRules(topology: Topology, monitoring: Monitoring): AlertRul
 }
 
 /** As `profile: store` has it, and Redis itself where nothing is said. */
-function keepsKeys({ directives }: RedisNode): boolean {
-  const policy = directives.findLast(({ name }) => name === "maxmemory-policy")?.args[0];
-  return policy?.startsWith("allkeys-") !== true;
+function keepsKeys(node: RedisNode): boolean {
+  return settingOf(node, "maxmemory-policy")?.startsWith("allkeys-") !== true;
 }
 
 export const REPLICAS_ONLY: ReadonlySet<AlertName> = new Set([

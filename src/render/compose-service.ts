@@ -1,21 +1,9 @@
-import {
-  containerName,
-  memoryFor,
-  volumeName,
-  type DockerSettings,
-  type Engine,
-} from "../topology/docker.ts";
-import {
-  INSIDE_CONFIG,
-  INSIDE_NODE,
-  INSIDE_TLS,
-  PLACES_INSIDE,
-  TLS_INSIDE,
-} from "../topology/container-view.ts";
-import { isBridged, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
+import { containerName, memoryFor, volumeName, type DockerSettings, type Engine } from "../topology/docker.ts";
+import { INSIDE_CONFIG, INSIDE_NODE, INSIDE_TLS, PLACES_INSIDE, TLS_INSIDE } from "../topology/container-view.ts";
+import { isBridged, maxMemoryOf, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
 import { bindAddress, isWildcard } from "../topology/names.ts";
 import { addressOf } from "../topology/subnet.ts";
-import { formatSize, parseSize } from "../topology/units.ts";
+import { formatSize } from "../topology/units.ts";
 import { cliArguments } from "./cli-arguments.ts";
 import { reachableBind, startFacts, tlsFacts } from "./start-facts.ts";
 
@@ -263,8 +251,7 @@ function afterStart(topology: Topology): string {
 
 /** Above maxmemory by what a save and the buffers need: at the container's own limit the kernel kills it. */
 function limits({ memoryBytes, cpus }: DockerSettings, node: RedisNode): Mapping {
-  const maxMemory = node.directives.findLast(({ name }) => name === "maxmemory")?.args[0] ?? "0";
-  const memory = memoryBytes ?? memoryFor(parseSize(maxMemory) ?? 0);
+  const memory = memoryBytes ?? memoryFor(maxMemoryOf(node));
   return {
     ...(memory !== null && { mem_limit: formatSize(memory) }),
     ...(cpus !== null && { cpus }),

@@ -1,5 +1,5 @@
 import { START_FENCE } from "../topology/fence.ts";
-import { majority, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
+import { majority, settingOf, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
 import type { TlsFiles } from "../topology/security.ts";
 import { shellQuote } from "./shell-word.ts";
 
@@ -67,9 +67,9 @@ function safeStartFacts(topology: Topology, node: RedisNode, places: StartPlaces
     FENCE: String(START_FENCE),
     APPEND_ONLY: node.appendOnly ? "yes" : "no",
     DATA_DIR: node.dataDir,
-    AOF_DIR: directive(node, "appenddirname") ?? "appendonlydir",
-    AOF_FILE: directive(node, "appendfilename") ?? "appendonly.aof",
-    RDB_FILE: directive(node, "dbfilename") ?? "dump.rdb",
+    AOF_DIR: settingOf(node, "appenddirname") ?? "appendonlydir",
+    AOF_FILE: settingOf(node, "appendfilename") ?? "appendonly.aof",
+    RDB_FILE: settingOf(node, "dbfilename") ?? "dump.rdb",
     REDIS_CLI: places.cli,
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
     WAIT_FILE: places.wait,
@@ -88,8 +88,4 @@ export function reachableBind(node: ClusterNode): string {
   const first = (node.bind[0] ?? node.host).replace(/^-/, "");
   if (first === "*" || first === "0.0.0.0") return "127.0.0.1";
   return first === "::" || first === "::*" ? "::1" : first;
-}
-
-function directive(node: RedisNode, name: string): string | null {
-  return node.directives.findLast((each) => each.name === name)?.args[0] ?? null;
 }

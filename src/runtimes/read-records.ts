@@ -1,5 +1,5 @@
 import type { Address } from "../cluster/snapshot.ts";
-import type { NodeId, RedisNode } from "../topology/model.ts";
+import { settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
 import { dataFormat } from "./data-format.ts";
 import { unreadData, type Places } from "./unread-data.ts";
 import type { RedisRecord, SentinelRecord } from "./records.ts";
@@ -78,7 +78,7 @@ export function livedEpoch(started: string | null, follows: Address | null): num
  */
 function dataFiles(node: RedisNode): string[] {
   const value = (name: string, fallback: string) =>
-    node.directives.findLast((each) => each.name === name)?.args[0] ?? fallback;
+    settingOf(node, name) ?? fallback;
   if (!node.appendOnly) return [value("dbfilename", "dump.rdb")];
   return [value("appendfilename", "appendonly.aof"), value("appenddirname", "appendonlydir")];
 }

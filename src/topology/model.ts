@@ -11,6 +11,7 @@ import type { ProxySettings } from "./proxy.ts";
 import type { SecuritySettings } from "./security.ts";
 import type { Settings } from "./settings.ts";
 import type { Origin } from "./values-with-origin.ts";
+import { parseSize } from "./units.ts";
 
 /**
  * The topology: what the user wants, after defaults, profiles and units have been worked out.
@@ -139,10 +140,22 @@ export interface ResolvedTopology {
   advice: Problem[];
 }
 
+type Configured = Pick<ClusterNode, "directives">;
+
+/** The first word of a directive, as the server would take it: the last line counts. */
+export function settingOf({ directives }: Configured, directive: string): string | undefined {
+  return directives.findLast(({ name }) => name === directive)?.args[0];
+}
+
 /** How many clients a node is to take (`maxclients`); its process may lower it when it starts, for want of open files. */
-export function maxClientsOf({ directives }: Pick<ClusterNode, "directives">): number {
-  const given = Number(directives.findLast(({ name }) => name === "maxclients")?.args[0]);
+export function maxClientsOf(node: Configured): number {
+  const given = Number(settingOf(node, "maxclients"));
   return given > 0 ? given : 10_000;
+}
+
+/** `maxmemory`: bytes, 0 for no limit. */
+export function maxMemoryOf(node: Configured): number {
+  return parseSize(settingOf(node, "maxmemory") ?? "0") ?? 0;
 }
 
 export function allNodes(topology: Topology): ClusterNode[] {

@@ -1,6 +1,11 @@
+import prettyBytes from "pretty-bytes";
+
 /** Durations and sizes as people write them. */
 
-const DURATION_UNITS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+export const HOUR_MS = 3_600_000;
+export const DAY_MS = 24 * HOUR_MS;
+
+const DURATION_UNITS = { ms: 1, s: 1000, m: 60_000, h: HOUR_MS, d: DAY_MS } as const;
 
 /** Redis' memtoull: `k` is 1000 and `kb` 1024, in either case; a bare number is bytes. */
 const SIZE_UNITS = {
@@ -56,4 +61,9 @@ export function formatSize(bytes: number): string {
 
 function hasOwn<T extends object>(table: T, key: PropertyKey): key is keyof T {
   return Object.hasOwn(table, key);
+}
+
+/** Bytes for a sentence, rounded: 268435456 → `256 MiB`. */
+export function showBytes(bytes: number): string {
+  return prettyBytes(bytes, { binary: true });
 }

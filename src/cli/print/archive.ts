@@ -1,13 +1,11 @@
-import prettyBytes from "pretty-bytes";
 import type { ArchiveResult } from "../../operations/backup/archive/archive.ts";
 import { bytesOf, moment, spansOf, type Chain } from "../../operations/backup/archive/chain.ts";
-
-const size = (bytes: number) => prettyBytes(bytes, { binary: true });
+import { showBytes } from "../../topology/units.ts";
 
 /** `vedette backup archive`. */
 export function printArchived({ chain, node, from, until, added, bytes }: ArchiveResult): string {
   return [
-    `${chain} of ${node}: ${size(added)} more, ${size(bytes)} in all`,
+    `${chain} of ${node}: ${showBytes(added)} more, ${showBytes(bytes)} in all`,
     `vedette restore --to-time TIME reaches from ${moment(from)} to ${moment(until)}`,
   ].join("\n");
 }
@@ -17,7 +15,7 @@ export function printArchive(chains: readonly Chain[]): string {
   if (chains.length === 0) return "";
   const spans = spansOf(chains).map(({ from, until }) => `  ${moment(from)} to ${moment(until)}`);
   const bytes = chains.reduce((sum, chain) => sum + bytesOf(chain), 0);
-  return ["", `restore --to-time reaches (${size(bytes)} in the archive):`, ...spans].join("\n");
+  return ["", `restore --to-time reaches (${showBytes(bytes)} in the archive):`, ...spans].join("\n");
 }
 
 export function archiveJson(chains: readonly Chain[]) {

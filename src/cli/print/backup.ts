@@ -1,18 +1,18 @@
 import { relative } from "node:path";
-import prettyBytes from "pretty-bytes";
 import prettyMs from "pretty-ms";
 import { totalOf, type BackupManifest, type Verification } from "../../operations/backup/manifest.ts";
 import { coloursFor, type Colours } from "./colours.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** `vedette backup`: where it is, what is in it, whether it is good. `place` as the user would type it. */
 export function printBackup(manifest: BackupManifest, place: string, colour: boolean): string {
   const colours = coloursFor(colour);
   const { id, file, bytes, rdb, source, durationsMs, expected, epoch } = manifest;
-  const packed = bytes === rdb.bytes ? "" : ` (${prettyBytes(rdb.bytes, { binary: true })} unpacked)`;
+  const packed = bytes === rdb.bytes ? "" : ` (${showBytes(rdb.bytes)} unpacked)`;
   const keys = totalOf(expected.keys);
   return [
     colours.bold(`${place}/${file}`),
-    `  ${keys} ${keys === 1 ? "key" : "keys"}, ${prettyBytes(bytes, { binary: true })}${packed}, in ${prettyMs(durationsMs.total)}`,
+    `  ${keys} ${keys === 1 ? "key" : "keys"}, ${showBytes(bytes)}${packed}, in ${prettyMs(durationsMs.total)}`,
     `  from ${source.node} (${source.role}) at offset ${expected.offset ?? "unknown"}, epoch ${epoch ?? "-"}; manifest ${id}.json`,
     `  ${verdict(manifest.verified, colours)}`,
     "",

@@ -1,4 +1,3 @@
-import prettyBytes from "pretty-bytes";
 import prettyMs from "pretty-ms";
 import { totalOf, type BackupManifest } from "../../operations/backup/manifest.ts";
 import { isFromFuture } from "../../operations/backup/kept/future.ts";
@@ -9,6 +8,7 @@ import { verdict } from "./backup.ts";
 import { coloursFor, type Colours } from "./colours.ts";
 import { age } from "./status.ts";
 import { table } from "./table.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** `vedette backup list`. */
 export function printBackups(
@@ -43,7 +43,7 @@ function cells({ id, time, bytes, expected, source }: BackupManifest, now: numbe
   return [
     id,
     isFromFuture(Date.parse(time), now) ? "future" : age(now - Date.parse(time)),
-    prettyBytes(bytes, { binary: true }),
+    showBytes(bytes),
     String(totalOf(expected.keys)),
     source.node,
   ];
@@ -77,7 +77,7 @@ export function printManifest(manifest: BackupManifest, place: string, now: numb
     ["made", `${time} (${age(now - Date.parse(time))} ago) in ${prettyMs(durationsMs.total)}`],
     [
       "size",
-      `${prettyBytes(bytes, { binary: true })}, ${prettyBytes(rdb.bytes, { binary: true })} unpacked, ${manifest.compression}${manifest.encryption === null ? "" : ", encrypted with age"}`,
+      `${showBytes(bytes)}, ${showBytes(rdb.bytes)} unpacked, ${manifest.compression}${manifest.encryption === null ? "" : ", encrypted with age"}`,
     ],
     [
       "source",
@@ -85,7 +85,7 @@ export function printManifest(manifest: BackupManifest, place: string, now: numb
     ],
     ["offset", `${expected.offset ?? "unknown"} of history ${expected.replId ?? "unknown"}`],
     ["keys", keys.join(", ") || "none"],
-    ["memory", `${prettyBytes(manifest.memoryBytes, { binary: true })} in use at the source`],
+    ["memory", `${showBytes(manifest.memoryBytes)} in use at the source`],
     ["sha256", sha256],
     ["state", verdict(manifest.verified, colours)],
   ];

@@ -4,8 +4,7 @@ import type { Topology } from "../../topology/model.ts";
 import { placeOf } from "../../topology/security.ts";
 import { coloursFor } from "./colours.ts";
 import { table } from "./table.ts";
-
-const DAY_MS = 86_400_000;
+import { DAY_MS } from "../../topology/units.ts";
 
 /** Who has one, until when, and whether a node shows another one than it has. */
 export function printCertificates(

@@ -1,4 +1,3 @@
-import prettyBytes from "pretty-bytes";
 import type { Diagnosis, Remedy } from "../../cluster/doctor/diagnosis.ts";
 import { isWell } from "../../operations/doctor.ts";
 import { sentence } from "../../operations/steps.ts";
@@ -8,6 +7,7 @@ import type { ChecklistItem } from "../../cluster/doctor/production.ts";
 import { coloursFor, type Colours } from "./colours.ts";
 import { codedLines, findingIndent } from "./findings.ts";
 import { WIDTH, wrap } from "./table.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** `vedette doctor`: each finding with what it means, what to do, and the figures behind it. */
 export function printDiagnoses(
@@ -64,7 +64,7 @@ function diagnosisLines(diagnosis: Diagnosis, colours: Colours): string[] {
 function figure(name: string, value: string | number): { name: string; value: string } {
   const words = /[._-]/.test(name) ? name : name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
   return typeof value === "number" && words.endsWith(" bytes")
-    ? { name: words.replace(/ bytes$/, ""), value: prettyBytes(value, { binary: true }) }
+    ? { name: words.replace(/ bytes$/, ""), value: showBytes(value) }
     : { name: words, value: String(value) };
 }
 

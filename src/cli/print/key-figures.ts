@@ -4,6 +4,7 @@ import type { KeyFigures, NodeFigures } from "../../operations/monitoring/key-fi
 import { coloursFor, type Colours } from "./colours.ts";
 import { table } from "./table.ts";
 import { harmless } from "./text.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** `vedette metrics`: how much, how well, how far behind. */
 export function printKeyFigures(figures: KeyFigures, colour: boolean): string {
@@ -42,7 +43,7 @@ export function printPrefixes({ node, sampled, prefixes }: Prefixes, colour: boo
   const rows = prefixes.map(({ prefix, keys, bytes }) => [
     prefix === null ? "others" : `${harmless(prefix)}*`,
     String(keys),
-    prettyBytes(bytes, { binary: true }),
+    showBytes(bytes),
   ]);
   const origin = coloursFor(colour).dim(`From ${sampled} keys of ${node}.`);
   return [...(rows.length === 0 ? ["there are no keys"] : table(columns, rows)), "", origin].join("\n");
@@ -69,7 +70,7 @@ function origin({ source, overSeconds }: KeyFigures): string {
 
 function memory({ memoryBytes, maxMemoryBytes }: NodeFigures): string {
   if (memoryBytes === null) return "-";
-  const used = prettyBytes(memoryBytes, { binary: true });
+  const used = showBytes(memoryBytes);
   return maxMemoryBytes ? `${used} (${percent(memoryBytes / maxMemoryBytes)})` : used;
 }
 

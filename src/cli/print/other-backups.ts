@@ -1,7 +1,7 @@
-import prettyBytes from "pretty-bytes";
 import type { Left } from "../../operations/backup/kept/owner.ts";
 import { age } from "./status.ts";
 import { table } from "./table.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** What other clusters have left in the same place, under `vedette backup list`; empty without any. */
 export function printOthers(left: readonly Left[], now: number): string {
@@ -18,7 +18,7 @@ export function printLeft(left: readonly Left[], now: number): string {
   const rows = left.map(({ name, count, bytes, newest, origin }) => [
     name,
     String(count),
-    prettyBytes(bytes, { binary: true }),
+    showBytes(bytes),
     `${newest.id} (${age(now - newest.time)})`,
     origin === null ? "made before backups said whose they are" : `${origin.directory} on ${origin.host}`,
   ]);

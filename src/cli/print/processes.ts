@@ -1,10 +1,10 @@
-import prettyBytes from "pretty-bytes";
 import type { NodeProcess, StewardSeen } from "../../cluster/snapshot.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
 import { companions, type CompanionKind } from "../../topology/companions.ts";
 import { coloursFor, type Colours } from "./colours.ts";
 import { age } from "./status.ts";
 import { table, wrap, WIDTH } from "./table.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** One row of `vedette ps`. */
 export interface ProcessRow extends NodeProcess {
@@ -66,7 +66,7 @@ export function printProcesses(rows: readonly ProcessRow[], now: number, colour:
       stateCell(row, colours),
       row.wanted ? "up" : "down",
       row.startedAt === null || row.pid === null ? "-" : age(now - row.startedAt),
-      row.rssBytes === null ? "-" : prettyBytes(row.rssBytes, { binary: true }),
+      row.rssBytes === null ? "-" : showBytes(row.rssBytes),
       row.cpuMs === null ? "-" : age(row.cpuMs),
     ]),
   );

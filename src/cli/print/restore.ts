@@ -1,10 +1,10 @@
-import prettyBytes from "pretty-bytes";
 import prettyMs from "pretty-ms";
 import { totalOf } from "../../operations/backup/manifest.ts";
 import type { RestorePlan, RestoreResult } from "../../operations/restore/restore.ts";
 import type { RestoreSource } from "../../operations/restore/source.ts";
 import { coloursFor } from "./colours.ts";
 import { printSteps } from "./steps.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** What a restore takes away, what it brings, and, where somebody is to decide by it, each step. */
 export function printRestorePlan(
@@ -17,7 +17,7 @@ export function printRestorePlan(
   const all = countOf(totalOf(keys));
   const gone = `${expired} of ${all} ${expired === 1 ? "has" : "have"} run out since`;
   const lines = [
-    `${colours.bold(what)}: ${all}, ${prettyBytes(size.memoryBytes, { binary: true })} in memory; it was loaded and is good.`,
+    `${colours.bold(what)}: ${all}, ${showBytes(size.memoryBytes)} in memory; it was loaded and is good.`,
     ...(expired === 0
       ? []
       : record.keepExpired

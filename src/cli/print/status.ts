@@ -12,6 +12,7 @@ import { coloursFor, type Colours } from "./colours.ts";
 import { consoleLines, monitoringLines, proxyLines } from "./companions.ts";
 import { findingLines } from "./findings.ts";
 import { table } from "./table.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** `vedette status`: who is what now, what the Sentinels think, and what to do. One screen, 100 columns. */
 export function printStatus(
@@ -76,7 +77,7 @@ function nodeTable(topology: Topology, { nodes, master }: Snapshot, colours: Col
     linkCell(node, colours),
     lagCell(node),
     or(node.lagSeconds, (seconds) => `${seconds} s`),
-    or(node.memoryBytes, (bytes) => prettyBytes(bytes, { binary: true })),
+    or(node.memoryBytes, (bytes) => showBytes(bytes)),
     or(node.clients, String),
     or(node.opsPerSecond, String),
   ]);

@@ -1,8 +1,7 @@
-import prettyBytes from "pretty-bytes";
 import { START_FENCE } from "../../topology/fence.ts";
 import type { Directive } from "../../topology/model.ts";
 import { isSensitive } from "../../topology/owned-directives.ts";
-import { parseSize } from "../../topology/units.ts";
+import { parseSize, showBytes } from "../../topology/units.ts";
 import { newlyEvicted } from "../eviction.ts";
 import type { Case, NodeCase } from "./case.ts";
 import type { Diagnosis } from "./diagnosis.ts";
@@ -79,7 +78,7 @@ function keepMemory(node: string, { said, dropped }: Found): string | null {
   const memory = said.filter(({ name }) => MEMORY.has(name));
   if (memory.length === 0 || dropped === 0) return null;
   const keep = memory.map(({ name, is }) => `${name}: ${is}`).join(", ");
-  const keys = prettyBytes(dropped, { binary: true });
+  const keys = showBytes(dropped);
   return `write ${keep} into vedette.yaml (redis.config), then vedette up: with what it says now ${node} would drop ${keys} of keys at once`;
 }
 

@@ -1,9 +1,9 @@
-import prettyBytes from "pretty-bytes";
 import { buildName, runsOther } from "../build.ts";
 import type { Case, NodeCase } from "./case.ts";
 import type { Diagnosis } from "./diagnosis.ts";
 import { spanOf, within } from "./ages.ts";
 import { maxClientsOf } from "../../topology/model.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** File descriptors that Redis keeps for itself beside its clients (CONFIG_MIN_RESERVED_FDS). */
 const OWN_FILES = 32;
@@ -161,7 +161,7 @@ function diskSpace({ id, seen, examined: { disk } }: NodeCase): Diagnosis | null
     code: "DISK_SPACE",
     severity: "warning",
     node: id,
-    message: `the disk of ${id} has ${size(disk.freeBytes)} of ${size(disk.totalBytes)} left; a save or a rewrite of its append-only file may need ${size(needed)}`,
+    message: `the disk of ${id} has ${showBytes(disk.freeBytes)} of ${showBytes(disk.totalBytes)} left; a save or a rewrite of its append-only file may need ${showBytes(needed)}`,
     action:
       "make room on it or enlarge it (vedette backup prune shows backups that may go); docs/runbooks/disk-full.md",
     risk: "when it is full the node refuses writes, and its append-only file grows until then",
@@ -234,8 +234,4 @@ function unsaved({ examination, now }: Case): Diagnosis[] {
       },
     ];
   });
-}
-
-function size(bytes: number): string {
-  return prettyBytes(bytes, { binary: true });
 }

@@ -1,9 +1,8 @@
-import prettyBytes from "pretty-bytes";
 import type { Case, NodeCase } from "./case.ts";
 import type { Diagnosis } from "./diagnosis.ts";
 import { agoOf, spanOf, within } from "./ages.ts";
+import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
-const HOUR_MS = 3_600_000;
 /** A command that takes longer is worth a word: ms. */
 const SLOW_MS = 100;
 const BIG_BYTES = 10 * 2 ** 20;
@@ -45,7 +44,7 @@ function bigKeys({ id, examined: { bigKeys: seen } }: NodeCase): Diagnosis | nul
     code: "BIG_KEYS",
     severity: "info",
     node: id,
-    message: `of ${seen.sampled} keys that were looked at ${found.length} ${found.length === 1 ? "takes" : "take"} more than ${size(BIG_BYTES)}; the biggest, ${JSON.stringify(biggest.key)} in db${biggest.database}, ${size(biggest.bytes)}`,
+    message: `of ${seen.sampled} keys that were looked at ${found.length} ${found.length === 1 ? "takes" : "take"} more than ${showBytes(BIG_BYTES)}; the biggest, ${JSON.stringify(biggest.key)} in db${biggest.database}, ${showBytes(biggest.bytes)}`,
     action: "split it over several keys; delete such a one with UNLINK",
     risk: "to delete, copy or expire it blocks the node, and replies with it fill buffers",
     evidence: { sampled: seen.sampled, big: found.length, biggestBytes: biggest.bytes },
@@ -66,8 +65,4 @@ function churn({ id, examined: { rates } }: NodeCase): Diagnosis | null {
     evidence: { connectionsPerSecond: Math.round(rate) },
     remedy: null,
   };
-}
-
-function size(bytes: number): string {
-  return prettyBytes(bytes, { binary: true });
 }

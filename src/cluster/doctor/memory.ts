@@ -1,12 +1,11 @@
-import prettyBytes from "pretty-bytes";
 import { evictionPolicy } from "../judge/nodes.ts";
 import { within } from "./ages.ts";
 import type { Case, NodeCase } from "./case.ts";
 import type { Diagnosis } from "./diagnosis.ts";
+import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
 /** Of the machine's memory, for all nodes on it together: the rest is for forks, buffers and the system. */
 const SHARE = 0.8;
-const HOUR_MS = 3_600_000;
 const FRAGMENTED = { ratio: 1.4, bytes: 32 * 2 ** 20 };
 
 export function judgeMemory(given: Case): Diagnosis[] {
@@ -28,7 +27,7 @@ function overcommitted({ nodes, examination }: Case): Diagnosis | null {
     code: "MEMORY_OVERCOMMITTED",
     severity: "warning",
     node: null,
-    message: `the nodes on this machine may use ${bytes(sum)} (maxmemory), and it has ${bytes(memoryBytes)}: beyond ${SHARE * 100} % there is no room for forks and buffers`,
+    message: `the nodes on this machine may use ${showBytes(sum)} (maxmemory), and it has ${showBytes(memoryBytes)}: beyond ${SHARE * 100} % there is no room for forks and buffers`,
     action: `set maxmemory to ${fits}mb or less under redis.config in vedette.yaml, then vedette up`,
     risk: "the kernel kills a node when memory runs out, most likely during a save or a full copy",
     evidence: { maxmemorySumBytes: sum, machineBytes: memoryBytes },
@@ -62,7 +61,7 @@ function fragmented({ id, seen, examined: { figures } }: NodeCase): Diagnosis[] 
       code: "FRAGMENTED",
       severity: "warning",
       node: id,
-      message: `${id} holds ${bytes(wasted)} of memory that it cannot use (fragmentation ${ratio}): what was freed lies between what is in use`,
+      message: `${id} holds ${showBytes(wasted)} of memory that it cannot use (fragmentation ${ratio}): what was freed lies between what is in use`,
       action: `${first}vedette restart ${id}; where it comes back: activedefrag yes under redis.config (its build must have jemalloc of its own)`,
       risk: "it takes more of the machine than maxmemory says",
       evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
@@ -89,7 +88,7 @@ function endedClients({ now }: Case, { id, examined: { log, settings, figures } 
       code: "CLIENTS_ENDED",
       severity: "warning",
       node: id,
-      message: `${id} has ended ${ended.length} ${ended.length === 1 ? "client" : "clients"} in the last hour: together they may take ${bytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${bytes(taken)}`,
+      message: `${id} has ended ${ended.length} ${ended.length === 1 ? "client" : "clients"} in the last hour: together they may take ${showBytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${showBytes(taken)}`,
       action:
         "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
       risk: "values and replies of that size fail, each time with a connection that closes",
@@ -115,7 +114,7 @@ function evicting({ nodes, view }: Case): Diagnosis[] {
         code: "EVICTING",
         severity: policy.startsWith("allkeys-") ? "info" : "warning",
         node: id,
-        message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${bytes(seen.maxMemoryBytes ?? 0)} (${policy})`,
+        message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${showBytes(seen.maxMemoryBytes ?? 0)} (${policy})`,
         action:
           "raise maxmemory under redis.config in vedette.yaml, then vedette up; for data that you must keep: profile: store",
         risk: "keys vanish without an error, on all nodes",
@@ -123,8 +122,4 @@ function evicting({ nodes, view }: Case): Diagnosis[] {
         remedy: null,
       };
     });
-}
-
-function bytes(count: number): string {
-  return prettyBytes(count, { binary: true });
 }

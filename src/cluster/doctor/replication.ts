@@ -4,10 +4,10 @@ import { examined } from "./examination.ts";
 import { masterOf, type Case, type NodeCase } from "./case.ts";
 import type { Diagnosis } from "./diagnosis.ts";
 import { spanOf, within } from "./ages.ts";
+import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
 /** An interruption that a backlog should bridge: a restart of a replica, or of a switch. Seconds. */
 const BRIDGE_S = { warn: 10, advise: 60 };
-const HOUR_MS = 3_600_000;
 
 export function judgeReplication(given: Case): Diagnosis[] {
   return [backlog(given), ...deadAddresses(given), proxy(given), ...writesAtReplica(given)].filter(
@@ -32,7 +32,7 @@ function backlog(given: Case): Diagnosis | null {
     code: "BACKLOG_SMALL",
     severity: holds < BRIDGE_S.warn || lacked > 0 ? "warning" : "info",
     node: master.id,
-    message: `the backlog of ${master.id} holds ${prettyBytes(size, { binary: true })}${bridges}${copies}`,
+    message: `the backlog of ${master.id} holds ${showBytes(size)}${bridges}${copies}`,
     action: `set repl-backlog-size ${Math.ceil(wanted / 2 ** 20)}mb under redis.config in vedette.yaml, then vedette up (it counts as memory used: maxmemory must hold it, too)`,
     risk: "a replica that is away for longer copies the whole data set anew, at the cost of a fork and its network",
     evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullCopies: lacked },

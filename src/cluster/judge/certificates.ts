@@ -1,8 +1,7 @@
 import { placeOf, type TlsSettings } from "../../topology/security.ts";
 import type { Finding } from "../finding.ts";
 import type { View } from "../view.ts";
-
-const DAY_MS = 86_400_000;
+import { DAY_MS } from "../../topology/units.ts";
 
 /** So long before its end a certificate is told of. Vedette's own are made for a year. */
 export const CERTIFICATE_NOTICE_MS = 30 * DAY_MS;

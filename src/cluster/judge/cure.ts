@@ -2,7 +2,7 @@ import { programName } from "../../render/compose-service.ts";
 import { shellWord } from "../../render/shell-word.ts";
 import { INSIDE_DATA, INSIDE_NODE } from "../../topology/container-view.ts";
 import { containerName } from "../../topology/docker.ts";
-import type { RedisNode, Topology } from "../../topology/model.ts";
+import { settingOf, type RedisNode, type Topology } from "../../topology/model.ts";
 import { replaceable } from "../replaceable.ts";
 import type { RedisSeen, SentinelSeen } from "../snapshot.ts";
 import { troubleOf } from "../trouble.ts";
@@ -110,8 +110,8 @@ function mendFiles({ topology }: View, node: RedisNode, words: string): string {
   // A pod whose server does not start has no container in which to type.
   if (topology.runtime === "kubernetes" || !node.appendOnly || /\bRDB\b|base/.test(words))
     return `vedette restore latest, which keeps the damaged data aside; without a backup copy ${place} before you try to fix it`;
-  const dir = `${place}/${directive(node, "appenddirname") ?? "appendonlydir"}`;
-  const manifest = `${dir}/${directive(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
+  const dir = `${place}/${settingOf(node, "appenddirname") ?? "appendonlydir"}`;
+  const manifest = `${dir}/${settingOf(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
   return `${checkAof(topology, node, dir, manifest)}, which cuts off what cannot be read, then vedette start ${node.id}`;
 }
 
@@ -131,10 +131,6 @@ function ownConf({ topology }: View, id: string): string {
   return topology.runtime === "local"
     ? `${topology.stateDir}/${kind}/${id}/${kind}.conf`
     : `${INSIDE_NODE}/${kind}.conf of its container`;
-}
-
-function directive({ directives }: RedisNode, key: string): string | undefined {
-  return directives.findLast(({ name }) => name === key)?.args[0];
 }
 
 /** A reason as the end of a sentence, where there is one. */

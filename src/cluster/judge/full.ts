@@ -1,4 +1,4 @@
-import { findNode, type NodeId, type Topology } from "../../topology/model.ts";
+import { findNode, settingOf, type NodeId, type Topology } from "../../topology/model.ts";
 import type { Finding } from "../finding.ts";
 import type { View } from "../view.ts";
 
@@ -22,7 +22,7 @@ export function judgeCrowds({ topology, snapshot }: View): Finding[] {
 /** It goes on for those whom it has let in, Sentinels and replicas among them: nobody promotes another for it. */
 export function nodeFull({ topology }: View, id: string): Finding {
   const node = findNode(topology, id);
-  const given = node?.directives.findLast(({ name }) => name === "maxclients")?.args[0];
+  const given = node === null ? undefined : settingOf(node, "maxclients");
   return {
     code: "NODE_FULL",
     severity: "error",

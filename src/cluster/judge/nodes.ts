@@ -10,6 +10,8 @@ import { keepsEnding } from "./failing.ts";
 import { nodeFull } from "./full.ts";
 import { cureOfWaiting } from "./waiting.ts";
 import { judgePersistence } from "./persistence.ts";
+import { showBytes } from "../../topology/units.ts";
+import { settingOf } from "../../topology/model.ts";
 
 /** A replica further behind than this would lose too much if it were promoted: bytes, seconds. */
 const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
@@ -206,7 +208,7 @@ function memoryHigh(view: View, seen: RedisSeen): Finding | null {
   const evicts = policy.startsWith("allkeys-");
   // OOM for every command that needs memory, reads excepted (processCommand).
   const refuses = policy === "noeviction" && memoryBytes >= maxMemoryBytes;
-  const used = `${prettyBytes(memoryBytes, { binary: true })} of ${prettyBytes(maxMemoryBytes, { binary: true })} maxmemory`;
+  const used = `${showBytes(memoryBytes)} of ${showBytes(maxMemoryBytes)} maxmemory`;
   return {
     code: "MEMORY_HIGH",
     severity: refuses ? "error" : evicts ? "info" : "warning",
@@ -218,6 +220,5 @@ function memoryHigh(view: View, seen: RedisSeen): Finding | null {
 
 /** `maxmemory-policy` as configured; Redis's own default is `noeviction`. */
 export function evictionPolicy(view: View, node: string): string {
-  const directives = configured(view, node)?.directives ?? [];
-  return directives.findLast(({ name }) => name === "maxmemory-policy")?.args[0] ?? "noeviction";
+  return settingOf(configured(view, node) ?? { directives: [] }, "maxmemory-policy") ?? "noeviction";
 }

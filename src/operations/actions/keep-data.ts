@@ -1,7 +1,7 @@
 import { until, WHENEVER_MS } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
-import type { RedisConnection } from "../../redis/client.ts";
-import { parseInfo, persistenceInfo, type PersistenceInfo } from "../../redis/info.ts";
+import { askInfo, type RedisConnection } from "../../redis/client.ts";
+import { persistenceInfo, type PersistenceInfo } from "../../redis/info.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { asItRuns } from "../as-it-runs.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
@@ -100,5 +100,5 @@ function isWhole(info: PersistenceInfo): boolean {
 }
 
 async function persistenceOf(redis: RedisConnection): Promise<PersistenceInfo> {
-  return persistenceInfo(parseInfo(String(await redis.call("INFO", "persistence"))));
+  return persistenceInfo(await askInfo(redis, "persistence"));
 }

@@ -3,7 +3,7 @@ import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { isGuest } from "../../cluster/guest.ts";
 import { VedetteError } from "../../errors.ts";
 import { OPEN } from "../../redis/access.ts";
-import type { RedisConnection } from "../../redis/client.ts";
+import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { parseInfo, replicationInfo } from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
@@ -137,7 +137,7 @@ async function giveBack(ctx: Context, { master }: Snapshot, guest: Guest): Promi
 
 async function hasAll(redis: RedisConnection, offset: number): Promise<boolean> {
   const { replicaOffset, linkUp } = replicationInfo(
-    parseInfo(String(await redis.call("INFO", "replication"))),
+    await askInfo(redis, "replication"),
   );
   return linkUp === true && (replicaOffset ?? 0) >= offset;
 }

@@ -2,8 +2,8 @@ import { lookup } from "node:dns/promises";
 import type { Address } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { Access } from "../../redis/access.ts";
-import { connect, type RedisConnection } from "../../redis/client.ts";
-import { keyspaceInfo, memoryInfo, parseInfo, replicationInfo, serverInfo } from "../../redis/info.ts";
+import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
+import { keyspaceInfo, memoryInfo, replicationInfo, serverInfo } from "../../redis/info.ts";
 import { userBehind } from "../../redis/peer.ts";
 import { authLines } from "../../runtimes/auth-lines.ts";
 import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
@@ -43,7 +43,7 @@ export async function enter(ctx: Context, guest: Guest): Promise<RedisConnection
 export async function examineServer(
   redis: RedisConnection,
 ): Promise<Omit<ServerSeen, "watchedAs" | "watchers">> {
-  const info = parseInfo(String(await redis.call("INFO", "everything")));
+  const info = await askInfo(redis, "everything");
   const { masterHost, masterPort } = replicationInfo(info);
   return {
     version: serverInfo(info).version,

@@ -1,10 +1,11 @@
 import { statfs } from "node:fs/promises";
 import prettyBytes from "pretty-bytes";
 import { VedetteError } from "../../errors.ts";
-import { memoryInfo, parseInfo } from "../../redis/info.ts";
+import { memoryInfo } from "../../redis/info.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import type { BackupStore } from "./store/store.ts";
+import { askInfo } from "../../redis/client.ts";
 
 /** Left free on a disk, for whoever else writes there: bytes. */
 const RESERVE = 16 * 1024 * 1024;
@@ -16,7 +17,7 @@ export async function assertRoom(
   store: BackupStore,
   doing: string,
 ): Promise<void> {
-  const info = parseInfo(String(await withNode(ctx, node, (redis) => redis.call("INFO", "memory"))));
+  const info = await withNode(ctx, node, (redis) => askInfo(redis, "memory"));
   const needed = memoryInfo(info).usedBytes ?? 0;
   refuse(doing, `the disk of ${node.id}`, (await ctx.runtime.data.room(node.id)).freeBytes, needed);
   refuse(doing, store.place, await store.room(), needed);

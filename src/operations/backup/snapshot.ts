@@ -1,14 +1,7 @@
 import { until } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
-import { connect, type RedisConnection } from "../../redis/client.ts";
-import {
-  keyspaceInfo,
-  memoryInfo,
-  parseInfo,
-  replicationInfo,
-  serverInfo,
-  type Info,
-} from "../../redis/info.ts";
+import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
+import { keyspaceInfo, memoryInfo, parseInfo, replicationInfo, serverInfo, type Info } from "../../redis/info.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { randomKeys, readSample, sampleCommand } from "./proof/digest.ts";
@@ -98,7 +91,7 @@ async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<
     ctx.report(`no values are compared, only keys are counted: ${able.message}`);
     return new Map();
   }
-  const keyspace = keyspaceInfo(parseInfo(String(await redis.call("INFO", "keyspace"))));
+  const keyspace = keyspaceInfo(await askInfo(redis, "keyspace"));
   const chosen = new Map<number, string[]>();
   const databases = Object.keys(keyspace).map((name) => Number(name.slice(2)));
   for (const db of databases)
@@ -191,7 +184,7 @@ async function saved(
 ): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
-    const info = parseInfo(String(await redis.call("INFO", "persistence"))).get("persistence");
+    const info = (await askInfo(redis, "persistence")).get("persistence");
     const field = (name: string) => info?.get(name) ?? "";
     if (field("rdb_bgsave_in_progress") === "0") {
       if (field("rdb_last_bgsave_status") === "ok") return;

@@ -1,21 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { explain, VedetteError } from "../../errors.ts";
-import type { RedisConnection } from "../../redis/client.ts";
-import { parseInfo } from "../../redis/info.ts";
+import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { assertCan, namedMaster } from "../preconditions.ts";
 import { cleanKeys, seedKeys } from "./bench-keys.ts";
-import {
-  commandOf,
-  estimateBytes,
-  keyspace,
-  parseCsv,
-  trafficBytes,
-  type BenchFigures,
-  type BenchSettings,
-  type BenchTest,
-  BENCH_PREFIX,
-} from "./benchmark-plan.ts";
+import { commandOf, estimateBytes, keyspace, parseCsv, trafficBytes, BENCH_PREFIX, type BenchFigures, type BenchSettings, type BenchTest } from "./benchmark-plan.ts";
 import { withNode, type Context } from "../context.ts";
 import { look, requireMaster } from "../look.ts";
 import { assertRoom } from "../inspect/memory-headroom.ts";
@@ -77,7 +66,7 @@ export async function benchmark(
 
 /** Keys, connections, and what the replication backlog can still take in, must fit beside what is there. */
 async function assertFits(redis: RedisConnection, settings: BenchSettings, doing: string): Promise<void> {
-  const fields = parseInfo(String(await redis.call("INFO", "replication"))).get("replication");
+  const fields = (await askInfo(redis, "replication")).get("replication");
   const count = (name: string) => Number(fields?.get(name) ?? 0) || 0;
   const backlog = Math.max(0, count("repl_backlog_size") - count("repl_backlog_histlen"));
   const bytes = estimateBytes(settings) + Math.min(backlog, trafficBytes(settings));

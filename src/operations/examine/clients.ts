@@ -5,6 +5,7 @@ import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 import { figuresOf } from "./figures.ts";
 import { clientsIn } from "./replies.ts";
+import { HOUR_MS } from "../../topology/units.ts";
 
 /** Who writes to a replica: it keeps a connection to an old master, or asks nobody who is master. */
 export interface Astray {
@@ -49,7 +50,6 @@ const COUNTERS: Question[] = [
   ["INFO", "errorstats"],
 ];
 
-const HOUR_MS = 3_600_000;
 
 /** Looks again and again at what nodes refuse, which they count. */
 export class RefusalWatch {

@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { HostExamined } from "../../cluster/doctor/examination.ts";
+import { textOrNull } from "../../runtimes/state/files.ts";
 
 /** What Linux says of itself; elsewhere, and where it may not be read, nothing. */
 export function examineHost(root: string): HostExamined {
@@ -26,11 +26,7 @@ export async function fileLimit(pid: number, root: string): Promise<number | nul
 }
 
 function read(root: string, path: string): string | null {
-  try {
-    return readFileSync(join(root, path), "utf8").trim();
-  } catch {
-    return null;
-  }
+  return textOrNull(join(root, path))?.trim() ?? null;
 }
 
 function kilobytes(text: string, field: string): number | null {

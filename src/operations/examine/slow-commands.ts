@@ -2,6 +2,7 @@ import { ask } from "../../cluster/ask.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 import { slowOf } from "./replies.ts";
+import { HOUR_MS } from "../../topology/units.ts";
 
 /** How often a command was slow, by its name alone: arguments are users' data. */
 export interface SlowSum {
@@ -13,7 +14,6 @@ export interface SlowSum {
   longestMs: number;
 }
 
-const HOUR_MS = 3_600_000;
 const LAST = 128;
 
 /** What is in the slow logs of the last hour, what took longest in all first. */

@@ -1,7 +1,7 @@
-import prettyBytes from "pretty-bytes";
 import { VedetteError } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import { memoryInfo, parseInfo, type MemoryInfo } from "../../redis/info.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** Above this share of maxmemory even one small key may push a user's key out. */
 const FULL = 0.99;
@@ -32,5 +32,5 @@ export async function assertRoom(
 }
 
 function size(bytes: number): string {
-  return prettyBytes(Math.round(bytes), { binary: true });
+  return showBytes(Math.round(bytes));
 }

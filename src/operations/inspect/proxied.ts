@@ -1,5 +1,5 @@
-import { connect } from "../../redis/client.ts";
-import { parseInfo, replicationInfo, serverInfo } from "../../redis/info.ts";
+import { connect, askInfo } from "../../redis/client.ts";
+import { replicationInfo, serverInfo } from "../../redis/info.ts";
 import { proxyHost } from "../../topology/proxy.ts";
 import type { Context } from "../context.ts";
 
@@ -24,7 +24,7 @@ export async function behindProxy(
   try {
     const redis = await connect({ ...address, ...ctx.access, deadlineMs: ASK_MS });
     try {
-      const said = parseInfo(String(await redis.call("INFO")));
+      const said = await askInfo(redis);
       return { runId: serverInfo(said).runId, role: replicationInfo(said).role };
     } finally {
       redis.close();

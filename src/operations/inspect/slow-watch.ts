@@ -1,13 +1,7 @@
 import { RedisError } from "../../redis/redis-error.ts";
-import { connect, type RedisConnection } from "../../redis/client.ts";
-import { parseInfo, serverInfo } from "../../redis/info.ts";
-import {
-  parseLatencyHistory,
-  parseLatencyLatest,
-  parseSlowlog,
-  type LatencySample,
-  type SlowEntry,
-} from "../../redis/slow.ts";
+import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
+import { serverInfo } from "../../redis/info.ts";
+import { parseLatencyHistory, parseLatencyLatest, parseSlowlog, type LatencySample, type SlowEntry } from "../../redis/slow.ts";
 import { dial, type NodeId, type RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 
@@ -79,7 +73,7 @@ function open({ access }: Context, node: RedisNode): Promise<RedisConnection> {
  */
 async function greet(redis: RedisConnection, before: Memory | null): Promise<Memory> {
   await redis.call("CLIENT", "SETNAME", OWN_NAME);
-  const { runId } = serverInfo(parseInfo(String(await redis.call("INFO", "server"))));
+  const { runId } = serverInfo(await askInfo(redis, "server"));
   if (before !== null && before.runId === runId) return before;
   if (before !== null) return { runId, lastId: -1, latencies: new Map() };
   const [newest] = parseSlowlog(await redis.call("SLOWLOG", "GET", 1));

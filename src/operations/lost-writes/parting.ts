@@ -1,13 +1,14 @@
 import { createHash } from "node:crypto";
 import { explain, VedetteError } from "../../errors.ts";
 import type { RedisSeen, Snapshot } from "../../cluster/snapshot.ts";
-import { parseInfo, replicationInfo, type Info } from "../../redis/info.ts";
+import { replicationInfo, type Info } from "../../redis/info.ts";
 import { readHistory, type HistoryPart } from "../../redis/replication-stream.ts";
 import { isSought, notePartings, readPartings, type Parting } from "../../runtimes/lost-writes.ts";
 import { dial, type NodeId } from "../../topology/model.ts";
 import { AofScan, type ScannedCommand } from "../backup/archive/aof-scan.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { changesAfter, commonPart, looksAround, type Mark, type Trail } from "./trail.ts";
+import { askInfo } from "../../redis/client.ts";
 
 /** Commands of the replication stream that no append-only file has, or has elsewhere. */
 const NO_DATA = new Set(["ping", "replconf", "select", "publish", "spublish"]);
@@ -149,7 +150,7 @@ export async function readInto(
 
 export async function replicationOf(ctx: Context, id: NodeId): Promise<Info> {
   const node = requireNode(ctx.topology, id);
-  return parseInfo(String(await withNode(ctx, node, (redis) => redis.call("INFO", "replication"))));
+  return withNode(ctx, node, (redis) => askInfo(redis, "replication"));
 }
 
 /** The database that a command selects; null for any other command. */

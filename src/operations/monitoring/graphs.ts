@@ -4,6 +4,7 @@ import type { Panel } from "../../render/dashboards/panel.ts";
 import { promDuration, windowMs } from "../../render/rule-spans.ts";
 import type { Context } from "../context.ts";
 import { prometheusOf } from "./alerts.ts";
+import { HOUR_MS } from "../../topology/units.ts";
 
 /** One line of a graph. */
 export interface Line {
@@ -41,7 +42,6 @@ export function graphOf(title: GraphTitle, lines: Line[]): Graph {
   return { title, description, unit, lines, ...(max !== undefined && { max }) };
 }
 
-const HOUR_MS = 3_600_000;
 const STEP_MS = 30_000;
 
 /** The last hour as Prometheus knows it, asked as the dashboards do. Throws when it does not answer. */

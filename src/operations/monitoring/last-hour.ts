@@ -3,8 +3,8 @@ import type { NodeId } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import { GRAPHS, graphOf, type Graph, type GraphTitle, type Line } from "./graphs.ts";
 import { countersOf, difference, type Counters, type NodeRates } from "./rates.ts";
+import { HOUR_MS } from "../../topology/units.ts";
 
-const HOUR_MS = 3_600_000;
 const EVERY_MS = 15_000;
 
 /** Of a look, what is drawn: all of it would take megabytes by the end of the hour. */

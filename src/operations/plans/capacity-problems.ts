@@ -2,8 +2,7 @@ import prettyBytes from "pretty-bytes";
 import { listed } from "../../cluster/view.ts";
 import { freeWords, type FreeMemory } from "../../runtimes/free-memory.ts";
 import type { DataRoom } from "../../runtimes/node-data.ts";
-import type { NodeId, RedisNode } from "../../topology/model.ts";
-import { parseSize } from "../../topology/units.ts";
+import { maxMemoryOf, type NodeId, type RedisNode } from "../../topology/model.ts";
 import { databasesOf } from "./load-settings.ts";
 
 /** A server that has loaded it, its copies while it saves and its replicas' buffers. */
@@ -50,19 +49,15 @@ function tooFewDatabases(nodes: readonly RedisNode[], { databases }: DataSize): 
 
 function tooSmall(nodes: readonly RedisNode[], { memoryBytes }: DataSize): string[] {
   const small = nodes.filter((node) => {
-    const limit = maxmemoryOf(node);
+    const limit = maxMemoryOf(node);
     return limit > 0 && memoryBytes > limit;
   });
   const [first] = small;
   if (first === undefined) return [];
   const names = listed(small.map(({ id }) => id));
   return [
-    `the data takes ${prettyBytes(memoryBytes)} of memory, and maxmemory of ${names} is ${prettyBytes(maxmemoryOf(first))}`,
+    `the data takes ${prettyBytes(memoryBytes)} of memory, and maxmemory of ${names} is ${prettyBytes(maxMemoryOf(first))}`,
   ];
-}
-
-function maxmemoryOf({ directives }: RedisNode): number {
-  return parseSize(directives.findLast(({ name }) => name === "maxmemory")?.args[0] ?? "0") ?? 0;
 }
 
 /** All nodes of a topology share one machine. */

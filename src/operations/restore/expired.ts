@@ -1,7 +1,7 @@
 import { appendFile, rename, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { VedetteError } from "../../errors.ts";
-import { keyspaceInfo, parseInfo } from "../../redis/info.ts";
+import { keyspaceInfo } from "../../redis/info.ts";
 import { endIn, expiredIn } from "../backup/proof/check-rdb.ts";
 import { withScratch } from "../backup/proof/scratch-server.ts";
 import { assertMemory } from "../backup/proof/verify.ts";
@@ -9,6 +9,7 @@ import { expiresOf } from "../backup/snapshot.ts";
 import { runProgram } from "../programs.ts";
 import { SAVE_MS } from "./from-path.ts";
 import type { BroughtData, RestoreSource, SourceRequest } from "./source.ts";
+import { askInfo } from "../../redis/client.ts";
 
 /**
  * Finds out how many keys have run out since the data was written: a master deletes them as soon as it has loaded them. With
@@ -82,7 +83,7 @@ async function revived(
   };
   return withScratch(ctx, use, async (redis) => {
     await redis.callWithin(SAVE_MS, "SAVE");
-    const info = parseInfo(String(await redis.call("INFO", "keyspace")));
+    const info = await askInfo(redis, "keyspace");
     return { keys: keyspaceInfo(info), expires: expiresOf(info) };
   });
 }

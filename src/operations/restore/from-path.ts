@@ -3,7 +3,7 @@ import { cp, lstat, readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { explain, VedetteError } from "../../errors.ts";
-import { keyspaceInfo, memoryInfo, parseInfo } from "../../redis/info.ts";
+import { keyspaceInfo, memoryInfo } from "../../redis/info.ts";
 import { CHUNK, Meter, through } from "../backup/packing/meter.ts";
 import { unpack } from "../backup/packing/packing.ts";
 import { roomHere } from "../backup/room.ts";
@@ -12,6 +12,7 @@ import { expiresOf } from "../backup/snapshot.ts";
 import { databasesFor, sharedLoadSettings, writtenNames } from "../plans/load-settings.ts";
 import { installedServer } from "../inspect/installed.ts";
 import type { BroughtData, SourceRequest } from "./source.ts";
+import { askInfo } from "../../redis/client.ts";
 
 /** Databases of a server that loads a file of which nothing is known. */
 const MANY_DATABASES = 1024;
@@ -42,7 +43,7 @@ export async function loadedFrom(
   else await fromFile(request, path, rdb);
   const use = { rdb, databases: MANY_DATABASES, doing: `${doing}: loading it`, signal };
   const held = await withScratch(ctx, use, async (redis) => {
-    const info = parseInfo(String(await redis.call("INFO")));
+    const info = await askInfo(redis);
     return {
       keys: keyspaceInfo(info),
       expires: expiresOf(info),

@@ -1,11 +1,11 @@
 import { open, stat } from "node:fs/promises";
-import prettyBytes from "pretty-bytes";
 import { errorCode } from "../../errors.ts";
 import { findNode, type NodeId } from "../../topology/model.ts";
 import { clockShift } from "../logs/matching-lines.ts";
 import type { Context } from "../context.ts";
 import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 import { lacking, only, type Gathered } from "./part.ts";
+import { showBytes } from "../../topology/units.ts";
 
 /** Of each log: the end of it, or with `--since` all from then on as long as there is room. Bytes. */
 const LAST_BYTES = 1024 ** 2;
@@ -25,7 +25,7 @@ export async function logPart(ctx: Context, id: NodeId, since: number): Promise<
   const shift = writtenAt === null ? 0 : clockShift(parseLogLine(id, last, null).time, writtenAt);
   const { text, leftOut } = logText(lines, { node: id, server }, since, shift);
   const cut = [
-    ...(more ? [`only its last ${prettyBytes(most, { binary: true })}`] : []),
+    ...(more ? [`only its last ${showBytes(most)}`] : []),
     ...(leftOut > 0 ? [`without ${leftOut} lines that may hold users' data`] : []),
   ].join(", ");
   const part = { name, what: `log of ${id}`, content: Buffer.from(text, "latin1") };

@@ -1,22 +1,11 @@
-import { readFileSync } from "node:fs";
 import { statfs } from "node:fs/promises";
-import {
-  arch,
-  availableParallelism,
-  cpus,
-  freemem,
-  loadavg,
-  release,
-  totalmem,
-  type,
-  uptime,
-  version,
-} from "node:os";
+import { arch, availableParallelism, cpus, freemem, loadavg, release, totalmem, type, uptime, version } from "node:os";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import { jsonPart, only, type Gathered } from "./part.ts";
+import { textOrNull } from "../../runtimes/state/files.ts";
 
 /** Files of Linux that tell what Redis lives with. Absent elsewhere: then their value is null. */
 const KERNEL_FILES = {
@@ -121,9 +110,5 @@ function linesOf(file: string, wanted: RegExp): string[] | null {
 }
 
 function textOf(file: string): string | null {
-  try {
-    return readFileSync(file, "utf8").trim();
-  } catch {
-    return null;
-  }
+  return textOrNull(file)?.trim() ?? null;
 }

@@ -3,8 +3,7 @@ import type { Container, Service } from "kubernetes-types/core/v1.d.ts";
 import { memoryFor } from "../../topology/docker.ts";
 import { containerView } from "../../topology/container-view.ts";
 import { objectName } from "../../topology/kubernetes.ts";
-import type { ClusterNode, Topology } from "../../topology/model.ts";
-import { parseSize } from "../../topology/units.ts";
+import { maxMemoryOf, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { renderInside } from "../docker-bundle.ts";
 import { exporters, exporterVolumes } from "./monitoring.ts";
 import { fingerprint, labelsOf, metadata, withCommon } from "./objects.ts";
@@ -122,8 +121,7 @@ export function nodeResources(
 ): NonNullable<Container["resources"]> {
   if (kind === "sentinel") return { requests: { cpu: "50m", memory: "32Mi" }, limits: { memory: "128Mi" } };
   if (kubernetes.resources !== null) return kubernetes.resources as NonNullable<Container["resources"]>;
-  const [{ directives }] = redis.nodes;
-  const most = parseSize(directives.findLast(({ name }) => name === "maxmemory")?.args[0] ?? "0") ?? 0;
+  const most = maxMemoryOf(redis.nodes[0]);
   const memory = docker.memoryBytes ?? memoryFor(most);
   return {
     requests: { cpu: "100m", memory: String(most || 128 * 1024 * 1024) },

@@ -1,14 +1,6 @@
 import { join } from "node:path";
 import { authorityIn } from "../../certificates/chain.ts";
-import {
-  certificateFacts,
-  isDue,
-  lacking,
-  isServers,
-  whyUnfit,
-  type CertificateFacts,
-  type Pem,
-} from "../../certificates/pem.ts";
+import { certificateFacts, isDue, lacking, isServers, whyUnfit, type CertificateFacts, type Pem } from "../../certificates/pem.ts";
 import type { CertificateSeen } from "../certificate-seen.ts";
 import { explain, VedetteError } from "../../errors.ts";
 import { CONSOLE, isPrivate } from "../../topology/console.ts";
@@ -19,8 +11,8 @@ import { tlsFilesOf, type TlsFiles, type TlsSettings } from "../../topology/secu
 import { ownAddresses } from "../own-addresses.ts";
 import { makeDir, readText, replaceFile } from "./files.ts";
 import { assertOwn } from "./own-certificates.ts";
+import { DAY_MS } from "../../topology/units.ts";
 
-const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3650;
 const CERTIFICATE_DAYS = 365;
 

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { textOrNull } from "./files.ts";
 
 /**
  * What tells one process from a later one that got the same pid: its start time (clock ticks since boot on
@@ -14,13 +14,13 @@ export interface ProcessIdentity {
 let bootId: string | undefined;
 
 export function currentBoot(): string {
-  bootId ??= readText("/proc/sys/kernel/random/boot_id")?.trim() ?? "none";
+  bootId ??= textOrNull("/proc/sys/kernel/random/boot_id")?.trim() ?? "none";
   return bootId;
 }
 
 /** The identity of a living process, or null. A zombie is dead: nobody but its parent can reap it. */
 export function identify(pid: number): ProcessIdentity | null {
-  const stat = readText(`/proc/${pid}/stat`);
+  const stat = textOrNull(`/proc/${pid}/stat`);
   if (stat === null) return process.platform === "linux" ? null : identifyByPs(pid);
   // The command stands in parentheses and may hold spaces and parentheses itself: the fields follow the last one.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
@@ -47,13 +47,5 @@ function identifyByPs(pid: number): ProcessIdentity | null {
     return start === "" ? null : { pid, start, boot: currentBoot() };
   } catch {
     return null; // ps exits 1 when there is no such process
-  }
-}
-
-function readText(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return null;
   }
 }

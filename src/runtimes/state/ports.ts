@@ -1,9 +1,10 @@
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { until } from "../../clock.ts";
 import { errorCode } from "../../errors.ts";
 import { clusterOf, ofCluster, type OtherCluster } from "./other-clusters.ts";
+import { textOrNull } from "./files.ts";
 
 /** Listening processes and their ports. */
 export interface Listener {
@@ -153,11 +154,7 @@ function holderByLsof(port: number): Holder | null {
 }
 
 function read(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return textOrNull(path) ?? "";
 }
 
 function readLink(path: string): string {

@@ -1,6 +1,6 @@
 import { memoryFor } from "../docker.ts";
-import { allNodes, isBridged, type RedisNode, type Topology } from "../model.ts";
-import { formatSize, parseSize } from "../units.ts";
+import { allNodes, isBridged, maxMemoryOf, type Topology } from "../model.ts";
+import { formatSize } from "../units.ts";
 import { keyOf, type Report } from "./rule.ts";
 
 /** Containers: what they need and cannot see. */
@@ -25,10 +25,6 @@ export function maxMemoryIsBelowTheLimit(topology: Topology, { problems }: Repor
 
 /** Buffers, the backlog and a fork's copies come on top of the data. */
 const LEAST_ROOM = 1.25;
-
-function maxMemoryOf(node: RedisNode): number {
-  return parseSize(node.directives.find(({ name }) => name === "maxmemory")?.args[0] ?? "0") ?? 0;
-}
 
 /** Containers, volumes and the network are called after the cluster, and Docker wants a letter or digit first. */
 export function nameSuitsDocker({ runtime, name }: Topology, { problems }: Report): void {

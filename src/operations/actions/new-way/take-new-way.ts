@@ -1,7 +1,7 @@
 import { until } from "../../../clock.ts";
 import { VedetteError } from "../../../errors.ts";
-import { connect, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
-import { parseInfo, replicationInfo } from "../../../redis/info.ts";
+import { connect, askInfo, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
+import { replicationInfo } from "../../../redis/info.ts";
 import { ConnectionPool } from "../../../redis/pool.ts";
 import type { ConfChange } from "../../../render/merge-conf.ts";
 import type { NewWay } from "../../../runtimes/runtime.ts";
@@ -100,7 +100,7 @@ async function followAnew(ctx: Context, nodes: readonly NodeId[]): Promise<void>
 
 async function roleOf(ctx: Context, id: NodeId): Promise<string | null> {
   return withNode(ctx, requireNode(ctx.topology, id), async (redis) => {
-    return replicationInfo(parseInfo(String(await redis.call("INFO", "replication")))).role;
+    return replicationInfo(await askInfo(redis, "replication")).role;
   });
 }
 
@@ -115,7 +115,7 @@ async function goTo(ctx: Context, id: NodeId, master: NodeId): Promise<void> {
       ["CONFIG", "REWRITE"],
     ]);
     const isLinked = async () => {
-      const told = replicationInfo(parseInfo(String(await redis.call("INFO", "replication"))));
+      const told = replicationInfo(await askInfo(redis, "replication"));
       return told.linkUp === true && told.masterPort === port;
     };
     if (await until(isLinked, { deadlineMs: LINK_DEADLINE_MS, everyMs: 5, clock: ctx.clock })) return;

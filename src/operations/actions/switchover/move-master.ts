@@ -5,7 +5,7 @@ import { masterName } from "../../../cluster/view.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError } from "../../../errors.ts";
 import { accessAt } from "../../../redis/access.ts";
-import { connect, type RedisConnection } from "../../../redis/client.ts";
+import { connect, askInfo, type RedisConnection } from "../../../redis/client.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, persistenceInfo, replicationInfo, serverInfo } from "../../../redis/info.ts";
 import { dialAt, findNode, type ClusterNode, type NodeId, type RedisNode } from "../../../topology/model.ts";
@@ -236,7 +236,7 @@ async function proxyRuns({ runtime }: Context): Promise<boolean> {
  * them, too), and whoever has come is sent away again and again: those that ask Sentinels find the new one at once.
  */
 async function untilProxyMoved(ctx: Context, line: RedisConnection): Promise<void> {
-  const { runId } = serverInfo(parseInfo(String(await line.call("INFO", "server"))));
+  const { runId } = serverInfo(await askInfo(line, "server"));
   await line.call("CLIENT", "PAUSE", String(HELD_MS), "WRITE");
   await line.call("CONFIG", "SET", "min-replicas-to-write", "0"); // what it was has been noted with the fence
   const moved = async () => {

@@ -1,7 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import { VedetteError } from "../../../errors.ts";
-import { parseInfo, replicationInfo, serverInfo, type Info } from "../../../redis/info.ts";
-import type { RedisConnection } from "../../../redis/client.ts";
+import { replicationInfo, serverInfo, type Info } from "../../../redis/info.ts";
+import { askInfo, type RedisConnection } from "../../../redis/client.ts";
 import type { RedisNode } from "../../../topology/model.ts";
 import { withNode, type Context } from "../../context.ts";
 import { parseAofManifest } from "./aof-manifest.ts";
@@ -48,7 +48,7 @@ export async function seeAof(ctx: Context, node: RedisNode, place: AofPlace): Pr
 }
 
 async function whereIs(redis: RedisConnection): Promise<Pick<AofSeen, "runId" | "version" | "position">> {
-  const info = parseInfo(String(await redis.call("INFO")));
+  const info = await askInfo(redis);
   const field = (section: string, name: string) => info.get(section)?.get(name) ?? null;
   const { replId } = replicationInfo(info);
   const offset = field("replication", "slave_read_repl_offset");

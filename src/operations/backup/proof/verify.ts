@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import prettyBytes from "pretty-bytes";
-import type { RedisConnection } from "../../../redis/client.ts";
-import { keyspaceInfo, memoryInfo, parseInfo } from "../../../redis/info.ts";
+import { askInfo, type RedisConnection } from "../../../redis/client.ts";
+import { keyspaceInfo, memoryInfo } from "../../../redis/info.ts";
 import { freeWords } from "../../../runtimes/free-memory.ts";
 import { freeMemory } from "../../inspect/free-memory.ts";
 import type { Context } from "../../context.ts";
@@ -57,7 +57,7 @@ async function compare(
   redis: RedisConnection,
   { expected, full }: VerifyRequest,
 ): Promise<Pick<Verification, "problems" | "keys" | "samples" | "digest"> & Omit<Verified, "verified">> {
-  const info = parseInfo(String(await redis.call("INFO")));
+  const info = await askInfo(redis);
   const keys = keyspaceInfo(info);
   const problems = [
     ...differences("keys", expected.keys, keys),

@@ -8,6 +8,7 @@ import { errorCode, VedetteError } from "../../../errors.ts";
 import { fileName, isFileName } from "./file-name.ts";
 import { openPlain, readPlain, seePlain } from "./plain-file.ts";
 import { MANIFEST_BYTES, type BackupStore, type StoredFile } from "./store.ts";
+import { DAY_MS } from "../../../topology/units.ts";
 
 const PRIVATE_FILE = 0o600;
 const PRIVATE_DIR = 0o700;
@@ -16,7 +17,6 @@ const SYNC_EVERY = 4 * 1024 * 1024;
 const TEMPORARY = ".tmp-";
 /** With what stands around it, it has to be a file's name: characters. */
 const LONGEST_OWNER = 180;
-const DAY_MS = 24 * 3_600_000;
 
 /**
  * Backups as files of a directory, which only their owner reads. Others may write there: nothing that they name or link to is read,

@@ -1,14 +1,5 @@
-import {
-  DeleteObjectCommand,
-  GetObjectCommand,
-  HeadObjectCommand,
-  ListMultipartUploadsCommand,
-  ListObjectsV2Command,
-  PutObjectCommand,
-  type ListMultipartUploadsCommandOutput,
-  type ListObjectsV2CommandOutput,
-} from "@aws-sdk/client-s3";
 import { Readable } from "node:stream";
+import { DeleteObjectCommand, GetObjectCommand, HeadObjectCommand, ListMultipartUploadsCommand, ListObjectsV2Command, PutObjectCommand, type ListMultipartUploadsCommandOutput, type ListObjectsV2CommandOutput } from "@aws-sdk/client-s3";
 import type { Clock } from "../../../../clock.ts";
 import { VedetteError } from "../../../../errors.ts";
 import { textWithin } from "../../../../runtimes/text-within.ts";
@@ -17,8 +8,8 @@ import { checksumOf, type Bucket } from "./bucket.ts";
 import { isMissing, isUnknownToServer } from "./failures.ts";
 import { abandon, begin, upload } from "./upload.ts";
 import { MANIFEST_BYTES, type BackupStore, type StoredFile } from "../store.ts";
+import { DAY_MS } from "../../../../topology/units.ts";
 
-const DAY_MS = 24 * 3_600_000;
 /**
  * Of what a list tells, so much is believed: a server that goes on for ever would fill our memory. An archive that grows every second
  * has 600,000 files a week.
