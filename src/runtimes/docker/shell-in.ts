@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import * as z from "zod";
 import { VedetteError } from "../../errors.ts";
-import type { Shell } from "../held-by-shell.ts";
+import type { Shell } from "../shell-data.ts";
 import { SERVER } from "./archive.ts";
 import type { Engine } from "./engine.ts";
 import { frames } from "./multiplexed.ts";

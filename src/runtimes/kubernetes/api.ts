@@ -4,7 +4,7 @@ import { request } from "node:https";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../../errors.ts";
-import type { Shell } from "../held-by-shell.ts";
+import type { Shell } from "../shell-data.ts";
 import type { Input } from "./exec.ts";
 
 /** What Kubernetes gives a container that may ask it: kubernetes.io/docs, "Accessing the Kubernetes API from a Pod". */

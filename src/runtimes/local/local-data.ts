@@ -1,14 +1,18 @@
 import type { Readable } from "node:stream";
-import { VedetteError } from "../../errors.ts";
+import { linkSync, readdirSync, renameSync, rmSync, statSync, statfsSync, constants } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { copyFile, link, mkdir, open, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { VedetteError, errorCode } from "../../errors.ts";
 import type { ClusterNode, NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import type { DataFile, DataRoom, HoldingWork, InstalledFile, NodeData } from "../node-data.ts";
-import { readText } from "../state/files.ts";
+import { readText, makeDir } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { dataRoom, deleteAside, keepAside, setAside } from "./set-aside.ts";
-import { fetchData, installData, takeBack } from "./data-files.ts";
 import { hold, holdAll, list, read, release } from "./held-files.ts";
 import { livingProcess } from "./process-table.ts";
 import { confFile } from "./start-env.ts";
+
+/** Says that what lay in the place of the old data is gone, so that a second attempt deletes none of what is back. */
+const RETURNING = ".returning";
 
 /** Data directories of this machine. */
 export class LocalData implements NodeData {
@@ -18,27 +22,72 @@ export class LocalData implements NodeData {
   ) {}
 
   async room(id: NodeId): Promise<DataRoom> {
-    return dataRoom(this.node(id));
+    const node = this.node(id);
+    makeDir(node.dataDir);
+    const { bavail, bsize } = statfsSync(node.dataDir);
+    const names = readdirSync(node.dataDir);
+    const own = names.filter((name) => !isAside(name));
+    return {
+      disk: String(statSync(node.dataDir).dev),
+      freeBytes: bavail * bsize,
+      bytes: own.reduce((sum, name) => sum + sizeOf(join(node.dataDir, name)), 0),
+      aside: names.filter((name) => isAside(name)).map((name) => join(node.dataDir, name)),
+    };
   }
 
   async setAside(id: NodeId, stamp: number): Promise<string> {
-    return setAside(this.stopped(id, "setting aside the data of"), stamp);
+    const node = this.stopped(id, "setting aside the data of");
+    const to = join(node.dataDir, `aside-${stamp}`);
+    makeDir(to);
+    for (const name of readdirSync(node.dataDir)) {
+      if (!isAside(name)) renameSync(join(node.dataDir, name), join(to, name));
+    }
+    return to;
   }
 
   async keepAside(id: NodeId, stamp: number): Promise<string | null> {
-    return keepAside(this.node(id), stamp);
+    const node = this.node(id);
+    if ((await this.room(id)).bytes === 0) return null;
+    const to = join(node.dataDir, `aside-${stamp}`);
+    for (const name of readdirSync(node.dataDir))
+      if (!isAside(name)) linkAll(join(node.dataDir, name), join(to, name));
+    return to;
   }
 
   async takeBack(id: NodeId, stamp: number, merge: boolean): Promise<void> {
-    await takeBack(this.stopped(id, "taking back the data of"), stamp, merge);
+    const node = this.stopped(id, "taking back the data of");
+    const from = join(node.dataDir, `aside-${stamp}`);
+    const back = await readdir(from).catch((error: unknown) => {
+      if (errorCode(error) === "ENOENT") return null;
+      throw error;
+    });
+    if (back === null) return;
+    if (!merge && !back.includes(RETURNING)) {
+      for (const name of await readdir(node.dataDir))
+        if (!isAside(name)) await rm(join(node.dataDir, name), { recursive: true });
+      await writeFile(join(from, RETURNING), "");
+    }
+    for (const name of back.filter((each) => each !== RETURNING))
+      await rename(join(from, name), join(node.dataDir, name));
+    await rm(from, { recursive: true });
+    await settle(node.dataDir);
   }
 
   async deleteAside(id: NodeId): Promise<void> {
-    deleteAside(this.node(id));
+    for (const path of (await this.room(id)).aside) {
+      if (isAside(basename(path))) rmSync(path, { recursive: true, force: true });
+    }
   }
 
+  /** A server replaces such a file by renaming, and never changes it: another name for it is enough, and costs neither time nor room. */
   async fetch(id: NodeId, name: string, to: string): Promise<void> {
-    await fetchData(this.node(id), name, to);
+    const from = join(this.node(id).dataDir, name);
+    try {
+      await link(from, to);
+    } catch (error) {
+      if (errorCode(error) === "ENOENT") throw error;
+      await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+    }
   }
 
   async list(id: NodeId, dir: string): Promise<DataFile[]> {
@@ -66,7 +115,19 @@ export class LocalData implements NodeData {
   }
 
   async install(id: NodeId, files: readonly InstalledFile[]): Promise<void> {
-    await installData(this.stopped(id, "putting data into"), files);
+    const node = this.stopped(id, "putting data into");
+    await mkdir(node.dataDir, { recursive: true, mode: 0o700 });
+    const there = (await readdir(node.dataDir)).filter((name) => !isAside(name));
+    if (there.length > 0)
+      throw new VedetteError(`putting data into ${node.dataDir}: it holds ${there.join(", ")}`);
+    for (const { path, content } of files) {
+      const to = join(node.dataDir, path);
+      await mkdir(dirname(to), { recursive: true, mode: 0o700 });
+      if ("text" in content) await writeFile(to, content.text, { mode: 0o600, flag: "wx" });
+      else await copyFile(content.from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+      await settle(to);
+    }
+    await settle(node.dataDir);
   }
 
   private stopped(id: NodeId, doing: string): RedisNode {
@@ -79,5 +140,38 @@ export class LocalData implements NodeData {
     const node = this.topology.redis.nodes.find((each) => each.id === id);
     if (node === undefined) throw new VedetteError(`looking for the data of ${id}: it is no Redis node`);
     return node;
+  }
+}
+
+/** Data that was set aside lies below the data directory itself: it may be a mount, and a rename stays within one. */
+function isAside(name: string): boolean {
+  return /^aside-\d+$/.test(name);
+}
+
+function linkAll(from: string, to: string): void {
+  const stat = statSync(from, { throwIfNoEntry: false });
+  if (stat === undefined) return; // a running server renames and deletes its files
+  makeDir(dirname(to));
+  if (stat.isDirectory()) for (const name of readdirSync(from)) linkAll(join(from, name), join(to, name));
+  else linkSync(from, to);
+}
+
+function sizeOf(path: string): number {
+  try {
+    const stat = statSync(path);
+    if (!stat.isDirectory()) return stat.size;
+    return readdirSync(path).reduce((sum, name) => sum + sizeOf(join(path, name)), 0);
+  } catch (error) {
+    if (errorCode(error) === "ENOENT") return 0; // a running server renames and deletes its files
+    throw error;
+  }
+}
+
+async function settle(path: string): Promise<void> {
+  const file = await open(path, "r");
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
   }
 }
