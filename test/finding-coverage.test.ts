@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { DOCTOR_CODES } from "../src/cluster/doctor/codes.ts";
+import { DOCTOR_CODES } from "../src/cluster/doctor/diagnosis.ts";
 import { FINDING_CODES } from "../src/cluster/finding.ts";
 
 /** Findings that no test makes on a real cluster, with the reason. What they say is in findings.test.ts of the cluster. */

@@ -1,5 +1,4 @@
-import type { CommandSpec } from "./command.ts";
-import { DRY_RUN, JSON_OPTION } from "./common-options.ts";
+import { DRY_RUN, JSON_OPTION, type CommandSpec } from "./command.ts";
 
 const TO = ["--to <place>", "another place than the topology's: a directory, or s3://bucket/folder"] as const;
 const IDENTITY = ["--identity <file>", "age identities, to open an encrypted backup"] as const;

@@ -1,6 +1,5 @@
 import { BACKUPS } from "./backup-commands.ts";
-import type { CommandSpec } from "./command.ts";
-import { DRY_RUN, JSON_OPTION } from "./common-options.ts";
+import { DRY_RUN, JSON_OPTION, type CommandSpec } from "./command.ts";
 import { SECURITY } from "./security-commands.ts";
 import { TESTING } from "./testing-commands.ts";
 import { WATCHING } from "./watching-commands.ts";

@@ -24,8 +24,7 @@ export class ProgressLine {
   show({ phase, done, total, unit }: Amount): void {
     if (phase !== this.phase) this.begin(phase);
     if (!this.io.interactive || total === 0) return;
-    const amount = (value: number) =>
-      unit === "bytes" ? showBytes(value) : `${value} keys`;
+    const amount = (value: number) => (unit === "bytes" ? showBytes(value) : `${value} keys`);
     const rate = amount(Math.round((done * 1000) / Math.max(1, performance.now() - this.since)));
     const told = { phase, rate };
     if (this.bar === null) {

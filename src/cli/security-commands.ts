@@ -1,5 +1,4 @@
-import type { CommandSpec } from "./command.ts";
-import { DRY_RUN, JSON_OPTION } from "./common-options.ts";
+import { DRY_RUN, JSON_OPTION, type CommandSpec } from "./command.ts";
 
 /** Commands about who may come in. */
 export const SECURITY: readonly CommandSpec[] = [

@@ -1,4 +1,4 @@
-import { acting } from "../cluster/acting.ts";
+import { acting } from "../cluster/view.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ScheduledSeen } from "../cluster/upkeep-seen.ts";
 import { explain } from "../errors.ts";

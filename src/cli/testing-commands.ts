@@ -1,5 +1,4 @@
-import type { CommandSpec } from "./command.ts";
-import { JSON_OPTION } from "./common-options.ts";
+import { JSON_OPTION, type CommandSpec } from "./command.ts";
 
 /** Commands that prove what the cluster promises. */
 export const TESTING: readonly CommandSpec[] = [

@@ -1,5 +1,4 @@
-import type { CommandSpec } from "./command.ts";
-import { JSON_OPTION } from "./common-options.ts";
+import { JSON_OPTION, type CommandSpec } from "./command.ts";
 
 /** The commands that look and change nothing. */
 export const WATCHING: readonly CommandSpec[] = [

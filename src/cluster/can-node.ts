@@ -11,8 +11,7 @@ import {
   writable,
   type Condition,
 } from "./conditions.ts";
-import type { Refusal } from "./refusal.ts";
-import { listed, type View } from "./view.ts";
+import { listed, type Refusal, type View } from "./view.ts";
 
 /** Stopping what is stopped already is no harm; stopping what the cluster stands on is. */
 export function stopNode(id: NodeId): Condition[] {

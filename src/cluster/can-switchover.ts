@@ -17,8 +17,7 @@ import {
 } from "./conditions.ts";
 import { cutShort, isGuest } from "./guest.ts";
 import { overrule } from "./judge/foreign-replicas.ts";
-import type { Refusal } from "./refusal.ts";
-import type { View } from "./view.ts";
+import type { Refusal, View } from "./view.ts";
 
 /** A planned move has time: it waits for a cluster that would take it without a doubt. */
 export function switchover(wish: { to: NodeId | null; lastMoveAt: number | null }): Condition[] {

@@ -22,9 +22,8 @@ import {
   writable,
   type Condition,
 } from "./conditions.ts";
-import type { Refusal } from "./refusal.ts";
+import { viewOf, type Refusal, type View } from "./view.ts";
 import type { Snapshot } from "./snapshot.ts";
-import { viewOf, type View } from "./view.ts";
 
 export type Intent =
   | { operation: "testFailover" }

@@ -1,8 +1,7 @@
 import type { NodeId, RedisNode } from "../topology/model.ts";
 import { isOlder } from "./build.ts";
-import type { Refusal } from "./refusal.ts";
+import { configured, listed, nameAt, sameNode, type Refusal, type View } from "./view.ts";
 import type { RedisSeen, SentinelSeen } from "./snapshot.ts";
-import { configured, listed, nameAt, sameNode, type View } from "./view.ts";
 
 /** More than this would have to be caught up while writes are paused: bytes. */
 export const MAX_BEHIND_BYTES = 10_000_000;

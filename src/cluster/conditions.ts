@@ -4,11 +4,10 @@ import { pauseSentence } from "./pause.ts";
 import { judgeElsewhere } from "./judge/foreign.ts";
 import { forbid, judgeForeignReplicas } from "./judge/foreign-replicas.ts";
 import { judgeRestore } from "./judge/restore.ts";
-import type { Refusal } from "./refusal.ts";
+import { listed, type Refusal, type View } from "./view.ts";
 import type { RedisSeen, SentinelSeen } from "./snapshot.ts";
 import { rivals } from "./stale.ts";
 import { isFull } from "./trouble.ts";
-import { listed, type View } from "./view.ts";
 
 /** One thing that an operation needs: null when it is so. */
 export type Condition = (view: View) => Refusal | null;

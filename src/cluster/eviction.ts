@@ -9,8 +9,7 @@ type MemorySeen = Pick<RedisSeen, "memoryBytes" | "maxMemoryBytes" | "evictionPo
  * bytes. A lower `maxmemory` is not refused by Redis, and deletes until it is met.
  */
 export function newlyEvicted(node: RedisNode, seen: MemorySeen): number {
-  const said = (name: string, usual: string) =>
-    settingOf(node, name) ?? usual;
+  const said = (name: string, usual: string) => settingOf(node, name) ?? usual;
   const used = seen.memoryBytes ?? 0;
   const now = surplus(used, seen.maxMemoryBytes ?? 0, seen.evictionPolicy);
   const then = surplus(used, parseSize(said("maxmemory", "0")) ?? 0, said("maxmemory-policy", NEVER));

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
 import { parseTopology } from "../topology/load.ts";
-import { DOCTOR_CODES } from "./doctor/codes.ts";
+import { DOCTOR_CODES } from "./doctor/diagnosis.ts";
 import { FINDING_CODES, type Finding } from "./finding.ts";
 import { findings } from "./findings.ts";
 

@@ -1,6 +1,6 @@
 import type { Topology } from "../topology/model.ts";
 import { FINDING_CODES, type Finding, type FindingCode, type Severity } from "./finding.ts";
-import { judgeAccess, judgeScripts, judgeShut } from "./judge/access.ts";
+import { judgeAccess, judgeScripts, judgeShut, judgeOldWay } from "./judge/access.ts";
 import { judgeCluster } from "./judge/advice.ts";
 import { judgeBackups } from "./judge/backups.ts";
 import { judgeCertificates, judgeExpired } from "./judge/certificates.ts";
@@ -14,7 +14,6 @@ import { judgeCrowds } from "./judge/full.ts";
 import { judgeLostWrites } from "./judge/lost-writes.ts";
 import { judgeMaster } from "./judge/master.ts";
 import { judgeNodes } from "./judge/nodes.ts";
-import { judgeOldWay } from "./judge/old-way.ts";
 import { judgeRestore } from "./judge/restore.ts";
 import { judgeRotation } from "./judge/rotation.ts";
 import { judgeSentinels } from "./judge/sentinels.ts";

@@ -1,4 +1,4 @@
-import type { Refusal } from "./refusal.ts";
+import type { Refusal } from "./view.ts";
 import type { Address } from "./snapshot.ts";
 import type { GuestSeen } from "./upkeep-seen.ts";
 

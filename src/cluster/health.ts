@@ -133,9 +133,7 @@ function persistence({ snapshot }: View): Subject {
 function memory({ master }: View): Subject {
   const common = { check: "memory", kind: "memory" } as const;
   if (master === null || master.memoryBytes === null) return { ...common, seen: "not known", well: false };
-  const limit = master.maxMemoryBytes
-    ? ` of ${showBytes(master.maxMemoryBytes)}`
-    : ", no limit";
+  const limit = master.maxMemoryBytes ? ` of ${showBytes(master.maxMemoryBytes)}` : ", no limit";
   return {
     ...common,
     seen: `the master uses ${showBytes(master.memoryBytes)}${limit}`,

@@ -1,6 +1,6 @@
 import { nodeAt, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
 import { foreignNodes, foreignSentence } from "./foreign.ts";
-import type { Address, RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
+import type { Address, RedisSeen, SentinelSeen, Snapshot, OperationSeen } from "./snapshot.ts";
 
 /** A snapshot with the few facts that many judgements start from. */
 export interface View {
@@ -64,4 +64,27 @@ export function sameNode(topology: Topology, one: Address, other: Address): bool
 export function listed(names: readonly string[]): string {
   const last = names.at(-1) ?? "";
   return names.length < 2 ? last : `${names.slice(0, -1).join(", ")} and ${last}`;
+}
+
+/** The operation that changes the cluster now, if any: one that only waits leaves repairs to the steward. */
+export function acting(operation: OperationSeen | null): OperationSeen | null {
+  return operation?.waits === true ? null : operation;
+}
+
+/** Why an operation is not allowed now, and what to do first. */
+export interface Refusal {
+  reason: string;
+  next: string;
+}
+
+/**
+ * Whether each node is meant to be up, or was stopped on request. Null where nobody knows: a steward in a container of its own
+ * reads no wishes, and a cluster that was stopped as a whole has no steward.
+ */
+export function wishes({
+  nodes,
+  sentinels,
+}: Pick<Snapshot, "nodes" | "sentinels">): Map<NodeId, boolean> | null {
+  const all = [...nodes, ...sentinels];
+  return all.some(({ wanted }) => wanted) ? new Map(all.map(({ node, wanted }) => [node, wanted])) : null;
 }

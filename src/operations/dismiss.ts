@@ -1,4 +1,4 @@
-import { DOCTOR_CODES } from "../cluster/doctor/codes.ts";
+import { DOCTOR_CODES } from "../cluster/doctor/diagnosis.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
 import type { Dismissed } from "../cluster/upkeep-seen.ts";
 import { findings } from "../cluster/findings.ts";

@@ -1,11 +1,10 @@
 import { until } from "../clock.ts";
 import { can, type Intent } from "../cluster/can.ts";
 import { ours } from "../cluster/conditions.ts";
-import type { Refusal } from "../cluster/refusal.ts";
+import { takesWrites, viewOf, type Refusal } from "../cluster/view.ts";
 import { foreignCure, foreignNodes, foreignSentence } from "../cluster/foreign.ts";
 import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { NOT_YET } from "../cluster/trouble.ts";
-import { takesWrites, viewOf } from "../cluster/view.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
 import { VedetteError } from "../errors.ts";

@@ -1,6 +1,24 @@
-import { containerName, memoryFor, volumeName, type DockerSettings, type Engine } from "../topology/docker.ts";
-import { INSIDE_CONFIG, INSIDE_NODE, INSIDE_TLS, PLACES_INSIDE, TLS_INSIDE } from "../topology/container-view.ts";
-import { isBridged, maxMemoryOf, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
+import {
+  containerName,
+  memoryFor,
+  volumeName,
+  type DockerSettings,
+  type Engine,
+} from "../topology/docker.ts";
+import {
+  INSIDE_CONFIG,
+  INSIDE_NODE,
+  INSIDE_TLS,
+  PLACES_INSIDE,
+  TLS_INSIDE,
+} from "../topology/container-view.ts";
+import {
+  isBridged,
+  maxMemoryOf,
+  type ClusterNode,
+  type RedisNode,
+  type Topology,
+} from "../topology/model.ts";
 import { bindAddress, isWildcard } from "../topology/names.ts";
 import { addressOf } from "../topology/subnet.ts";
 import { formatSize } from "../topology/units.ts";

@@ -77,8 +77,7 @@ export function livedEpoch(started: string | null, follows: Address | null): num
  * data (trap T1).
  */
 function dataFiles(node: RedisNode): string[] {
-  const value = (name: string, fallback: string) =>
-    settingOf(node, name) ?? fallback;
+  const value = (name: string, fallback: string) => settingOf(node, name) ?? fallback;
   if (!node.appendOnly) return [value("dbfilename", "dump.rdb")];
   return [value("appendfilename", "appendonly.aof"), value("appenddirname", "appendonlydir")];
 }

@@ -1,8 +1,7 @@
 import type { ConfChange } from "../render/merge-conf.ts";
 import type { NodeId } from "../topology/model.ts";
 import { NO_COMPANIONS } from "./companion-host.ts";
-import type { PlaceFacts } from "./place-facts.ts";
-import type { OwnedResource } from "./runtime.ts";
+import type { PlaceFacts, OwnedResource } from "./runtime.ts";
 import { ControlPlane } from "./state/control-plane.ts";
 
 /**

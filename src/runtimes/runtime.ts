@@ -2,15 +2,14 @@ import type { OperationKind, StewardSeen } from "../cluster/snapshot.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import type { ClusterNode, NodeId, Topology } from "../topology/model.ts";
 import type { User } from "../topology/users.ts";
-import type { CertificateSeen } from "./certificate-seen.ts";
 import type { ClusterStore, Lease, LeaseWait } from "./cluster-store.ts";
 import type { CompanionHost } from "./companion-host.ts";
 import type { NodeData } from "./node-data.ts";
 import type { NodeHost } from "./node-host.ts";
 import type { OwnOrigin } from "./origin.ts";
-import type { PlaceFacts } from "./place-facts.ts";
 import type { Stage } from "./stage.ts";
 import type { InForce } from "./way-in.ts";
+import type { CertificateFacts } from "../certificates/pem.ts";
 
 /** Something that `clean` deletes. */
 export interface OwnedResource {
@@ -166,4 +165,26 @@ export interface Runtime extends NodeHost {
   place(): Promise<PlaceFacts>;
   /** The log files of a node, oldest first. */
   logFiles(node: NodeId): Promise<string[]>;
+}
+
+/** Whose certificate it is: a node's, `client` (Vedette's own, and redis-cli's), or the `authority`'s. */
+export interface CertificateSeen extends CertificateFacts {
+  who: string;
+  /** Absolute. */
+  file: string;
+}
+
+/** What nodes and companions run with. Values for JSON, for people: their form may differ between versions of Docker. */
+export interface PlaceFacts {
+  programs: ProgramFact[];
+  /** Null where nodes are plain processes. */
+  docker: { engine: Record<string, unknown>; containers: Record<string, unknown>[] } | null;
+}
+
+export interface ProgramFact {
+  name: string;
+  /** Absolute; null when it is not there. */
+  path: string | null;
+  /** The line in which it tells its version; null when it tells none. */
+  version: string | null;
 }

@@ -1,5 +1,5 @@
 import { until } from "../clock.ts";
-import { acting } from "../cluster/acting.ts";
+import { acting } from "../cluster/view.ts";
 import type { NodeProcess, OperationSeen, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import type { Candidate } from "../runtimes/history.ts";

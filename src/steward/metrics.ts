@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Finding } from "../cluster/finding.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { wishes } from "../cluster/wishes.ts";
+import { wishes } from "../cluster/view.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { NewestBackup } from "../operations/backup/kept/newest-backup.ts";
 import type { NodeId } from "../topology/model.ts";

@@ -2,7 +2,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import type { OldWaySeen } from "../cluster/upkeep-seen.ts";
 import type { Context } from "../operations/context.ts";
 import { Doors } from "../operations/doors.ts";
-import { clientsOfOldUsers } from "../operations/security/old-clients.ts";
+import { clientsOfOldUsers } from "../operations/security/users-left.ts";
 import { OLD_CLIENTS, translates } from "../runtimes/old-way.ts";
 
 /** Who comes under an old name is asked for so often: ms. */

@@ -1,5 +1,5 @@
 import { WHENEVER_MS } from "../clock.ts";
-import { acting } from "../cluster/acting.ts";
+import { acting } from "../cluster/view.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";

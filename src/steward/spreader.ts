@@ -1,4 +1,4 @@
-import { acting } from "../cluster/acting.ts";
+import { acting } from "../cluster/view.ts";
 import { pauseInForce, pauseSentence } from "../cluster/pause.ts";
 import { until } from "../clock.ts";
 import type { OperationSeen, Snapshot } from "../cluster/snapshot.ts";

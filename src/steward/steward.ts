@@ -1,4 +1,4 @@
-import { acting } from "../cluster/acting.ts";
+import { acting } from "../cluster/view.ts";
 import { unsettled } from "../cluster/settled.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";

@@ -1,4 +1,4 @@
-import { acting } from "../cluster/acting.ts";
+import { acting } from "../cluster/view.ts";
 import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";

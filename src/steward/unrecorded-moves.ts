@@ -1,5 +1,5 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { wishes } from "../cluster/wishes.ts";
+import { wishes } from "../cluster/view.ts";
 import { SWITCHOVER } from "../operations/actions/switchover/switchover-record.ts";
 import type { ClusterStore } from "../runtimes/cluster-store.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";

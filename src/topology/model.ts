@@ -6,7 +6,6 @@ import type { Durability } from "./durability.ts";
 import type { KubernetesSettings } from "./kubernetes.ts";
 import type { Monitoring } from "./monitoring.ts";
 import type { Problem } from "./problems.ts";
-import { majorityOf } from "./quorum.ts";
 import type { ProxySettings } from "./proxy.ts";
 import type { SecuritySettings } from "./security.ts";
 import type { Settings } from "./settings.ts";
@@ -221,4 +220,9 @@ export function majority(topology: Topology): number {
 /** With which clients of the proxy may come; null for plain text alone. */
 export function proxyTls({ security, proxiesBothWays }: Topology): SecuritySettings["tls"] {
   return security.tls ?? proxiesBothWays ?? null;
+}
+
+/** More than half of `count` voters. */
+export function majorityOf(count: number): number {
+  return Math.floor(count / 2) + 1;
 }

@@ -6,8 +6,23 @@ import { durabilityDirectives } from "./durability.ts";
 import { fastTiming, startDownAfterMs } from "./failover-profiles.ts";
 import { fileLayer, type Sources } from "./file-layer.ts";
 import type { ReadFile } from "./included.ts";
-import { merge, ownLayer, toDirectives, toSentinelDirectives, type Layer } from "./layers.ts";
-import type { RedisNode, ResolvedTopology, RuntimeKind, SentinelNode, Topology } from "./model.ts";
+import {
+  merge,
+  ownLayer,
+  toDirectives,
+  toSentinelDirectives,
+  isHidden,
+  neverPromote,
+  type Layer,
+} from "./layers.ts";
+import {
+  majorityOf,
+  type RedisNode,
+  type ResolvedTopology,
+  type RuntimeKind,
+  type SentinelNode,
+  type Topology,
+} from "./model.ts";
 import {
   REDIS,
   SENTINEL,
@@ -26,13 +41,11 @@ import {
   redisIds,
   sentinelIds,
 } from "./names.ts";
-import { isHidden, neverPromote } from "./hidden.ts";
 import { limitReplies } from "./reply-limit.ts";
 import { ValuesWithOrigin } from "./values-with-origin.ts";
 import { announceEverywhere, checkNodeNames, resolveHostNames } from "./peers.ts";
 import type { Problem, Problems } from "./problems.ts";
 import { PROFILE_DIRECTIVES, profileConflicts, SIZE_DIRECTIVES, type Profile } from "./profiles.ts";
-import { defaultQuorum } from "./quorum.ts";
 import { checkRules } from "./rules.ts";
 import type { RawTopology } from "./schema.ts";
 import { keptIn } from "./security.ts";
@@ -226,7 +239,7 @@ class Resolver {
       this.#values.origins.set("sentinel.quorum", { from: "derived", why: `a majority of ${count}` });
     return {
       nodes: nonEmpty(nodes),
-      quorum: quorum ?? defaultQuorum(count),
+      quorum: quorum ?? majorityOf(count),
       startDownAfterMs: startDownAfterMs(timing.downAfterMs),
       ...timing,
     };

@@ -10,7 +10,7 @@ import { houseOf } from "../console-house.ts";
 import type { Io } from "../io.ts";
 import { openAnyway } from "../open.ts";
 import { openInBrowser } from "../open-in-browser.ts";
-import { untilInterrupted } from "../until-interrupted.ts";
+import { untilInterrupted } from "../interrupt.ts";
 
 /** Where there is none beside the cluster. */
 const HERE: ConsoleSettings = { bind: "127.0.0.1", port: 6500 };

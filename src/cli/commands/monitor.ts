@@ -9,7 +9,7 @@ import { noteForeign } from "../foreign-note.ts";
 import { openAnyway } from "../open.ts";
 import { commandJson, slowJson, slowPrinter } from "../print/slow.ts";
 import { rawMonitor } from "../raw-monitor.ts";
-import { untilInterrupted } from "../until-interrupted.ts";
+import { untilInterrupted } from "../interrupt.ts";
 
 export async function run({ io, args, options }: Invocation): Promise<number> {
   const ctx = openAnyway(io, options);

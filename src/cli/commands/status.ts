@@ -10,7 +10,7 @@ import { json, type Io } from "../io.ts";
 import { openAtEachLook } from "../open.ts";
 import { CLEAR_SCREEN } from "../print/colours.ts";
 import { printStatus } from "../print/status.ts";
-import { untilInterrupted } from "../until-interrupted.ts";
+import { untilInterrupted } from "../interrupt.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
   const again = openAtEachLook(io, options);

@@ -6,7 +6,7 @@ import { remove, replacePods, scaleDown } from "../../runtimes/kubernetes/deploy
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
 import { agreed, json, type Io } from "../io.ts";
 import { openInBrowser } from "../open-in-browser.ts";
-import { untilInterrupted } from "../until-interrupted.ts";
+import { untilInterrupted } from "../interrupt.ts";
 import { inPod, inPodOf, notThere, podOf, saidInPod, type FromOutside } from "./in-pod.ts";
 import { inPodWithFiles } from "./named-files.ts";
 import { up, upgrade, WHOLE_WITHIN } from "./up.ts";

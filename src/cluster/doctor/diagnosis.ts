@@ -1,6 +1,5 @@
 import type { NodeId } from "../../topology/model.ts";
 import type { Finding, FindingCode } from "../finding.ts";
-import type { DoctorCode } from "./codes.ts";
 
 /** What `doctor --fix` does by itself: steps that lose nothing, and that can be taken back. */
 export type Remedy =
@@ -19,3 +18,46 @@ export interface Diagnosis extends Omit<Finding, "code"> {
   evidence: Record<string, number | string>;
   remedy: Remedy | null;
 }
+
+/** What only `doctor` sees, worst subjects first. As with other findings the codes are a contract. */
+export const DOCTOR_CODES = [
+  "PLAIN_TEXT_OPEN",
+  "FILES_GONE",
+  "SYNC_LOOP",
+  "MASTER_LOGIN_WRONG",
+  "PASSWORD_NOT_IN_FORCE",
+  "USERS_DIFFER",
+  "CONFIG_UNSAVED",
+  "DISK_SPACE",
+  "ADDRESS_UNREACHABLE",
+  "PROXY_LEADS_NOWHERE",
+  "SENTINEL_SETTING",
+  "MASTER_PRIORITY_ZERO",
+  "SETTING_DRIFT",
+  "WRITES_AT_REPLICA",
+  "BACKLOG_SMALL",
+  "MEMORY_OVERCOMMITTED",
+  "FRAGMENTED",
+  "EVICTING",
+  "CLIENTS_ENDED",
+  "CONNECTION_CHURN",
+  "SLOW_COMMANDS",
+  "BIG_KEYS",
+  "LOGINS_REFUSED",
+  "DISK_SLOW",
+  "CLOCK_SKEW",
+  "FILE_LIMIT",
+  "HEALTH_CHECK_BLIND",
+  "UPGRADE_DUE",
+  "SERVICE_BROKEN",
+  "BACKUP_IN_FUTURE",
+  "BACKUP_UNVERIFIED",
+  "BACKUP_OLD",
+  "NO_BACKUP",
+  "NO_WRITE_FENCE",
+  "OVERCOMMIT_OFF",
+  "HUGE_PAGES",
+  "SOMAXCONN_LOW",
+] as const;
+
+export type DoctorCode = (typeof DOCTOR_CODES)[number];

@@ -2,10 +2,11 @@ import { until, WHENEVER_MS } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { persistenceInfo, type PersistenceInfo } from "../../redis/info.ts";
-import type { NodeId } from "../../topology/model.ts";
+import { findNode, type NodeId } from "../../topology/model.ts";
 import { asItRuns } from "../as-it-runs.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { tellProgress } from "./wait-teller.ts";
+import { RedisError } from "../../redis/redis-error.ts";
 
 /** For how long an append-only file that is written anew may show no progress: ms. */
 const APPEND_PATIENCE_MS = 120_000;
@@ -101,4 +102,23 @@ function isWhole(info: PersistenceInfo): boolean {
 
 async function persistenceOf(redis: RedisConnection): Promise<PersistenceInfo> {
   return persistenceInfo(await askInfo(redis, "persistence"));
+}
+
+/**
+ * Ends a script that keeps a server from hearing a request to end. False when that cannot be: it has written, and half of it
+ * would stay (scriptKill answers UNKILLABLE), so that only the end of the server ends it.
+ */
+export async function endScript(ctx: Context, id: NodeId): Promise<boolean> {
+  if (findNode(ctx.topology, id)?.kind !== "redis") return true;
+  const running = await asItRuns(ctx);
+  try {
+    return await withNode(running, requireNode(running.topology, id), async (redis) => {
+      const [answer] = await redis.callAll([["PING"]]);
+      if (!(answer instanceof RedisError) || answer.reply !== "BUSY") return true;
+      const [ended] = await redis.callAll([["SCRIPT", "KILL"]]);
+      return !(ended instanceof RedisError && ended.reply === "UNKILLABLE");
+    });
+  } catch {
+    return true; // it does not answer at all: stopping it tells what becomes of it
+  }
 }

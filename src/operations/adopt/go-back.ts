@@ -136,9 +136,7 @@ async function giveBack(ctx: Context, { master }: Snapshot, guest: Guest): Promi
 }
 
 async function hasAll(redis: RedisConnection, offset: number): Promise<boolean> {
-  const { replicaOffset, linkUp } = replicationInfo(
-    await askInfo(redis, "replication"),
-  );
+  const { replicaOffset, linkUp } = replicationInfo(await askInfo(redis, "replication"));
   return linkUp === true && (replicaOffset ?? 0) >= offset;
 }
 

@@ -1,4 +1,4 @@
-import type { Refusal } from "../../cluster/refusal.ts";
+import type { Refusal } from "../../cluster/view.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { isBridged, nodeAt, type Topology } from "../../topology/model.ts";
 import { isLoopback } from "../../topology/names.ts";

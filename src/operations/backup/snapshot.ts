@@ -1,7 +1,14 @@
 import { until } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
-import { keyspaceInfo, memoryInfo, parseInfo, replicationInfo, serverInfo, type Info } from "../../redis/info.ts";
+import {
+  keyspaceInfo,
+  memoryInfo,
+  parseInfo,
+  replicationInfo,
+  serverInfo,
+  type Info,
+} from "../../redis/info.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { randomKeys, readSample, sampleCommand } from "./proof/digest.ts";

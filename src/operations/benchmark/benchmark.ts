@@ -4,7 +4,17 @@ import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { assertCan, namedMaster } from "../preconditions.ts";
 import { cleanKeys, seedKeys } from "./bench-keys.ts";
-import { commandOf, estimateBytes, keyspace, parseCsv, trafficBytes, BENCH_PREFIX, type BenchFigures, type BenchSettings, type BenchTest } from "./benchmark-plan.ts";
+import {
+  commandOf,
+  estimateBytes,
+  keyspace,
+  parseCsv,
+  trafficBytes,
+  BENCH_PREFIX,
+  type BenchFigures,
+  type BenchSettings,
+  type BenchTest,
+} from "./benchmark-plan.ts";
 import { withNode, type Context } from "../context.ts";
 import { look, requireMaster } from "../look.ts";
 import { assertRoom } from "../inspect/memory-headroom.ts";

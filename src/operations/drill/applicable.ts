@@ -1,5 +1,6 @@
-import { isBridged, majority, type Topology } from "../../topology/model.ts";
-import type { Need, Scenario } from "./scenario.ts";
+import { isBridged, majority, type Topology, type NodeId } from "../../topology/model.ts";
+import type { Need, Scenario, Target } from "./scenario.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
 
 /** Facts about the place that a topology does not tell. */
 export interface Place {
@@ -55,4 +56,24 @@ const MISSING: Record<Need, (topology: Topology, place: Place) => string | null>
 /** How many Sentinels must answer for a failover. */
 export function votes(topology: Topology): number {
   return Math.max(majority(topology), topology.sentinel.quorum);
+}
+
+/** Which node plays which part in one run. */
+export type Targets = Record<Target, NodeId[]>;
+
+/** Deals the parts out; another run of the same scenario takes other nodes in turn. */
+export function assignTargets(topology: Topology, snapshot: Snapshot, master: NodeId, run: number): Targets {
+  const sentinels = topology.sentinel.nodes.map((node) => node.id);
+  const replicas = snapshot.nodes
+    .filter((node) => node.node !== master && node.role === "replica")
+    .map((node) => node.node);
+  const first = <T>(all: T[]) => all.slice(run % Math.max(1, all.length)).slice(0, 1);
+  const doomed = sentinels.length - votes(topology) + 1;
+  return {
+    master: [master],
+    replica: first(replicas),
+    sentinel: first(sentinels),
+    quorum: sentinels.slice(0, doomed),
+    everything: [...sentinels, ...topology.redis.nodes.map((node) => node.id)],
+  };
 }

@@ -5,7 +5,7 @@ import type { Lease } from "../../runtimes/cluster-store.ts";
 import { findNode, type ClusterNode, type NodeId, type RedisNode } from "../../topology/model.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { beforeSwitchover, switchoverLeased } from "../switchover.ts";
-import type { Targets } from "./targets.ts";
+import type { Targets } from "./applicable.ts";
 import { Disaster } from "./disaster.ts";
 import { Partition } from "./partition.ts";
 import { FullDisk } from "./full-disk.ts";

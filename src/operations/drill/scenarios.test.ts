@@ -1,8 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
 import { seedCluster, cluster } from "../../../test/kit/cluster.ts";
-import { notApplicable } from "./applicable.ts";
-import { assignTargets } from "./targets.ts";
+import { notApplicable, assignTargets } from "./applicable.ts";
 import { peers } from "./partition.ts";
 import { findScenario, SCENARIOS } from "./scenarios.ts";
 import { spanMs, type ScenarioId } from "./scenario.ts";

@@ -3,8 +3,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { writeCommands } from "../../render/write-commands.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
-import { figuresOf } from "./figures.ts";
-import { clientsIn } from "./replies.ts";
+import { figuresOf, clientsIn } from "./replies.ts";
 import { HOUR_MS } from "../../topology/units.ts";
 
 /** Who writes to a replica: it keeps a connection to an old master, or asks nobody who is master. */
@@ -49,7 +48,6 @@ const COUNTERS: Question[] = [
   ["INFO", "stats"],
   ["INFO", "errorstats"],
 ];
-
 
 /** Looks again and again at what nodes refuse, which they count. */
 export class RefusalWatch {

@@ -6,9 +6,8 @@ import { dial, type NodeId, type RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import { bigKeys } from "./big-keys.ts";
 import { astrayIn } from "./clients.ts";
-import { figuresOf } from "./figures.ts";
+import { figuresOf, bufferedReplicas, refusalsOf, settingsOf, slowOf, usersOf } from "./replies.ts";
 import { fileLimit } from "./host.ts";
-import { bufferedReplicas, refusalsOf, settingsOf, slowOf, usersOf } from "./replies.ts";
 import { tailOf } from "./tail.ts";
 
 /** For everything that one node is asked: ms. */

@@ -5,6 +5,7 @@ import { parseSlowlog } from "../../redis/slow.ts";
 import { isPassword } from "../../topology/owned-directives.ts";
 import { USERS, userName } from "../../topology/users.ts";
 import type { Context } from "../context.ts";
+import { parseInfo } from "../../redis/info.ts";
 
 /** `CONFIG GET *` without its secrets, and whether the login at a master is right. */
 export function settingsOf(
@@ -118,4 +119,16 @@ export function pairs(reply: unknown): Map<string, string> {
   if (!Array.isArray(reply)) return found;
   for (let at = 0; at + 1 < reply.length; at += 2) found.set(String(reply[at]), String(reply[at + 1]));
   return found;
+}
+
+/** All fields of an INFO reply that are numbers, by name; of an `errorstat_X` its count. */
+export function figuresOf(text: string): Record<string, number> {
+  const figures: Record<string, number> = {};
+  for (const fields of parseInfo(text).values()) {
+    for (const [name, value] of fields) {
+      const plain = name.startsWith("errorstat_") ? value.replace(/^count=/, "") : value;
+      if (/^-?\d+(\.\d+)?$/.test(plain)) figures[name] = Number(plain);
+    }
+  }
+  return figures;
 }

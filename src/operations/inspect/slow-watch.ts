@@ -1,7 +1,13 @@
 import { RedisError } from "../../redis/redis-error.ts";
 import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
 import { serverInfo } from "../../redis/info.ts";
-import { parseLatencyHistory, parseLatencyLatest, parseSlowlog, type LatencySample, type SlowEntry } from "../../redis/slow.ts";
+import {
+  parseLatencyHistory,
+  parseLatencyLatest,
+  parseSlowlog,
+  type LatencySample,
+  type SlowEntry,
+} from "../../redis/slow.ts";
 import { dial, type NodeId, type RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 

@@ -4,6 +4,8 @@ import type { CompanionChange } from "../../runtimes/companion-host.ts";
 import { companions } from "../../topology/companions.ts";
 import { PROXY } from "../../topology/proxy.ts";
 import type { Step } from "../steps.ts";
+import { VedetteError } from "../../errors.ts";
+import type { Records } from "../../runtimes/records.ts";
 
 /** A node may take this long to save and end before it is killed: ms. */
 export const STOP_DEADLINE_MS = 60_000;
@@ -89,4 +91,22 @@ export function keptBy(topology: Topology, steps: readonly Step[]): string {
   return killed.every(keepsNothing)
     ? "nothing was on disk, and all keys are gone"
     : "kept is what the last save has, and later writes are gone";
+}
+
+/**
+ * Refuses to stop a cluster of which nothing would come back: somebody has deleted the files of every node while they run. An
+ * append-only file that is unlinked goes on being written, and no server complains.
+ *
+ * @throws VedetteError with the way to have files again
+ */
+export function refuseLoss({ name, redis }: Topology, { nodes }: Snapshot, records: Records): void {
+  const holds = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
+  const written = records.redis.some(({ hasData }) => hasData);
+  if (!holds || written || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
+  throw new VedetteError(
+    `stopping cluster ${name}: the files of every node are gone, and its data is in memory alone; nothing was touched`,
+    {
+      next: "vedette doctor says how each node gets its files again; vedette down --force stops it without its data",
+    },
+  );
 }

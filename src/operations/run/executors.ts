@@ -7,22 +7,20 @@ import {
   startCompanion,
 } from "../actions/companions.ts";
 import { settleDownAfter } from "../actions/sentinel-timing/end-pause.ts";
-import { endScript } from "../actions/end-script.ts";
+import { endScript, keepData } from "../actions/keep-data.ts";
 import { flushDatabases } from "../actions/flush.ts";
-import { keepData } from "../actions/keep-data.ts";
 import { restoreSettings } from "../actions/switchover/conclude-switchover.ts";
 import { moveMaster } from "../actions/switchover/move-master.ts";
 import { preferReplica } from "../actions/switchover/prefer-replica.ts";
 import { cutPause, endPauseStep, raiseDownAfter, timePause } from "../actions/sentinel-timing/pause-steps.ts";
-import { follow } from "../actions/promotion/follow.ts";
+import { follow } from "../actions/promotion/pending-demotion.ts";
 import { forcePromotion } from "../actions/promotion/force-promotion.ts";
 import { reconfigure } from "../actions/reconfigure.ts";
-import { setConfig, setSentinel } from "../actions/set-settings.ts";
+import { setConfig, setSentinel, setUsers } from "../actions/set-settings.ts";
 import { awaitSynced } from "../actions/await-synced.ts";
 import { readCertificate } from "../actions/read-certificate.ts";
 import { acceptPasswords, retirePasswords } from "../actions/rotation/accept.ts";
 import { usePasswords } from "../actions/rotation/use.ts";
-import { setUsers } from "../actions/set-users.ts";
 import { endOldWay } from "../actions/new-way/old-way.ts";
 import { beginNewWay, endNewWay, goOver, newWayOf } from "../actions/new-way/take-new-way.ts";
 import { tellProgress } from "../actions/wait-teller.ts";

@@ -1,5 +1,5 @@
 import { UsageError, VedetteError } from "../../errors.ts";
-import type { CertificateSeen } from "../../runtimes/certificate-seen.ts";
+import type { CertificateSeen } from "../../runtimes/runtime.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { planRenew, secretReaders } from "../plans/plan-renew.ts";

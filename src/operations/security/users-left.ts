@@ -1,9 +1,10 @@
-import type { NodeId } from "../../topology/model.ts";
+import { allNodes, type NodeId } from "../../topology/model.ts";
 import { PROXY_CLIENT } from "../../topology/proxy.ts";
 import type { User } from "../../topology/users.ts";
-import { allNodes } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { nameOf } from "../actions/rotation/accept.ts";
+import { OLD_WAY } from "../../runtimes/old-way.ts";
+import { usersNow } from "../actions/new-way/old-way.ts";
 
 /** A connection that was made before the passwords changed places: its next one may still come with the old one. */
 export interface UserLeft {
@@ -74,5 +75,29 @@ export function parseLog(reply: unknown, user: string, seconds: number): string[
     const mine = fields.get("reason") === "auth" && fields.get("username") === user;
     if (!mine || Number(fields.get("age-seconds")) > seconds) return [];
     return [/(?:^| )addr=(\S+)/.exec(String(fields.get("client-info")))?.[1] ?? "somebody"];
+  });
+}
+
+/** Who is connected as somebody who comes in only because the old way is still open, as `HOST (NAME) at NODE`. */
+export async function clientsOfOldUsers(ctx: Context): Promise<string[]> {
+  const way = await ctx.runtime.store.read(OLD_WAY);
+  if (way === null) return [];
+  const age = (ctx.clock.now() - way.since) / 1000;
+  const found = await Promise.all(
+    allNodes(ctx.topology).map(async (node) => {
+      const names = way.users[node.kind].flatMap(([name]) => name ?? []);
+      if (names.length === 0) return [];
+      const now = await usersNow(ctx, node.kind);
+      const list = await withNode(ctx, node, (redis) => redis.call("CLIENT", "LIST")).catch(() => "");
+      return names.flatMap((name) => {
+        // With a password of its own in the new way, too, only who came before the change comes in the old one for certain.
+        const isStill = now.some((rules) => rules[0] === name && rules.includes("on"));
+        return parseClients(node.id, String(list), name).filter((each) => !isStill || mayBeOlder(each, age));
+      });
+    }),
+  );
+  return found.flat().map(({ node, from, name }) => {
+    const host = from.replace(/:\d+$/, "");
+    return `${host}${name === "" ? "" : ` (${name})`} at ${node}`;
   });
 }

@@ -1,5 +1,16 @@
 import { statfs } from "node:fs/promises";
-import { arch, availableParallelism, cpus, freemem, loadavg, release, totalmem, type, uptime, version } from "node:os";
+import {
+  arch,
+  availableParallelism,
+  cpus,
+  freemem,
+  loadavg,
+  release,
+  totalmem,
+  type,
+  uptime,
+  version,
+} from "node:os";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";

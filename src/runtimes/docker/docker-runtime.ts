@@ -34,7 +34,7 @@ import { LogMirrors } from "../logs/log-mirrors.ts";
 import { endContainer, endRestarts } from "./end-container.ts";
 import { engineSocket } from "./endpoint.ts";
 import { Engine } from "./engine.ts";
-import { causeFault } from "./faults.ts";
+import { causeFault, startContainer } from "./signals.ts";
 import { ensureImage, keptImage } from "./images.ts";
 import { readLog } from "./multiplexed.ts";
 import { dockerNewWay } from "./new-way.ts";
@@ -43,7 +43,6 @@ import { RestingSentinels } from "./resting-sentinels.ts";
 import { processOf } from "./node-process.ts";
 import { programInContainer } from "./programs.ts";
 import { ComposeProject } from "./project.ts";
-import { startContainer } from "./signals.ts";
 import { placeFacts } from "./place-facts.ts";
 import { readForNow } from "../for-now.ts";
 

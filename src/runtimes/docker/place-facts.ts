@@ -1,4 +1,4 @@
-import type { PlaceFacts } from "../place-facts.ts";
+import type { PlaceFacts } from "../runtime.ts";
 import { listContainers } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 

@@ -1,5 +1,9 @@
 import { VedetteError } from "../../errors.ts";
 import { EngineError, type Engine } from "./engine.ts";
+import { containerName } from "../../topology/docker.ts";
+import type { ClusterNode, Topology } from "../../topology/model.ts";
+import type { ProcessFault } from "../node-host.ts";
+import { disconnect, reconnect } from "./network.ts";
 
 /**
  * Sends a signal to a container's process; to one that has ended already it is no error. The engine does not start
@@ -61,4 +65,19 @@ const REMEDIES: [RegExp, string][] = [
 function explained(error: EngineError): VedetteError {
   const next = REMEDIES.find(([pattern]) => pattern.test(error.message))?.[1];
   return next === undefined ? error : new VedetteError(error.message, { next });
+}
+
+/** Causes a fault to a node's container, or ends it. */
+export async function causeFault(
+  engine: Engine,
+  topology: Topology,
+  node: ClusterNode,
+  fault: ProcessFault,
+): Promise<void> {
+  const name = containerName(topology.name, node.id);
+  if (fault === "disconnect") return disconnect(engine, topology, name);
+  if (fault === "reconnect") return reconnect(engine, topology, node, name);
+  if (fault === "hang") return freeze(engine, name);
+  if (fault === "continue") return thaw(engine, name);
+  await sendSignal(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
 }

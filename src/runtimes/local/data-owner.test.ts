@@ -6,8 +6,7 @@ import { seedCluster } from "../../../test/kit/cluster.ts";
 import type { Topology } from "../../topology/model.ts";
 import { statePaths } from "../state/paths.ts";
 import { writeMarker } from "../state/state-dir.ts";
-import { ownedResources } from "./owned-resources.ts";
-import { ownData, takenData } from "./data-owner.ts";
+import { ownedResources, ownData, takenData } from "./data-owner.ts";
 
 // Two topology files that name the same directory for their data.
 let base: string;

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { existsSync } from "node:fs";
 import type { RedisNode, Topology } from "../../topology/model.ts";
 import { readJson, replaceJson } from "../state/files.ts";
 import { clusterAround, ofCluster } from "../state/other-clusters.ts";
@@ -49,5 +50,13 @@ function isOwner(value: unknown): value is { id: string; root: string } {
     "id" in value &&
     "root" in value &&
     typeof value.root === "string"
+  );
+}
+
+/** Everything of a cluster on this machine, as absolute paths that exist; none inside another, and nobody else's data. */
+export function ownedResources(topology: Topology, paths: StatePaths): string[] {
+  const dirs = [paths.root, ...topology.redis.nodes.map((node) => node.dataDir)];
+  return [...new Set(dirs)].filter(
+    (dir) => existsSync(dir) && !isBelow(dir, paths.root) && otherOwner(dir, paths) === null,
   );
 }

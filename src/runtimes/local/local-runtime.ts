@@ -12,7 +12,7 @@ import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Lease, LeaseWait } from "../cluster-store.ts";
 import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult, Usage } from "../node-host.ts";
-import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime } from "../runtime.ts";
+import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime, PlaceFacts } from "../runtime.ts";
 import { readForNow } from "../for-now.ts";
 import { concernsData } from "../unread-data.ts";
 import type { Stage } from "../stage.ts";
@@ -23,8 +23,7 @@ import { logFilesOf } from "../state/log-files.ts";
 import { portOwner, portSentence, takenPorts } from "../state/ports.ts";
 import { movedFrom } from "../state/state-dir.ts";
 import { forgetNote, readSupervision, readWanted } from "../state/supervision.ts";
-import { ownedResources } from "./owned-resources.ts";
-import { ownData, takenData } from "./data-owner.ts";
+import { ownedResources, ownData, takenData } from "./data-owner.ts";
 import { localCompanions } from "./local-companions.ts";
 import { LocalData } from "./local-data.ts";
 import { livingProcess, namedIn, pidFiles, processOf } from "./process-table.ts";
@@ -44,7 +43,6 @@ import {
   readdressNode,
 } from "./working-copy.ts";
 import { keptPrograms, programHere, programsHere } from "./programs-here.ts";
-import type { PlaceFacts } from "../place-facts.ts";
 
 /** How long what `up` has seen of a cluster without data counts: until its nodes have been started, and no longer. */
 const NEWBORN_MS = 30_000;

@@ -1,7 +1,15 @@
 import { join } from "node:path";
 import { authorityIn } from "../../certificates/chain.ts";
-import { certificateFacts, isDue, lacking, isServers, whyUnfit, type CertificateFacts, type Pem } from "../../certificates/pem.ts";
-import type { CertificateSeen } from "../certificate-seen.ts";
+import {
+  certificateFacts,
+  isDue,
+  lacking,
+  isServers,
+  whyUnfit,
+  type CertificateFacts,
+  type Pem,
+} from "../../certificates/pem.ts";
+import type { CertificateSeen } from "../runtime.ts";
 import { explain, VedetteError } from "../../errors.ts";
 import { CONSOLE, isPrivate } from "../../topology/console.ts";
 import { PROXY } from "../../topology/proxy.ts";

@@ -3,8 +3,8 @@ import type { Access } from "../../../redis/access.ts";
 import type { Address } from "../../../cluster/snapshot.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { dial, type RedisNode } from "../../../topology/model.ts";
-import { ASK_DEADLINE_MS, type Context } from "../../context.ts";
+import { dial, type RedisNode, type NodeId } from "../../../topology/model.ts";
+import { ASK_DEADLINE_MS, requireNode, withNode, type Context } from "../../context.ts";
 
 /** What `CLIENT LIST` calls a connection that is kept for this. */
 export const PENDING_DEMOTION_NAME = "vedette-standing-order";
@@ -130,4 +130,13 @@ export class PendingDemotion {
 function loginOf({ username, password }: Access): (readonly ["AUTH", ...string[]])[] {
   if (password === null) return [];
   return [["AUTH", ...(username === null ? [] : [username]), password]];
+}
+
+/** Tells a node whom to copy, null for nobody: only where the Sentinels are about to say the same. */
+export async function follow(ctx: Context, id: NodeId, master: Address | null): Promise<void> {
+  const order =
+    master === null
+      ? [["REPLICAOF", "NO", "ONE"] as const, ["CONFIG", "REWRITE"] as const]
+      : demotionCommands(master, true);
+  assertObeyed(await withNode(ctx, requireNode(ctx.topology, id), (redis) => redis.callAll([...order])));
 }

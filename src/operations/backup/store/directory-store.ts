@@ -5,9 +5,8 @@ import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errorCode, VedetteError } from "../../../errors.ts";
-import { fileName, isFileName } from "./file-name.ts";
+import { fileName, isFileName, MANIFEST_BYTES, type BackupStore, type StoredFile } from "./store.ts";
 import { openPlain, readPlain, seePlain } from "./plain-file.ts";
-import { MANIFEST_BYTES, type BackupStore, type StoredFile } from "./store.ts";
 import { DAY_MS } from "../../../topology/units.ts";
 
 const PRIVATE_FILE = 0o600;

@@ -25,7 +25,7 @@ export interface StoredFile {
 }
 
 /**
- * Where backups are kept: a directory or a bucket. Names are as `file-name.ts` has them, and no others are listed: whoever may write
+ * Where backups are kept: a directory or a bucket. Names are as `fileName` has them, and no others are listed: whoever may write
  * there may write anything. Errors are VedetteErrors that name the store, the cause and what to do.
  */
 export interface BackupStore {
@@ -54,4 +54,25 @@ export interface BackupStore {
   replace(name: string, text: string): Promise<void>;
   /** Fine when it is gone already. */
   delete(name: string): Promise<void>;
+}
+
+/** As all that we store is called. Nothing else gets out of a directory, into a folder, or to a file that is hidden there. */
+const FILE_NAME = /^[A-Za-z0-9][\w.-]{0,199}$/;
+
+export function isFileName(name: string): boolean {
+  return FILE_NAME.test(name);
+}
+
+/**
+ * The name, if it is one. Names come out of manifests, and whoever may write to a store may write those: `../../data/dump.rdb` would
+ * be read, written over and deleted with the rights of whoever asks.
+ */
+export function fileName(name: string, doing: string, place: string): string {
+  if (isFileName(name)) return name;
+  throw new VedetteError(
+    `${doing} ${JSON.stringify(name.slice(0, 100))} (${place}): no file of ours is called so`,
+    {
+      next: "somebody else has written that name: see who may write there",
+    },
+  );
 }

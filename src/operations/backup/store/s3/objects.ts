@@ -1,13 +1,21 @@
 import { Readable } from "node:stream";
-import { DeleteObjectCommand, GetObjectCommand, HeadObjectCommand, ListMultipartUploadsCommand, ListObjectsV2Command, PutObjectCommand, type ListMultipartUploadsCommandOutput, type ListObjectsV2CommandOutput } from "@aws-sdk/client-s3";
+import {
+  DeleteObjectCommand,
+  GetObjectCommand,
+  HeadObjectCommand,
+  ListMultipartUploadsCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  type ListMultipartUploadsCommandOutput,
+  type ListObjectsV2CommandOutput,
+} from "@aws-sdk/client-s3";
 import type { Clock } from "../../../../clock.ts";
 import { VedetteError } from "../../../../errors.ts";
 import { textWithin } from "../../../../runtimes/text-within.ts";
-import { fileName, isFileName } from "../file-name.ts";
+import { fileName, isFileName, MANIFEST_BYTES, type BackupStore, type StoredFile } from "../store.ts";
 import { checksumOf, type Bucket } from "./bucket.ts";
 import { isMissing, isUnknownToServer } from "./failures.ts";
 import { abandon, begin, upload } from "./upload.ts";
-import { MANIFEST_BYTES, type BackupStore, type StoredFile } from "../store.ts";
 import { DAY_MS } from "../../../../topology/units.ts";
 
 /**
