@@ -248,13 +248,16 @@ pause_writes() {
 }
 
 # note_sentinels: sets to_ask, those that answer, the last one first: clients ask in order, and the one that leads is the last to tell of the new
-# master. That one is leader, "host port", with leader_id.
+# master. That one is leader, "host port", with leader_id. Little patience for the silent: a Sentinel on the same machine lingers for 3 s.
 note_sentinels() {
-  to_ask='' leader=''
+  to_ask='' silent='' leader=''
   while read -r s_host s_port; do
-    [ -n "$s_host" ] && id=$(ask "$s_host" "$s_port" SENTINEL MYID </dev/null) || continue
-    leader="$s_host $s_port" leader_id=$id
-    to_ask=$(printf '%s\n' "$leader" "$to_ask")
+    if [ -n "$s_host" ] && id=$(patience=1 && ask "$s_host" "$s_port" SENTINEL MYID </dev/null); then
+      leader="$s_host $s_port" leader_id=$id
+      to_ask=$leader$NEWLINE$to_ask
+    else
+      silent="$s_host $s_port$NEWLINE$silent"
+    fi
   done <<SENTINELS
 $SENTINELS
 SENTINELS
@@ -266,7 +269,7 @@ fails_over() {
     [ -n "$s_host" ] || continue
     case $(ask "$s_host" "$s_port" SENTINEL FAILOVER "$MASTER_NAME") in OK | *INPROG*) return 0 ;; esac
   done <<SENTINELS
-$to_ask
+$to_ask$silent
 SENTINELS
   return 1
 }

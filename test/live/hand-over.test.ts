@@ -84,6 +84,14 @@ it("leaves it to the leader, too, beside a replica that is none of ours", async 
   expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
 });
 
+it("asks another Sentinel when the last one says nothing", async () => {
+  const [from, last] = [await cluster.master(), cluster.sentinels().at(-1) ?? ""];
+  await cluster.runtime.fault(last, "hang");
+  await ask(from, "hand-over");
+  expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
+  await cluster.runtime.fault(last, "continue");
+});
+
 it("waits for a replica that lacks writes before it asks for the failover", async () => {
   const from = await cluster.master();
   const slow = cluster.redis().find((node) => node !== from) ?? "";
