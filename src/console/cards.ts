@@ -1,7 +1,8 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { lostSentence } from "../cluster/judge/lost-writes.ts";
-import { restoreProved, type BackupsKept } from "../operations/backup/kept/safety.ts";
+import { restoreProved } from "../operations/history/last-tried.ts";
+import type { BackupsKept } from "../operations/backup/kept/safety.ts";
 import { longest, lengthInWords } from "../operations/history/gaps.ts";
 import { nice } from "./axis.ts";
 import { valueOf } from "./paced.ts";

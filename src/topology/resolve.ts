@@ -6,15 +6,8 @@ import { durabilityDirectives } from "./durability.ts";
 import { fastTiming, startDownAfterMs } from "./failover-profiles.ts";
 import { fileLayer, type Sources } from "./file-layer.ts";
 import type { ReadFile } from "./included.ts";
-import {
-  merge,
-  ownLayer,
-  toDirectives,
-  toSentinelDirectives,
-  isHidden,
-  neverPromote,
-  type Layer,
-} from "./layers.ts";
+import { merge, ownLayer, toDirectives, toSentinelDirectives, type Layer } from "./layers.ts";
+import { isHidden, neverPromote } from "./hidden.ts";
 import {
   majorityOf,
   type RedisNode,

@@ -1,8 +1,6 @@
 import type { Tried } from "../../cluster/doctor/production.ts";
 import type { ClusterStore } from "../../runtimes/cluster-store.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
-import { restoreProved } from "../backup/kept/safety.ts";
-import { SCENARIOS } from "../drill/scenarios.ts";
 
 /** When a failover and a restore were last tried with success, by the history. A drill in a sandbox leaves its mark as well. */
 export async function lastTried(store: ClusterStore): Promise<Tried> {
@@ -10,11 +8,18 @@ export async function lastTried(store: ClusterStore): Promise<Tried> {
   return { failover: events.findLast(provesFailover)?.time ?? null, restore: restoreProved(events) };
 }
 
-/** A drill by its scenario: the mark of one in a sandbox names no nodes. */
-function provesFailover({ kind, cause, by }: HistoryEvent): boolean {
-  const isPassed = (id: string) => kind === "drill" && cause?.startsWith(`${id}: passed`) === true;
+function provesFailover({ kind, cause, by, from, to }: HistoryEvent): boolean {
+  if (by === "vedette test-failover") return true;
+  const [, scenario] = /^([\w-]+): passed/.exec(cause ?? "") ?? [];
+  // The mark of a drill in a sandbox names no nodes.
   return (
-    by === "vedette test-failover" ||
-    SCENARIOS.some(({ id, expects }) => expects.promotions === 1 && isPassed(id))
+    kind === "drill" && scenario !== undefined && (to !== from || ["kill", "stop", "hang"].includes(scenario))
   );
+}
+
+/** When a restore was last practised, and all was there again: wall clock ms; null: nobody knows of one. */
+export function restoreProved(history: readonly HistoryEvent[]): number | null {
+  const passed = ({ kind, cause }: HistoryEvent) =>
+    kind === "drill" && cause?.startsWith("restore: passed") === true;
+  return history.findLast(passed)?.time ?? null;
 }

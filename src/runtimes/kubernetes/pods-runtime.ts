@@ -14,14 +14,8 @@ import { programHere } from "../local/programs-here.ts";
 import { LogMirrors } from "../logs/log-mirrors.ts";
 import type { NodeData } from "../node-data.ts";
 import { NodeFiles, type NodeDisk } from "../node-files.ts";
-import {
-  notSaved,
-  type InitialMaster,
-  type ProcessFault,
-  type StartResult,
-  type StopMode,
-  type StopResult,
-} from "../node-host.ts";
+import { notSaved } from "../not-saved.ts";
+import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult } from "../node-host.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
 import { unknownRedis, unknownSentinel } from "../read-records.ts";
 import type { Records } from "../records.ts";

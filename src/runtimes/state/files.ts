@@ -73,15 +73,6 @@ export function readText(path: string): string | null {
   }
 }
 
-/** Null whatever keeps it from being read: for files of the kernel, which another one has not, or not for us. */
-export function textOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return null;
-  }
-}
-
 /** The file's JSON, or null if there is none or it is damaged: such files hold hints, never the only truth. */
 export function readJson(path: string): unknown {
   const text = readText(path);

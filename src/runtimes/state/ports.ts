@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { until } from "../../clock.ts";
 import { errorCode } from "../../errors.ts";
 import { clusterOf, ofCluster, type OtherCluster } from "./other-clusters.ts";
-import { textOrNull } from "./files.ts";
+import { textOrNull } from "../kernel-file.ts";
 
 /** Listening processes and their ports. */
 export interface Listener {

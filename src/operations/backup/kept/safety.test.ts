@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
 import { NOW } from "../../../../test/kit/cluster.ts";
 import type { HistoryEvent } from "../../../runtimes/history.ts";
-import { keptIn, restoreProved } from "./safety.ts";
+import { keptIn } from "./safety.ts";
+import { restoreProved } from "../../history/last-tried.ts";
 
 const HOUR = 3_600_000;
 const at = (ago: number) => new Date(NOW - ago * HOUR).toISOString();

@@ -1,5 +1,4 @@
 import * as z from "zod";
-import type { HistoryEvent } from "../../../runtimes/history.ts";
 import { isFromFuture } from "./future.ts";
 
 /** What there is to go back to. Times are wall clock ms. */
@@ -33,11 +32,4 @@ export function keptIn(listed: string, now: number): BackupsKept {
     anyMoment: archive.spans.findLast(({ until }) => !isFromFuture(until, now)) ?? null,
     unreadable: unreadable.length,
   };
-}
-
-/** When a restore was last practised, and all was there again: wall clock ms; null: nobody knows of one. */
-export function restoreProved(history: readonly HistoryEvent[]): number | null {
-  const passed = ({ kind, cause }: HistoryEvent) =>
-    kind === "drill" && cause?.startsWith("restore: passed") === true;
-  return history.findLast(passed)?.time ?? null;
 }
