@@ -6,8 +6,8 @@ import { until } from "../../src/clock.ts";
 import { clusterAlerts, prometheusOf } from "../../src/operations/monitoring/alerts.ts";
 import { connect } from "../../src/redis/client.ts";
 import { findProgram } from "../../src/runtimes/local/companion-programs.ts";
-import { companions } from "../../src/topology/companions.ts";
 import { allNodes } from "../../src/topology/model.ts";
+import { PROXY } from "../../src/topology/proxy.ts";
 import { importCompanionImages } from "../kit/docker-image.ts";
 import { dockerCluster, dockerPlace, hindrance, SMALL } from "../kit/docker-place.ts";
 import { freePorts, type LiveCluster } from "../kit/live-cluster.ts";
@@ -62,12 +62,6 @@ security: { passwordFile: ${secret}, tls: on }
     expect(await cluster.runtime.companions.pending()).toEqual([]);
   });
 
-  it("has the log of Prometheus", async () => {
-    const prometheus = companions(cluster.topology).find(({ kind }) => kind === "prometheus");
-    const [file = ""] = await cluster.runtime.logFiles(prometheus?.id ?? "");
-    expect(readFileSync(file, "utf8")).toContain("Server is ready");
-  });
-
   it("tells of a failover, and then who is master", async () => {
     await cluster.kill(await cluster.master());
     const fired = await until(
@@ -109,6 +103,11 @@ security: { passwordFile: ${secret}, tls: on }
     const deadline = { deadlineMs: 30_000, everyMs: 100 };
     expect(await until(() => leads(topology.proxy?.writePort, "master"), deadline)).toBe(true);
     expect(await until(() => leads(topology.proxy?.readPort, "slave"), deadline)).toBe(true);
+  });
+
+  it("has the log of its proxy", async () => {
+    const [file = ""] = await cluster.runtime.logFiles(PROXY);
+    expect(readFileSync(file, "utf8")).toContain("DOWN"); // each replica is, for who asks for the master
   });
 
   it("goes with the cluster when that is deleted", async () => {
