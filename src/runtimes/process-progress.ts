@@ -23,6 +23,21 @@ export function processProgress(pid: number): Progress | null {
   }
 }
 
+/**
+ * The server that is this process, or below it: a container's own process is an init. Null where its files are not ours to see, for then one that
+ * loads could not be told from one that is stuck.
+ */
+export function serverIn(pid: number): number | null {
+  try {
+    readlinkSync(`/proc/${pid}/cwd`);
+    if (/^(?:redis|valkey)-server$/m.test(readFileSync(`/proc/${pid}/comm`, "utf8"))) return pid;
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
+    return children.map((child) => serverIn(Number(child))).find((found) => found !== null) ?? null;
+  } catch {
+    return null;
+  }
+}
+
 /** Null where nobody may know: on another system, or in another container. */
 export function processUsage(pid: number): Usage | null {
   try {

@@ -8,7 +8,7 @@ import { isOurs } from "../../topology/companions.ts";
 import type { CompanionHost } from "../companion-host.ts";
 import type { NodeData } from "../node-data.ts";
 import { NodeFiles, type NodeDisk } from "../node-files.ts";
-import { processProgress, processUsage } from "../process-progress.ts";
+import { processProgress, processUsage, serverIn } from "../process-progress.ts";
 import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Secrets } from "../secrets.ts";
@@ -112,12 +112,12 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async progress(id: NodeId): Promise<Progress | null> {
-    const pid = (await this.containerOf(id))?.pid ?? null;
+    const pid = serverIn((await this.containerOf(id))?.pid ?? 0);
     return pid === null ? null : processProgress(pid);
   }
 
   async usage(id: NodeId): Promise<Usage | null> {
-    const pid = (await this.table.all()).find(({ node }) => node === id)?.pid ?? null;
+    const pid = serverIn((await this.table.all()).find(({ node }) => node === id)?.pid ?? 0);
     return pid === null ? null : processUsage(pid);
   }
 

@@ -12,7 +12,7 @@ import {
 import { HALF_WAY, wayOut } from "../../topology/apply-way.ts";
 import { BETWEEN_WAYS } from "../old-way.ts";
 import type { NodeData } from "../node-data.ts";
-import { isAppending } from "../process-progress.ts";
+import { isAppending, serverIn } from "../process-progress.ts";
 import type { OwnOrigin } from "../origin.ts";
 import type { Placed } from "../readdress.ts";
 import type { Wish, CertificateSeen } from "../runtime.ts";
@@ -127,7 +127,7 @@ export abstract class ControlPlane {
   async leavesData(id: NodeId): Promise<boolean> {
     const pid = (await this.inspect()).find(({ node }) => node === id)?.pid ?? null;
     const { appends, saves } = writtenBy((await this.data.configuration(this.redis(id))) ?? "");
-    return appends === null ? saves : pid !== null && isAppending(pid, appends);
+    return appends === null ? saves : pid !== null && isAppending(serverIn(pid) ?? pid, appends);
   }
 
   async startsFromAppendOnly(id: NodeId): Promise<boolean> {
