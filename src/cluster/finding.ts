@@ -195,3 +195,11 @@ export interface Finding {
 export function isHealthy(findings: readonly Finding[]): boolean {
   return findings.every((finding) => finding.severity === "info");
 }
+
+const WEIGHT = { error: 0, warning: 1, info: 2 } as const;
+
+/** Compares by severity, then by the order of `codes`. */
+export function worstFirst<Code>(codes: readonly Code[]) {
+  return (one: { code: Code; severity: Severity }, other: typeof one): number =>
+    WEIGHT[one.severity] - WEIGHT[other.severity] || codes.indexOf(one.code) - codes.indexOf(other.code);
+}

@@ -1,23 +1,24 @@
 import { describeSource } from "../../topology/security.ts";
 import { listed } from "../view.ts";
-import type { Case } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
-import type { Refusal } from "./examination.ts";
+import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
+import type { Refusal, UserExamined } from "./examination.ts";
 import { agoOf, within } from "./ages.ts";
+import { userName, USERS } from "../../topology/users.ts";
 
 /** Refused logins and commands older than this are history: ms. */
 const REFUSALS_MS = 3_600_000;
 
 /** Who gets in, and who does not? */
-export function judgeAccess(given: Case): Diagnosis[] {
-  return [...plainText(given), ...masterLogin(given), ...applicationPassword(given), ...refused(given)];
+export function judgeAccess(given: Case): Symptom[] {
+  const found = [...plainText(given), ...masterLogin(given), applicationPassword(given)];
+  return [...found, ...given.nodes.map((node) => refusedOfLate(given, node))].filter((each) => each !== null);
 }
 
-function plainText({ topology, nodes }: Case): Diagnosis[] {
+function plainText({ topology, nodes }: Case): Symptom[] {
   if (topology.security.tls === null) return [];
   return nodes
     .filter(({ examined }) => !["0", undefined].includes(examined.settings["port"]))
-    .map(({ id, examined }): Diagnosis => ({
+    .map(({ id, examined }): Symptom => ({
       code: "PLAIN_TEXT_OPEN",
       severity: "error",
       node: id,
@@ -30,11 +31,11 @@ function plainText({ topology, nodes }: Case): Diagnosis[] {
 }
 
 /** Nothing is wrong today: the first failover makes this node a replica that its new master refuses. */
-function masterLogin({ nodes, snapshot }: Case): Diagnosis[] {
+function masterLogin({ nodes, snapshot }: Case): Symptom[] {
   if (snapshot.operation !== null) return [];
   return nodes
     .filter(({ examined, seen }) => examined.masterLogin === false && seen.link !== "down")
-    .map(({ id, examined }): Diagnosis => ({
+    .map(({ id, examined }): Symptom => ({
       code: "MASTER_LOGIN_WRONG",
       severity: "warning",
       node: id,
@@ -47,7 +48,7 @@ function masterLogin({ nodes, snapshot }: Case): Diagnosis[] {
 }
 
 /** Somebody has changed it where it is kept, and nowhere else. */
-function applicationPassword({ topology, nodes, snapshot }: Case): Diagnosis[] {
+function applicationPassword({ topology, nodes, snapshot }: Case): Symptom | null {
   const { application, password } = topology.security;
   const strict = nodes.filter(
     ({ examined: { users, pendingUsers } }) =>
@@ -55,20 +56,16 @@ function applicationPassword({ topology, nodes, snapshot }: Case): Diagnosis[] {
       users?.some(({ name, refused: isRefused }) => isRefused && name === application.name),
   );
   const busy = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
-  if (busy || strict.length === 0) return [];
+  if (busy || strict.length === 0) return null;
   const names = listed(strict.map(({ id }) => id));
-  return [
-    {
-      code: "PASSWORD_NOT_IN_FORCE",
-      severity: "error",
-      node: null,
-      message: `${names} ${strict.length === 1 ? "does" : "do"} not let ${application.name} in with the password in ${describeSource(password)}: it was changed there alone`,
-      action: `vedette up, from which on it is the only one; or put the former one back there, and have vedette rotate password --user ${application.name} change it without refusing anybody`,
-      risk: "clients that read it there are refused",
-      evidence: {},
-      remedy: null,
-    },
-  ];
+  return {
+    code: "PASSWORD_NOT_IN_FORCE",
+    severity: "error",
+    node: null,
+    message: `${names} ${strict.length === 1 ? "does" : "do"} not let ${application.name} in with the password in ${describeSource(password)}: it was changed there alone`,
+    action: `vedette up, from which on it is the only one; or put the former one back there, and have vedette rotate password --user ${application.name} change it without refusing anybody`,
+    risk: "clients that read it there are refused",
+  };
 }
 
 /** The exporter has no switch for it, and asks at every scrape. */
@@ -88,28 +85,116 @@ function missingChannels({ topology }: Case, recent: readonly Refusal[]): string
   return `if ${application.name} may listen there, write security.application.channels: ${JSON.stringify([...all])} into vedette.yaml, then vedette up`;
 }
 
-function refused(given: Case): Diagnosis[] {
-  const { nodes, now } = given;
-  return nodes.flatMap(({ id, examined }): Diagnosis[] => {
-    const recent = examined.refusals.filter((each) => within(each.time, REFUSALS_MS, now) && !isMeant(each));
-    const [last] = recent;
-    if (last === undefined) return [];
-    const count = recent.reduce((sum, each) => sum + each.count, 0);
-    const users = [...new Set(recent.map(({ user }) => user))];
-    const what = last.reason === "auth" ? "a login" : `${last.what} (${last.reason})`;
-    return [
-      {
-        code: "LOGINS_REFUSED",
-        severity: "warning",
-        node: id,
-        message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${listed(users)} in the last hour; the last, ${agoOf(last.time, now)}, was ${what}${last.client === null ? "" : ` from ${last.client}`}`,
-        action:
-          missingChannels(given, recent) ??
-          `give that client the right password or rule (vedette acl), then vedette connect ${id} -- ACL LOG RESET`,
-        risk: "a client with an old password or too few rights fails, or somebody tries passwords",
-        evidence: { refused: count, users: users.join(", "), reason: last.reason },
-        remedy: null,
-      },
-    ];
+function refusedOfLate(given: Case, { id, examined }: NodeCase): Symptom | null {
+  const { now } = given;
+  const recent = examined.refusals.filter((each) => within(each.time, REFUSALS_MS, now) && !isMeant(each));
+  const [last] = recent;
+  if (last === undefined) return null;
+  const count = recent.reduce((sum, each) => sum + each.count, 0);
+  const users = [...new Set(recent.map(({ user }) => user))];
+  const what = last.reason === "auth" ? "a login" : `${last.what} (${last.reason})`;
+  return {
+    code: "LOGINS_REFUSED",
+    severity: "warning",
+    node: id,
+    message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${listed(users)} in the last hour; the last, ${agoOf(last.time, now)}, was ${what}${last.client === null ? "" : ` from ${last.client}`}`,
+    action:
+      missingChannels(given, recent) ??
+      `give that client the right password or rule (vedette acl), then vedette connect ${id} -- ACL LOG RESET`,
+    risk: "a client with an old password or too few rights fails, or somebody tries passwords",
+    evidence: { refused: count, users: users.join(", "), reason: last.reason },
+  };
+}
+
+/**
+ * Does every node let in the same users, with the same rules? A client follows the master, and must be known there. `ACL LIST`
+ * writes rules in its own words, so that nodes are compared with each other and not with the topology.
+ */
+export function judgeUsers(given: Case): Symptom[] {
+  const { topology, snapshot, nodes } = given;
+  // While passwords are rotated nodes take turns; and each version has its own words for the same rules.
+  const busy = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
+  const versions = new Set(nodes.map(({ seen }) => seen.version));
+  if (topology.security.auth !== "acl" || busy || versions.size > 1) return [];
+  return nodes.flatMap((node) => usersDiffer(given, node) ?? []);
+}
+
+function usersDiffer({ topology, nodes }: Case, node: NodeCase): Symptom | null {
+  const { users, pendingUsers } = node.examined;
+  if (users === null) return null;
+  const ours = new Set(USERS.map((user) => userName(user, topology.security.application)));
+  const wrong = {
+    unknown: missing(nodes, node, ours),
+    refused: users
+      .filter(({ refused, name }) => refused && !pendingUsers.includes(name))
+      .map(({ name }) => name),
+    open: open(users),
+    unlike: unlike(nodes, node),
+  };
+  const names = Object.values(wrong).flat();
+  if (names.length === 0) return null;
+  const strangers = names.filter((name) => !ours.has(name) && name !== "default");
+  const mends = strangers.length < names.length;
+  return {
+    code: "USERS_DIFFER",
+    severity: wrong.open.length + wrong.refused.length > 0 ? "error" : "warning",
+    node: node.id,
+    message: `${node.id} ${inWords(wrong)}`,
+    action: [
+      ...(mends ? ["vedette doctor --fix"] : []),
+      ...(strangers.length > 0
+        ? [`have ${listed(strangers)} at every node or at none (ACL SETUSER, ACL DELUSER), with a password`]
+        : []),
+    ].join("; "),
+    risk: "after a failover clients are refused, or may do what they should not",
+    evidence: Object.fromEntries(Object.entries(wrong).map(([what, who]) => [what, who.join(", ")])),
+    // Of nodes that differ in rules nobody can tell which is right, but all can be made so.
+    remedy: mends
+      ? { do: "set-users", nodes: wrong.unlike.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
+      : null,
+  };
+}
+
+type Wrong = "unknown" | "refused" | "open" | "unlike";
+
+function inWords({ unknown, refused, open, unlike }: Record<Wrong, string[]>): string {
+  const parts = [
+    unknown.length > 0 ? `does not know ${listed(unknown)}` : null,
+    refused.length > 0 ? `refuses ${listed(refused)}, with the password of vedette.yaml` : null,
+    open.length > 0 ? `lets ${listed(open)} in without a password` : null,
+    unlike.length > 0 ? `has other rules or passwords for ${listed(unlike)} than the other nodes` : null,
+  ];
+  return parts.filter((part) => part !== null).join(", and ");
+}
+
+/** Users of the topology, and those that most other nodes know. */
+function missing(nodes: readonly NodeCase[], node: NodeCase, ours: ReadonlySet<string>): string[] {
+  const anywhere = nodes.flatMap(({ examined }) => examined.users ?? []).map(({ name }) => name);
+  return [...new Set([...ours, ...anywhere])].filter(
+    (name) => markAt(node, name) === undefined && (ours.has(name) || isAlone(nodes, node, name)),
+  );
+}
+
+/** Of `default` OPEN_TO_ALL tells. */
+function open(users: readonly UserExamined[]): string[] {
+  return users.filter((user) => user.open && user.name !== "default").map(({ name }) => name);
+}
+
+function unlike(nodes: readonly NodeCase[], node: NodeCase): string[] {
+  const closed = node.examined.users?.filter((user) => !user.open && !user.refused) ?? [];
+  return closed.map(({ name }) => name).filter((name) => isAlone(nodes, node, name));
+}
+
+/** Whether most others that do not refuse this user have it in another way, or not at all; of two nobody can tell which is right. */
+function isAlone(nodes: readonly NodeCase[], node: NodeCase, name: string): boolean {
+  const others = nodes.filter(({ id, examined }) => {
+    const user = examined.users?.find((each) => each.name === name);
+    return id !== node.id && examined.users !== null && user?.refused !== true;
   });
+  const unlike = others.filter((other) => markAt(other, name) !== markAt(node, name));
+  return unlike.length * 2 > others.length;
+}
+
+function markAt({ examined }: NodeCase, name: string): string | undefined {
+  return examined.users?.find((user) => user.name === name)?.mark;
 }

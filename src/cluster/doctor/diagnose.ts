@@ -1,20 +1,16 @@
 import type { RedisNode, Topology } from "../../topology/model.ts";
 import type { Examination } from "./examination.ts";
-import { FINDING_CODES, FINDINGS, type Finding } from "../finding.ts";
+import { FINDING_CODES, FINDINGS, worstFirst, type Finding } from "../finding.ts";
 import { findings, isTold } from "../findings.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { judgeAccess } from "./access.ts";
-import { judgeKeeping } from "./backups.ts";
-import { caseOf, type Case } from "./case.ts";
-import { DOCTOR_CODES, type Diagnosis, type Remedy } from "./diagnosis.ts";
-import { judgeFiles } from "./files.ts";
+import { judgeAccess, judgeUsers } from "./access.ts";
+import { judgeKeeping, judgeFiles } from "./keeping.ts";
+import { caseOf, DOCTOR_CODES, type Case, type Diagnosis, type Remedy, type Cause } from "./diagnosis.ts";
 import { judgeHost } from "./host.ts";
-import { judgeCopies, linkCause } from "./links.ts";
+import { judgeCopies, linkCause, judgeReplication, lagCause } from "./replication.ts";
 import { judgeLoad } from "./load.ts";
 import { judgeMemory } from "./memory.ts";
-import { judgeReplication, lagCause } from "./replication.ts";
 import { judgeSettings } from "./settings.ts";
-import { judgeUsers } from "./users.ts";
 
 /**
  * All that is wrong or worth knowing: what `findings` sees, with its causes, and what only a closer look shows. The worst first.
@@ -32,7 +28,7 @@ export function diagnose(topology: Topology, snapshot: Snapshot, examination: Ex
     .map((finding) => withCause(given, finding));
   return [...own, ...closer.filter((each) => !followsFrom(each, own))]
     .filter((each) => isTold(snapshot, each))
-    .sort(byWeight);
+    .sort(worstFirst([...FINDING_CODES, ...DOCTOR_CODES]));
 }
 
 /** As long as one of these stands, the cluster cannot be held against the topology. */
@@ -58,7 +54,7 @@ function closerLook(given: Case): Diagnosis[] {
     ...judgeLoad(given),
     ...judgeHost(given),
     ...judgeKeeping(given),
-  ];
+  ].map((symptom) => ({ ...symptom, evidence: symptom.evidence ?? {}, remedy: symptom.remedy ?? null }));
 }
 
 /** Whether the closer look has found out what is behind a finding. */
@@ -84,7 +80,7 @@ function followsFrom({ code, evidence }: Diagnosis, own: readonly Diagnosis[]): 
 const REPLICAS: ReadonlySet<string> = new Set(["replication", "default"]);
 
 function withCause(given: Case, finding: Finding): Diagnosis {
-  const { cause, remedy } = causeOf(given, finding);
+  const { cause = "", remedy = null } = causeOf(given, finding);
   return {
     ...finding,
     message: finding.message + cause,
@@ -95,19 +91,18 @@ function withCause(given: Case, finding: Finding): Diagnosis {
   };
 }
 
-function causeOf(given: Case, finding: Finding): { cause: string; remedy: Remedy | null } {
+function causeOf(given: Case, finding: Finding): Cause {
   const { topology, snapshot } = given;
   const { code, node } = finding;
-  if (code === "REPLICA_LAGS") return { cause: lagCause(given, finding), remedy: null };
+  if (code === "REPLICA_LAGS") return { cause: lagCause(given, finding) };
   if (code === "REPLICA_LINK_DOWN") return linkCause(given, finding);
-  if (code === "NO_QUORUM" && node !== null) return { cause: "", remedy: quorumOf(given, node) };
-  if (code === "STEWARD_DOWN" && snapshot.pause === null)
-    return { cause: "", remedy: { do: "start-steward" } };
+  if (code === "NO_QUORUM" && node !== null) return { remedy: quorumOf(given, node) };
+  if (code === "STEWARD_DOWN" && snapshot.pause === null) return { remedy: { do: "start-steward" } };
   const configured = topology.redis.nodes.find(({ id }) => id === node);
-  if (configured === undefined) return { cause: "", remedy: null };
+  if (configured === undefined) return {};
   const setting = settingFor(code, configured, snapshot);
-  if (setting === null) return { cause: "", remedy: null };
-  return { cause: "", remedy: { do: "set-config", node: configured.id, settings: [setting] } };
+  if (setting === null) return {};
+  return { remedy: { do: "set-config", node: configured.id, settings: [setting] } };
 }
 
 /** A Sentinel that wants more votes than there are Sentinels was told so by hand. */
@@ -127,11 +122,4 @@ function settingFor(
   if (code === "TOO_FEW_REPLICAS" && asked > minReplicas.toWrite)
     return ["min-replicas-to-write", String(minReplicas.toWrite)];
   return code === "REPLICA_NOT_PROMOTABLE" ? ["replica-priority", String(priority)] : null;
-}
-
-const WEIGHT = { error: 0, warning: 1, info: 2 } as const;
-const ORDER: readonly string[] = [...FINDING_CODES, ...DOCTOR_CODES];
-
-function byWeight(one: Diagnosis, other: Diagnosis): number {
-  return WEIGHT[one.severity] - WEIGHT[other.severity] || ORDER.indexOf(one.code) - ORDER.indexOf(other.code);
 }

@@ -1,5 +1,9 @@
-import type { NodeId } from "../../topology/model.ts";
+import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import type { Finding, FindingCode } from "../finding.ts";
+import { containerView } from "../../topology/container-view.ts";
+import type { Examination, NodeExamined } from "./examination.ts";
+import type { RedisSeen, Snapshot } from "../snapshot.ts";
+import { viewOf, type View } from "../view.ts";
 
 /** What `doctor --fix` does by itself: steps that lose nothing, and that can be taken back. */
 export type Remedy =
@@ -17,6 +21,15 @@ export interface Diagnosis extends Omit<Finding, "code"> {
   /** The figures behind it, by name; units are in the names. Empty where the message has them all. */
   evidence: Record<string, number | string>;
   remedy: Remedy | null;
+}
+
+/** A diagnosis as a closer look makes it: without figures, or without a remedy, where it has none. */
+export type Symptom = Omit<Diagnosis, "evidence" | "remedy"> & Partial<Diagnosis>;
+
+/** What a closer look adds to a finding, if anything: the end of its message, and a remedy. */
+export interface Cause {
+  cause?: string;
+  remedy?: Remedy | null;
 }
 
 /** What only `doctor` sees, worst subjects first. As with other findings the codes are a contract. */
@@ -61,3 +74,47 @@ export const DOCTOR_CODES = [
 ] as const;
 
 export type DoctorCode = (typeof DOCTOR_CODES)[number];
+
+/** All that is known when a diagnosis is made. */
+export interface Case {
+  topology: Topology;
+  snapshot: Snapshot;
+  examination: Examination;
+  view: View;
+  /** Wall clock ms. */
+  now: number;
+  nodes: NodeCase[];
+}
+
+/** One data node that answered: what the topology wants of it, what was seen, and what was found on a closer look. */
+export interface NodeCase {
+  id: string;
+  node: RedisNode;
+  /** As it is started: in a container's network it listens, and is announced, in another way than the topology says. */
+  started: RedisNode;
+  seen: RedisSeen;
+  examined: NodeExamined;
+}
+
+export function caseOf(topology: Topology, snapshot: Snapshot, examination: Examination): Case {
+  const started = containerView(topology).redis.nodes;
+  const nodes = topology.redis.nodes.flatMap((node, at): NodeCase[] => {
+    const seen = snapshot.nodes.find((each) => each.node === node.id);
+    const found = examination.nodes.find((each) => each.node === node.id);
+    if (seen === undefined || found === undefined) return [];
+    return [{ id: node.id, node, started: started[at] ?? node, seen, examined: found }];
+  });
+  return {
+    topology,
+    snapshot,
+    examination,
+    view: viewOf(topology, snapshot),
+    now: examination.examinedAt,
+    nodes,
+  };
+}
+
+/** The node that is master, by the Sentinels and by itself. */
+export function masterOf({ nodes, view }: Case): NodeCase | null {
+  return nodes.find(({ id, seen }) => id === view.master?.node && seen.role === "master") ?? null;
+}

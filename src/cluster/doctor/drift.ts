@@ -3,8 +3,7 @@ import type { Directive } from "../../topology/model.ts";
 import { isSensitive } from "../../topology/owned-directives.ts";
 import { parseSize, showBytes } from "../../topology/units.ts";
 import { newlyEvicted } from "../eviction.ts";
-import type { Case, NodeCase } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
+import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
 
 /** A setting in force that is not as it should be. */
 interface Difference {
@@ -14,7 +13,7 @@ interface Difference {
 }
 
 /** Does a node run with what the topology says, and with what all others have where that says nothing? */
-export function drift(given: Case, node: NodeCase): Diagnosis | null {
+export function drift(given: Case, node: NodeCase): Symptom | null {
   const said = fromTopology(node);
   const usual = fromOthers(given, node);
   const found = [...said, ...usual];

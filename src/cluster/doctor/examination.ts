@@ -158,7 +158,3 @@ export interface BackupSeen {
   bytes: number;
   good: boolean;
 }
-
-export function examined({ nodes }: Examination, id: NodeId): NodeExamined | null {
-  return nodes.find(({ node }) => node === id) ?? null;
-}

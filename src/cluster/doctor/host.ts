@@ -1,9 +1,9 @@
 import { buildName, runsOther } from "../build.ts";
-import type { Case, NodeCase } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
+import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
 import { spanOf, within } from "./ages.ts";
 import { maxClientsOf } from "../../topology/model.ts";
 import { showBytes } from "../../topology/units.ts";
+import type { NodeExamined, SentinelExamined } from "./examination.ts";
 
 /** File descriptors that Redis keeps for itself beside its clients (CONFIG_MIN_RESERVED_FDS). */
 const OWN_FILES = 32;
@@ -12,7 +12,7 @@ const SKEW_MS = 1000;
 const SPARE_BYTES = 64 * 2 ** 20;
 
 /** What the machine does to it. What has done no harm yet is advice. */
-export function judgeHost(given: Case): Diagnosis[] {
+export function judgeHost(given: Case): Symptom[] {
   return [
     overcommit(given),
     hugePages(given),
@@ -26,14 +26,14 @@ export function judgeHost(given: Case): Diagnosis[] {
       diskSlow(given, node),
       blind(node),
     ]),
-    ...unsaved(given),
+    ...[...given.examination.nodes, ...given.examination.sentinels].map((each) => unsaved(given, each)),
   ].filter((each) => each !== null);
 }
 
 const FORK_FAILED =
   /Can't save in background: fork|Can't rewrite append only file in background: fork|Cannot allocate memory/i;
 
-function overcommit({ nodes, examination, now }: Case): Diagnosis | null {
+function overcommit({ nodes, examination, now }: Case): Symptom | null {
   const { overcommit: mode, availableBytes } = examination.host;
   if (mode === null || mode === 1) return null;
   const largest = Math.max(0, ...nodes.map(({ seen }) => seen.memoryBytes ?? 0));
@@ -53,12 +53,11 @@ function overcommit({ nodes, examination, now }: Case): Diagnosis | null {
       largestNodeBytes: largest,
       availableBytes: availableBytes ?? "",
     },
-    remedy: null,
   };
 }
 
 /** A package that repairs a hole helps nobody before the servers are started anew. */
-function upgradeDue({ topology, snapshot, examination: { installed } }: Case): Diagnosis | null {
+function upgradeDue({ topology, snapshot, examination: { installed } }: Case): Symptom | null {
   const others = installed === null ? [] : runsOther(topology, snapshot, installed);
   const [first] = others;
   if (installed === null || first === undefined) return null;
@@ -71,12 +70,11 @@ function upgradeDue({ topology, snapshot, examination: { installed } }: Case): D
     action: "vedette upgrade",
     risk: "at its next start a node runs another server than the others; what that one repairs, such as a security hole, is open until then",
     evidence: { installed: installed.version ?? "", running: first.version ?? "", nodes: others.length },
-    remedy: null,
   };
 }
 
 /** Nobody notices before the next boot. */
-function brokenService({ examination: { service } }: Case): Diagnosis | null {
+function brokenService({ examination: { service } }: Case): Symptom | null {
   const [missing] = service?.missing ?? [];
   if (service === null || missing === undefined) return null;
   return {
@@ -86,12 +84,10 @@ function brokenService({ examination: { service } }: Case): Diagnosis | null {
     message: `${service.file} starts the cluster with ${missing}, which is not there: an upgrade may have moved it`,
     action: service.user ? "vedette service install --user" : "sudo vedette service install",
     risk: "nothing starts the cluster when this machine boots",
-    evidence: {},
-    remedy: null,
   };
 }
 
-function hugePages({ examination }: Case): Diagnosis | null {
+function hugePages({ examination }: Case): Symptom | null {
   if (examination.host.hugePages !== "always") return null;
   return {
     code: "HUGE_PAGES",
@@ -101,11 +97,10 @@ function hugePages({ examination }: Case): Diagnosis | null {
     action: "echo madvise > /sys/kernel/mm/transparent_hugepage/enabled as root, at each boot",
     risk: "latency and memory rise during saves and full copies",
     evidence: { transparent_hugepage: "always" },
-    remedy: null,
   };
 }
 
-function somaxconn({ nodes, examination }: Case): Diagnosis | null {
+function somaxconn({ nodes, examination }: Case): Symptom | null {
   const { somaxconn: limit } = examination.host;
   const wanted = Math.max(0, ...nodes.map(({ examined }) => Number(examined.settings["tcp-backlog"] ?? 0)));
   if (limit === null || limit >= wanted) return null;
@@ -117,11 +112,10 @@ function somaxconn({ nodes, examination }: Case): Diagnosis | null {
     action: `sysctl net.core.somaxconn=${wanted} as root, and the same line in /etc/sysctl.d/; then vedette restart of each node`,
     risk: "when all clients connect at once, as after a failover, some are refused",
     evidence: { somaxconn: limit, tcpBacklog: wanted },
-    remedy: null,
   };
 }
 
-function fileLimit({ id, node, seen, examined }: NodeCase): Diagnosis | null {
+function fileLimit({ id, node, seen, examined }: NodeCase): Symptom | null {
   const { fileLimit: limit } = examined;
   // A server that finds too few when it starts takes fewer clients, and says so in its log alone (adjustOpenFilesLimit).
   const asked = Math.max(maxClientsOf(node), seen.maxClients ?? 0);
@@ -135,11 +129,10 @@ function fileLimit({ id, node, seen, examined }: NodeCase): Diagnosis | null {
     action: `raise the limit (ulimit -n, or LimitNOFILE of the service that starts Vedette), then vedette restart ${id}`,
     risk: `no more than ${limit - OWN_FILES} clients get in, and no more than half as many through the proxy`,
     evidence: { limit, needed: wanted },
-    remedy: null,
   };
 }
 
-function clockSkew({ id, examined: { clockAheadMs } }: NodeCase): Diagnosis | null {
+function clockSkew({ id, examined: { clockAheadMs } }: NodeCase): Symptom | null {
   if (clockAheadMs === null || Math.abs(clockAheadMs) < SKEW_MS) return null;
   const side = clockAheadMs > 0 ? "ahead of" : "behind";
   return {
@@ -150,11 +143,10 @@ function clockSkew({ id, examined: { clockAheadMs } }: NodeCase): Diagnosis | nu
     action: "have both machines keep time (chrony, systemd-timesyncd): timedatectl set-ntp true as root",
     risk: "keys expire at other times on a new master, and certificates and times of backups are judged wrongly",
     evidence: { clockAheadMs },
-    remedy: null,
   };
 }
 
-function diskSpace({ id, seen, examined: { disk } }: NodeCase): Diagnosis | null {
+function diskSpace({ id, seen, examined: { disk } }: NodeCase): Symptom | null {
   const needed = (seen.memoryBytes ?? 0) + SPARE_BYTES;
   if (disk === null || disk.freeBytes >= needed) return null;
   return {
@@ -166,11 +158,10 @@ function diskSpace({ id, seen, examined: { disk } }: NodeCase): Diagnosis | null
       "make room on it or enlarge it (vedette backup prune shows backups that may go); docs/runbooks/disk-full.md",
     risk: "when it is full the node refuses writes, and its append-only file grows until then",
     evidence: { freeBytes: disk.freeBytes, neededBytes: needed },
-    remedy: null,
   };
 }
 
-function diskSlow({ now }: Case, { id, examined: { log, figures } }: NodeCase): Diagnosis | null {
+function diskSlow({ now }: Case, { id, examined: { log, figures } }: NodeCase): Symptom | null {
   const late = log.filter(
     ({ time, message }) => /fsync is taking too long/i.test(message) && within(time, 600_000, now),
   ).length;
@@ -184,7 +175,6 @@ function diskSlow({ now }: Case, { id, examined: { log, figures } }: NodeCase): 
       "see who else writes to it (iostat -x 1), give the nodes a disk of their own, or set no-appendfsync-on-rewrite yes under redis.config where rewrites cause it",
     risk: "the node blocks meanwhile, and up to 2 s of writes are lost when the machine dies",
     evidence: { late, delayedFsyncs: figures["aof_delayed_fsync"] ?? 0 },
-    remedy: null,
   };
 }
 
@@ -195,7 +185,7 @@ export function cannotFail(command: readonly string[]): boolean {
   return !/\s-e(\s|$)|\bgrep\b|PONG|\[ |\btest\b|\bcase\b/.test(text);
 }
 
-function blind({ id, examined: { healthCheck } }: NodeCase): Diagnosis | null {
+function blind({ id, examined: { healthCheck } }: NodeCase): Symptom | null {
   if (healthCheck === null || !cannotFail(healthCheck)) return null;
   return {
     code: "HEALTH_CHECK_BLIND",
@@ -206,7 +196,6 @@ function blind({ id, examined: { healthCheck } }: NodeCase): Diagnosis | null {
       "take it out of your Compose file, or use redis-cli -e and compare the answer with PONG; then docker compose up -d",
     risk: "a node that refuses everybody counts as healthy",
     evidence: { healthCheck: healthCheck.join(" ") },
-    remedy: null,
   };
 }
 
@@ -217,21 +206,16 @@ const UNSAVED =
 const SAVED = /new configuration saved on disk|CONFIG REWRITE executed with success|, just started/i;
 
 /** Sentinel's state and CONFIG REWRITE go through a file beside the old one and a rename: a single mounted file cannot. */
-function unsaved({ examination, now }: Case): Diagnosis[] {
-  return [...examination.nodes, ...examination.sentinels].flatMap(({ node, log }): Diagnosis[] => {
-    const line = log.findLast(({ message }) => UNSAVED.test(message) || SAVED.test(message));
-    if (line === undefined || SAVED.test(line.message) || !within(line.time, 600_000, now)) return [];
-    return [
-      {
-        code: "CONFIG_UNSAVED",
-        severity: "error",
-        node,
-        message: `${node} cannot write its configuration down: ${line.message}`,
-        action: `make the directory of its configuration writable (vedette addresses tells the state directory) and the disk roomy, then vedette restart ${node}`,
-        risk: "after a restart it believes what it knew before: an old master, an old epoch",
-        evidence: { log: line.message },
-        remedy: null,
-      },
-    ];
-  });
+function unsaved({ now }: Case, { node, log }: NodeExamined | SentinelExamined): Symptom | null {
+  const line = log.findLast(({ message }) => UNSAVED.test(message) || SAVED.test(message));
+  if (line === undefined || SAVED.test(line.message) || !within(line.time, 600_000, now)) return null;
+  return {
+    code: "CONFIG_UNSAVED",
+    severity: "error",
+    node,
+    message: `${node} cannot write its configuration down: ${line.message}`,
+    action: `make the directory of its configuration writable (vedette addresses tells the state directory) and the disk roomy, then vedette restart ${node}`,
+    risk: "after a restart it believes what it knew before: an old master, an old epoch",
+    evidence: { log: line.message },
+  };
 }

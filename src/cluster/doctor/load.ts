@@ -1,5 +1,4 @@
-import type { Case, NodeCase } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
+import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
 import { agoOf, spanOf, within } from "./ages.ts";
 import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
@@ -10,14 +9,14 @@ const BIG_BYTES = 10 * 2 ** 20;
 const CHURN = 20;
 
 /** What do clients do to it? */
-export function judgeLoad(given: Case): Diagnosis[] {
+export function judgeLoad(given: Case): Symptom[] {
   return given.nodes.flatMap((node) =>
     [slowCommands(given, node), bigKeys(node), churn(node)].filter((each) => each !== null),
   );
 }
 
 /** For a Sentinel a node that is busy for `downAfter` is a node that is down. */
-function slowCommands({ topology, now }: Case, { id, examined }: NodeCase): Diagnosis | null {
+function slowCommands({ topology, now }: Case, { id, examined }: NodeCase): Symptom | null {
   const slow = examined.slow.filter(({ time, ms }) => ms >= SLOW_MS && within(time, HOUR_MS, now));
   const [longest] = slow.toSorted((one, other) => other.ms - one.ms);
   if (longest === undefined) return null;
@@ -32,11 +31,10 @@ function slowCommands({ topology, now }: Case, { id, examined }: NodeCase): Diag
     action: `vedette monitor shows them; ask for less at once (SCAN in place of KEYS, UNLINK in place of DEL); then vedette connect ${id} -- SLOWLOG RESET`,
     risk: "everybody waits meanwhile; long enough, and a healthy master is failed over",
     evidence: { slow: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
-    remedy: null,
   };
 }
 
-function bigKeys({ id, examined: { bigKeys: seen } }: NodeCase): Diagnosis | null {
+function bigKeys({ id, examined: { bigKeys: seen } }: NodeCase): Symptom | null {
   const found = seen?.found.filter(({ bytes }) => bytes >= BIG_BYTES) ?? [];
   const [biggest] = found.toSorted((one, other) => other.bytes - one.bytes);
   if (seen === null || biggest === undefined) return null;
@@ -48,11 +46,10 @@ function bigKeys({ id, examined: { bigKeys: seen } }: NodeCase): Diagnosis | nul
     action: "split it over several keys; delete such a one with UNLINK",
     risk: "to delete, copy or expire it blocks the node, and replies with it fill buffers",
     evidence: { sampled: seen.sampled, big: found.length, biggestBytes: biggest.bytes },
-    remedy: null,
   };
 }
 
-function churn({ id, examined: { rates } }: NodeCase): Diagnosis | null {
+function churn({ id, examined: { rates } }: NodeCase): Symptom | null {
   const rate = rates?.connections ?? 0;
   if (rate < CHURN) return null;
   return {
@@ -63,6 +60,5 @@ function churn({ id, examined: { rates } }: NodeCase): Diagnosis | null {
     action: "keep connections open in the client (one, or a pool): vedette connect-info",
     risk: "each costs a round trip (with TLS a handshake of the processor) and ports; a peak exhausts them",
     evidence: { connectionsPerSecond: Math.round(rate) },
-    remedy: null,
   };
 }

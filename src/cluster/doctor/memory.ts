@@ -1,24 +1,23 @@
 import { evictionPolicy } from "../judge/nodes.ts";
 import { within } from "./ages.ts";
-import type { Case, NodeCase } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
+import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
 import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
 /** Of the machine's memory, for all nodes on it together: the rest is for forks, buffers and the system. */
 const SHARE = 0.8;
 const FRAGMENTED = { ratio: 1.4, bytes: 32 * 2 ** 20 };
 
-export function judgeMemory(given: Case): Diagnosis[] {
+export function judgeMemory(given: Case): Symptom[] {
   return [
     overcommitted(given),
     ...unlimited(given),
-    ...given.nodes.flatMap(fragmented),
+    ...given.nodes.map(fragmented),
     ...evicting(given),
-    ...given.nodes.flatMap((node) => endedClients(given, node)),
+    ...given.nodes.map((node) => endedClients(given, node)),
   ].filter((each) => each !== null);
 }
 
-function overcommitted({ nodes, examination }: Case): Diagnosis | null {
+function overcommitted({ nodes, examination }: Case): Symptom | null {
   const { memoryBytes } = examination.host;
   const sum = nodes.reduce((total, { seen }) => total + (seen.maxMemoryBytes || (seen.memoryBytes ?? 0)), 0);
   if (memoryBytes === null || sum <= SHARE * memoryBytes) return null;
@@ -31,14 +30,13 @@ function overcommitted({ nodes, examination }: Case): Diagnosis | null {
     action: `set maxmemory to ${fits}mb or less under redis.config in vedette.yaml, then vedette up`,
     risk: "the kernel kills a node when memory runs out, most likely during a save or a full copy",
     evidence: { maxmemorySumBytes: sum, machineBytes: memoryBytes },
-    remedy: null,
   };
 }
 
-function unlimited({ nodes }: Case): Diagnosis[] {
+function unlimited({ nodes }: Case): Symptom[] {
   return nodes
     .filter(({ seen }) => seen.maxMemoryBytes === 0)
-    .map(({ id }): Diagnosis => ({
+    .map(({ id }): Symptom => ({
       code: "MEMORY_OVERCOMMITTED",
       severity: "info",
       node: id,
@@ -46,32 +44,28 @@ function unlimited({ nodes }: Case): Diagnosis[] {
       action: "set maxmemory under redis.config in vedette.yaml, then vedette up",
       risk: "the kernel kills it in place of a refused write",
       evidence: { maxmemory: 0 },
-      remedy: null,
     }));
 }
 
 /** Figures of the allocator alone: the ratio to rss says much of a small or swapped process and little of this. */
-function fragmented({ id, seen, examined: { figures } }: NodeCase): Diagnosis[] {
+function fragmented({ id, seen, examined: { figures } }: NodeCase): Symptom | null {
   const ratio = figures["allocator_frag_ratio"] ?? 0;
   const wasted = figures["allocator_frag_bytes"] ?? 0;
-  if (ratio < FRAGMENTED.ratio || wasted < FRAGMENTED.bytes) return [];
+  if (ratio < FRAGMENTED.ratio || wasted < FRAGMENTED.bytes) return null;
   const first = seen.role === "master" ? "vedette switchover, then " : "";
-  return [
-    {
-      code: "FRAGMENTED",
-      severity: "warning",
-      node: id,
-      message: `${id} holds ${showBytes(wasted)} of memory that it cannot use (fragmentation ${ratio}): what was freed lies between what is in use`,
-      action: `${first}vedette restart ${id}; where it comes back: activedefrag yes under redis.config (its build must have jemalloc of its own)`,
-      risk: "it takes more of the machine than maxmemory says",
-      evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
-      remedy: null,
-    },
-  ];
+  return {
+    code: "FRAGMENTED",
+    severity: "warning",
+    node: id,
+    message: `${id} holds ${showBytes(wasted)} of memory that it cannot use (fragmentation ${ratio}): what was freed lies between what is in use`,
+    action: `${first}vedette restart ${id}; where it comes back: activedefrag yes under redis.config (its build must have jemalloc of its own)`,
+    risk: "it takes more of the machine than maxmemory says",
+    evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
+  };
 }
 
 /** evictClients of Redis writes down whom it ends. What the present limit would let through is settled. */
-function endedClients({ now }: Case, { id, examined: { log, settings, figures } }: NodeCase): Diagnosis[] {
+function endedClients({ now }: Case, { id, examined: { log, settings, figures } }: NodeCase): Symptom | null {
   const limit = clientLimit(settings);
   const full = (figures["mem_clients_normal"] ?? 0) > SHARE * limit;
   const ended = log.flatMap(({ time, message }) => {
@@ -81,21 +75,18 @@ function endedClients({ now }: Case, { id, examined: { log, settings, figures } 
     return counts ? [{ from, user, taken: Number(taken) }] : [];
   });
   const [greediest] = ended.toSorted((one, other) => other.taken - one.taken);
-  if (greediest === undefined) return [];
+  if (greediest === undefined) return null;
   const { from, user, taken } = greediest;
-  return [
-    {
-      code: "CLIENTS_ENDED",
-      severity: "warning",
-      node: id,
-      message: `${id} has ended ${ended.length} ${ended.length === 1 ? "client" : "clients"} in the last hour: together they may take ${showBytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${showBytes(taken)}`,
-      action:
-        "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
-      risk: "values and replies of that size fail, each time with a connection that closes",
-      evidence: { ended: ended.length, limitBytes: limit, greediestBytes: taken },
-      remedy: null,
-    },
-  ];
+  return {
+    code: "CLIENTS_ENDED",
+    severity: "warning",
+    node: id,
+    message: `${id} has ended ${ended.length} ${ended.length === 1 ? "client" : "clients"} in the last hour: together they may take ${showBytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${showBytes(taken)}`,
+    action:
+      "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
+    risk: "values and replies of that size fail, each time with a connection that closes",
+    evidence: { ended: ended.length, limitBytes: limit, greediestBytes: taken },
+  };
 }
 
 /** Bytes. */
@@ -105,10 +96,10 @@ function clientLimit({ maxmemory, "maxmemory-clients": clients = "0" }: Record<s
   return limit > 0 ? limit : Infinity;
 }
 
-function evicting({ nodes, view }: Case): Diagnosis[] {
+function evicting({ nodes, view }: Case): Symptom[] {
   return nodes
     .filter(({ seen, examined: { rates } }) => seen.role === "master" && (rates?.evicted ?? 0) > 0)
-    .map(({ id, seen, examined: { rates } }): Diagnosis => {
+    .map(({ id, seen, examined: { rates } }): Symptom => {
       const policy = evictionPolicy(view, id);
       return {
         code: "EVICTING",
@@ -119,7 +110,6 @@ function evicting({ nodes, view }: Case): Diagnosis[] {
           "raise maxmemory under redis.config in vedette.yaml, then vedette up; for data that you must keep: profile: store",
         risk: "keys vanish without an error, on all nodes",
         evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
-        remedy: null,
       };
     });
 }

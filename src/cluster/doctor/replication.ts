@@ -1,22 +1,20 @@
 import prettyBytes from "pretty-bytes";
 import type { Finding } from "../finding.ts";
-import { examined } from "./examination.ts";
-import { masterOf, type Case, type NodeCase } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
+import { masterOf, type Case, type NodeCase, type Symptom, type Cause } from "./diagnosis.ts";
 import { spanOf, within } from "./ages.ts";
 import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
 /** An interruption that a backlog should bridge: a restart of a replica, or of a switch. Seconds. */
 const BRIDGE_S = { warn: 10, advise: 60 };
 
-export function judgeReplication(given: Case): Diagnosis[] {
+export function judgeReplication(given: Case): Symptom[] {
   return [backlog(given), ...deadAddresses(given), proxy(given), ...writesAtReplica(given)].filter(
     (each) => each !== null,
   );
 }
 
 /** What a replica missed and what is no longer in the backlog costs a full copy. */
-function backlog(given: Case): Diagnosis | null {
+function backlog(given: Case): Symptom | null {
   const master = masterOf(given);
   if (master === null || given.topology.redis.nodes.length < 2) return null;
   const size = master.examined.figures["repl_backlog_size"] ?? 0;
@@ -36,7 +34,6 @@ function backlog(given: Case): Diagnosis | null {
     action: `set repl-backlog-size ${Math.ceil(wanted / 2 ** 20)}mb under redis.config in vedette.yaml, then vedette up (it counts as memory used: maxmemory must hold it, too)`,
     risk: "a replica that is away for longer copies the whole data set anew, at the cost of a fork and its network",
     evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullCopies: lacked },
-    remedy: null,
   };
 }
 
@@ -45,7 +42,7 @@ function lackOfBacklog({ examined: { log } }: NodeCase, now: number): number {
     .length;
 }
 
-function deadAddresses({ examination }: Case): Diagnosis[] {
+function deadAddresses({ examination }: Case): Symptom[] {
   return examination.deadAddresses.map(({ host, port, node, reason }) => ({
     code: "ADDRESS_UNREACHABLE",
     severity: "warning",
@@ -55,12 +52,11 @@ function deadAddresses({ examination }: Case): Diagnosis[] {
       "vedette addresses; set announce in vedette.yaml to what clients can reach, or give them a natMap: vedette connect-info; for those that cannot: docs/proxy.md",
     risk: "clients on this machine find a master that they cannot connect to",
     evidence: { address: `${host}:${port}` },
-    remedy: null,
   }));
 }
 
 /** A proxy that hangs, or that knows too few Sentinels. Without a master it is right to lead nowhere. */
-function proxy(given: Case): Diagnosis | null {
+function proxy(given: Case): Symptom | null {
   const seen = given.snapshot.companions.find(({ kind }) => kind === "proxy");
   if (seen === undefined || given.examination.proxyLeads !== false || masterOf(given) === null) return null;
   return {
@@ -70,8 +66,6 @@ function proxy(given: Case): Diagnosis | null {
     message: `${seen.node} runs at ${seen.url}, and leads nobody to the master`,
     action: `fix what else is found here; then kill -9 ${seen.pid ?? "its process"}, which the steward starts anew; vedette logs ${seen.node}`,
     risk: "clients that know the proxy alone reach nothing",
-    evidence: {},
-    remedy: null,
   };
 }
 
@@ -79,10 +73,10 @@ function proxy(given: Case): Diagnosis | null {
 const MOST_NAMED = 3;
 
 /** A client that goes on writing to a node that is no master does not ask the Sentinels, or holds on to a connection. */
-function writesAtReplica({ nodes }: Case): Diagnosis[] {
+function writesAtReplica({ nodes }: Case): Symptom[] {
   return nodes
     .filter(({ seen, examined: { rates } }) => seen.role === "replica" && (rates?.readOnlyErrors ?? 0) > 0)
-    .map(({ id, examined: { rates, astray } }): Diagnosis => ({
+    .map(({ id, examined: { rates, astray } }): Symptom => ({
       code: "WRITES_AT_REPLICA",
       severity: "warning",
       node: id,
@@ -91,7 +85,6 @@ function writesAtReplica({ nodes }: Case): Diagnosis[] {
         "have them ask the Sentinels for the master, and connect anew on READONLY: vedette connect-info",
       risk: "these clients have not written since the last failover, and will not by themselves",
       evidence: { readOnlyErrorsPerSecond: perSecond(rates?.readOnlyErrors) },
-      remedy: null,
     }));
 }
 
@@ -107,8 +100,8 @@ function perSecond(rate = 0): string {
 
 /** The cause of a lag, as far as figures tell; "" when they do not. */
 export function lagCause(given: Case, { node }: Finding): string {
-  const own = node === null ? null : examined(given.examination, node);
-  if (own === null || node === null) return "";
+  const own = given.examination.nodes.find((each) => each.node === node);
+  if (own === undefined) return "";
   const busy = own.slow.find(({ time, ms }) => ms >= 1000 && within(time, 120_000, given.now));
   if (busy !== undefined)
     return `; it was busy with ${busy.command} for ${spanOf(busy.ms)}, during which it read nothing`;
@@ -120,4 +113,57 @@ export function lagCause(given: Case, { node }: Finding): string {
   if ((own.figures["aof_delayed_fsync"] ?? 0) > 0)
     return `; its disk is slow (${own.figures["aof_delayed_fsync"] ?? 0} delayed fsyncs since its start)`;
   return "";
+}
+
+/** Replicas that copy for ever; in place of REPLICA_SYNCING and REPLICA_LINK_DOWN. */
+export function judgeCopies(given: Case): Symptom[] {
+  return given.nodes
+    .filter(({ seen }) => seen.role === "replica" && (seen.link === "down" || seen.link === "sync"))
+    .flatMap((node) => syncLoop(given, node) ?? []);
+}
+
+/** What a closer look tells of a replica without a link, beside its own log. */
+export function linkCause(given: Case, { node }: Finding): Cause {
+  const replica = given.nodes.find(({ id }) => id === node);
+  if (replica === undefined) return {};
+  const { unknownMaster, masterLogin, settings } = replica.examined;
+  // Redis logs `Unable to connect to MASTER: Success` then: the errors of name servers are no errno.
+  if (unknownMaster !== null) return { cause: `; the host name ${unknownMaster} is not known here` };
+  if (masterLogin === false)
+    return {
+      cause: "; its login (masteruser, masterauth) is not the cluster's",
+      remedy: { do: "use-passwords", node: replica.id },
+    };
+  const wanted = given.topology.security.tls === null ? "no" : "yes";
+  const is = settings["tls-replication"] ?? "no";
+  if (is === wanted) return {};
+  return {
+    cause: `; tls-replication is ${is}, expected ${wanted}`,
+    remedy: { do: "set-config", node: replica.id, settings: [["tls-replication", wanted]] },
+  };
+}
+
+const LIMIT_LINE = /overcoming of output buffer limits/i;
+
+/** The copy takes so long that the writes meanwhile do not fit: the master closes the link and it begins anew. */
+function syncLoop(given: Case, node: NodeCase): Symptom | null {
+  const master = masterOf(given);
+  if (master === null) return null;
+  const closed = master.examined.log.filter(
+    ({ time, message }) =>
+      LIMIT_LINE.test(message) && / flags=S/.test(message) && within(time, 600_000, given.now),
+  );
+  if (closed.length === 0) return null;
+  const limit = master.examined.settings["client-output-buffer-limit"] ?? "";
+  const replicas = /slave (\d+ \d+ \d+)/.exec(limit)?.[1] ?? limit;
+  return {
+    code: "SYNC_LOOP",
+    severity: "error",
+    node: node.id,
+    message: `${node.id} never gets its copy finished: ${master.id} closed it ${closed.length} times in 10 min since writes outgrew client-output-buffer-limit (replica ${replicas})`,
+    action:
+      "raise client-output-buffer-limit for replicas in vedette.yaml (such as replica 512mb 256mb 120), then vedette up",
+    risk: "it is never in sync, and each try costs the master a fork and the network a whole copy",
+    evidence: { closed: closed.length, "client-output-buffer-limit": limit },
+  };
 }

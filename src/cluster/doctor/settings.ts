@@ -1,12 +1,11 @@
 import { containerView } from "../../topology/container-view.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Case, NodeCase } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
+import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
 import { drift } from "./drift.ts";
 import type { SentinelExamined } from "./examination.ts";
 
 /** Is in force what the topology says? */
-export function judgeSettings(given: Case): Diagnosis[] {
+export function judgeSettings(given: Case): Symptom[] {
   // An operation sets things for a while: a pause of writes, a fence, a method of saving.
   if (given.snapshot.operation !== null) return [];
   return [
@@ -17,7 +16,7 @@ export function judgeSettings(given: Case): Diagnosis[] {
 }
 
 /** `findings` tells of replicas; a master that became one with priority 0 was forced, or set by hand. */
-function priorityZero({ view }: Case, { id, node, examined }: NodeCase): Diagnosis | null {
+function priorityZero({ view }: Case, { id, node, examined }: NodeCase): Symptom | null {
   if (view.master?.node !== id || examined.settings["replica-priority"] !== "0") return null;
   const wanted = node.priority > 0;
   return {
@@ -36,7 +35,7 @@ function priorityZero({ view }: Case, { id, node, examined }: NodeCase): Diagnos
   };
 }
 
-function sentinelSettings({ topology }: Case, seen: SentinelExamined): Diagnosis[] {
+function sentinelSettings({ topology }: Case, seen: SentinelExamined): Symptom[] {
   const { sentinel } = topology;
   const wanted: [option: string, is: number | string | null, wanted: number | string][] = [
     ["quorum", seen.quorum, sentinel.quorum],
@@ -46,7 +45,7 @@ function sentinelSettings({ topology }: Case, seen: SentinelExamined): Diagnosis
   ];
   return wanted
     .filter(([, is, value]) => is !== null && is !== value)
-    .map(([option, is, value]): Diagnosis => ({
+    .map(([option, is, value]): Symptom => ({
       code: "SENTINEL_SETTING",
       severity: "warning",
       node: seen.node,
@@ -83,7 +82,7 @@ function riskOf(option: string): string {
     : "a failover that this Sentinel leads goes differently from what was tested";
 }
 
-function noWriteFence({ topology }: Case): Diagnosis | null {
+function noWriteFence({ topology }: Case): Symptom | null {
   const { nodes } = topology.redis;
   if (nodes.length < 2 || nodes.some(({ minReplicas }) => minReplicas.toWrite > 0)) return null;
   return {
@@ -95,6 +94,5 @@ function noWriteFence({ topology }: Case): Diagnosis | null {
     action: "for data you must keep set durability: fenced (or confirmed) in vedette.yaml, then vedette up",
     risk: `acknowledged writes are lost in a partition, ${topology.runtime === "kubernetes" ? "for some seconds, until its pod notices" : "for as long as it lasts"}`,
     evidence: { "min-replicas-to-write": 0 },
-    remedy: null,
   };
 }

@@ -1,6 +1,5 @@
 import prettyBytes from "pretty-bytes";
-import type { Case } from "./case.ts";
-import type { Diagnosis } from "./diagnosis.ts";
+import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
 import { agoOf, spanOf } from "./ages.ts";
 
 /** A backup by a schedule is late after so many of its periods. */
@@ -9,26 +8,24 @@ const LATE = 2;
 const OLD_MS = 7 * 86_400_000;
 
 /** Would there be something to restore? What nobody has promised is advice. */
-export function judgeKeeping({ topology, examination: { backups }, now }: Case): Diagnosis[] {
-  const common = { node: null, remedy: null } as const;
+export function judgeKeeping({ topology, examination: { backups }, now }: Case): Symptom[] {
   if ("failed" in backups)
     return [
       {
-        ...common,
+        node: null,
         code: "NO_BACKUP",
         severity: "warning",
         message: `the place of the backups cannot be asked: ${backups.failed}`,
         action: "vedette backup list",
         risk: "nobody knows whether there is anything to restore",
-        evidence: {},
       },
     ];
   const { newest, newestGood, ahead, expectedEveryMs } = backups;
-  const found: Diagnosis[] = [];
+  const found: Symptom[] = [];
   const [first] = ahead;
   if (first !== undefined)
     found.push({
-      ...common,
+      node: null,
       code: "BACKUP_IN_FUTURE",
       severity: "warning",
       message: `${first.id} says that it was made at ${new Date(first.time).toISOString()}, which is later than now${ahead.length === 1 ? "" : `, and so do ${ahead.length - 1} more`}`,
@@ -40,7 +37,7 @@ export function judgeKeeping({ topology, examination: { backups }, now }: Case):
     return [
       ...found,
       {
-        ...common,
+        node: null,
         code: "NO_BACKUP",
         severity: "info",
         message: `${topology.name} has no backup${expectedEveryMs === null ? " and no schedule for one" : " yet"}`,
@@ -49,12 +46,11 @@ export function judgeKeeping({ topology, examination: { backups }, now }: Case):
             ? 'vedette backup; set backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up'
             : "vedette backup",
         risk: "what is deleted by mistake is gone: replicas delete it, too",
-        evidence: {},
       },
     ];
   if (!newest.good)
     found.push({
-      ...common,
+      node: null,
       code: "BACKUP_UNVERIFIED",
       severity: "warning",
       message: `the newest backup (${agoOf(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been proven good${newestGood === null ? ", and there is no other" : `; the newest good one is from ${agoOf(newestGood.time, now)}`}`,
@@ -66,7 +62,7 @@ export function judgeKeeping({ topology, examination: { backups }, now }: Case):
   const last = newestGood ?? newest;
   if (now - last.time > allowed)
     found.push({
-      ...common,
+      node: null,
       code: "BACKUP_OLD",
       severity: expectedEveryMs === null ? "info" : "warning",
       message: `the newest good backup is from ${agoOf(last.time, now)}${expectedEveryMs === null ? ", and there is no schedule" : `, and one is due every ${spanOf(expectedEveryMs)}`}`,
@@ -75,4 +71,30 @@ export function judgeKeeping({ topology, examination: { backups }, now }: Case):
       evidence: { ageSeconds: Math.round((now - last.time) / 1000) },
     });
   return found;
+}
+
+/** Does each node find at its next start what it has written? An unlinked file goes on being written. */
+export function judgeFiles({ nodes, snapshot }: Case): Symptom[] {
+  if (snapshot.operation !== null) return [];
+  const gone = nodes.filter(isGone);
+  const replicas = gone.filter(({ seen }) => seen.role === "replica").map(({ id }) => id);
+  return gone.map((node): Symptom => ({
+    code: "FILES_GONE",
+    severity: "error",
+    node: node.id,
+    message: `the files of ${node.id} are gone from ${node.node.dataDir}: what it holds is in memory alone`,
+    action: node.seen.role === "master" ? ofMaster(node.id, replicas) : `vedette reinit ${node.id}`,
+    risk: "at its next start it is empty; if all nodes are so, everything is gone",
+  }));
+}
+
+/** While a replica copies its master its file is made anew. */
+function isGone({ node, seen, examined }: NodeCase): boolean {
+  const appends = node.appendOnly && seen.persistence?.aofEnabled === true;
+  return appends && examined.files === false && (seen.role === "master" || seen.link === "up");
+}
+
+function ofMaster(id: string, replicas: readonly string[]): string {
+  const first = replicas.map((each) => `vedette reinit ${each}, then `).join("");
+  return `${first}vedette switchover, then vedette reinit ${id}`;
 }
