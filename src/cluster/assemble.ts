@@ -1,6 +1,7 @@
-import { majority, nodeAt, type Topology } from "../topology/model.ts";
+import { majority, type Topology } from "../topology/model.ts";
 import { votesNeeded } from "./replaceable.ts";
 import type { Address, RedisSeen, RuntimeFacts, SentinelSeen, Snapshot } from "./snapshot.ts";
+import { redisAt } from "./view.ts";
 
 /** Joins what was seen of each node at `observedAt` (wall clock, ms) into one picture. */
 export function assemble(
@@ -57,8 +58,7 @@ export function namedMaster(
   const winner = [...votes.values()].find(({ count }) => count >= majority(topology));
   if (winner === undefined) return null;
   const { host, port } = winner.address;
-  const node = nodeAt(topology, host, port);
-  return { host, port, node: node?.kind === "redis" ? node.id : null };
+  return { host, port, node: redisAt(topology, winner.address) };
 }
 
 function quorumOf(topology: Topology, sentinels: SentinelSeen[]): Snapshot["quorum"] {

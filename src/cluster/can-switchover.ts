@@ -16,7 +16,7 @@ import {
   type Condition,
 } from "./conditions.ts";
 import { cutShort, isGuest } from "./guest.ts";
-import { overrule } from "./judge/foreign-replicas.ts";
+import { overrule } from "./judge/foreign.ts";
 import type { Refusal, View } from "./view.ts";
 
 /** A planned move has time: it waits for a cluster that would take it without a doubt. */

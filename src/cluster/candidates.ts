@@ -1,7 +1,8 @@
-import type { NodeId, RedisNode } from "../topology/model.ts";
+import { nodeAt, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
 import { isOlder } from "./build.ts";
 import { configured, listed, nameAt, sameNode, type Refusal, type View } from "./view.ts";
-import type { RedisSeen, SentinelSeen } from "./snapshot.ts";
+import type { RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
+import { isAway } from "./stale.ts";
 
 /** More than this would have to be caught up while writes are paused: bytes. */
 export const MAX_BEHIND_BYTES = 10_000_000;
@@ -10,7 +11,7 @@ export const MAX_BEHIND_BYTES = 10_000_000;
 export function accepts({ topology }: View, sentinel: SentinelSeen, node: RedisSeen): boolean {
   const entry = sentinel.replicas.find((replica) => sameNode(topology, replica, node));
   if (entry === undefined || entry.priority === 0) return false;
-  return entry.linkUp && !entry.flags.some((flag) => flag === "s_down" || flag === "disconnected");
+  return entry.linkUp && !isAway(entry.flags);
 }
 
 /** Why the master cannot be moved to this node now, or null when it can. */
@@ -101,4 +102,61 @@ function bestOf(view: View, fit: readonly RedisSeen[]): NodeId | null {
       (one.runId ?? "").localeCompare(other.runId ?? ""),
   );
   return best?.node ?? null;
+}
+
+/**
+ * The replica that this Sentinel would promote, by what it has polled: the lowest priority above 0, then the highest
+ * offset, then the smallest run id (compareSlavesForPromotion). Null when it finds none fit.
+ */
+export function wouldChoose(topology: Topology, sentinel: SentinelSeen): NodeId | null {
+  const fit = sentinel.replicas.filter(
+    ({ priority, flags }) =>
+      priority > 0 &&
+      !flags.some((flag) => flag === "s_down" || flag === "o_down" || flag === "disconnected"),
+  );
+  const [first] = fit.toSorted(
+    (one, other) =>
+      one.priority - other.priority ||
+      (other.offset ?? 0) - (one.offset ?? 0) ||
+      compareRunIds(one.runId, other.runId),
+  );
+  return first === undefined ? null : (nodeAt(topology, first.host, first.port)?.id ?? null);
+}
+
+/** strcasecmp; an instance whose run id is not known yet counts as the greatest. */
+function compareRunIds(one: string | null, other: string | null): number {
+  if (one === null || other === null) return Number(one === null) - Number(other === null);
+  const [a, b] = [one.toLowerCase(), other.toLowerCase()];
+  return a < b ? -1 : Number(a > b);
+}
+
+export type Choice =
+  /** The replica that it promotes has all that is left of the data. */
+  | "good"
+  /** Somebody still reads what the dead master has sent. */
+  | "draining"
+  /** By its last poll, 10 s old at most, it would promote one that has less than another. */
+  | "stale";
+
+/**
+ * Would a forced failover that this Sentinel begins now promote a replica that has everything? Sentinel compares the
+ * offsets of its last poll; what counts after a crash are those of now. Unequal priorities are the user's word: among
+ * them the best priority is compared only with its equals.
+ */
+export function judgeChoice(topology: Topology, sentinel: SentinelSeen, now: Snapshot): Choice {
+  const alive = now.nodes.filter(
+    (node) => node.state === "up" && node.role === "replica" && (node.priority ?? 0) > 0,
+  );
+  const best = Math.min(...alive.map((node) => node.priority ?? Infinity));
+  const rivals = alive.filter((node) => node.priority === best);
+  if (rivals.length < 2) return "good";
+  const highest = Math.max(...rivals.map(offsetOf));
+  if (rivals.every((node) => offsetOf(node) === highest)) return "good";
+  if (rivals.some((node) => node.link === "up")) return "draining";
+  const chosen = rivals.find((node) => node.node === wouldChoose(topology, sentinel));
+  return chosen !== undefined && offsetOf(chosen) === highest ? "good" : "stale";
+}
+
+function offsetOf({ offset }: RedisSeen): number {
+  return offset ?? 0;
 }

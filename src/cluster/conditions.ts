@@ -1,9 +1,8 @@
 import { accepts } from "./candidates.ts";
 import { foreignCure, foreignNodes, foreignSentence } from "./foreign.ts";
 import { pauseSentence } from "./pause.ts";
-import { judgeElsewhere } from "./judge/foreign.ts";
-import { forbid, judgeForeignReplicas } from "./judge/foreign-replicas.ts";
-import { judgeRestore } from "./judge/restore.ts";
+import { judgeElsewhere, forbid, judgeForeignReplicas } from "./judge/foreign.ts";
+import { judgeRestore } from "./judge/unfinished.ts";
 import { listed, type Refusal, type View } from "./view.ts";
 import type { RedisSeen, SentinelSeen } from "./snapshot.ts";
 import { rivals } from "./stale.ts";

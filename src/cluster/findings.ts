@@ -1,23 +1,25 @@
 import type { Topology } from "../topology/model.ts";
-import { FINDING_CODES, type Finding, type FindingCode, type Severity } from "./finding.ts";
+import { FINDING_CODES, worstFirst, type Finding, type FindingCode, type Severity } from "./finding.ts";
 import { judgeAccess, judgeScripts, judgeShut, judgeOldWay } from "./judge/access.ts";
 import { judgeCluster } from "./judge/advice.ts";
 import { judgeBackups } from "./judge/backups.ts";
 import { judgeCertificates, judgeExpired } from "./judge/certificates.ts";
-import { judgeClocks } from "./judge/clock.ts";
-import { judgeCompanions } from "./judge/companions.ts";
-import { judgeDeliveries } from "./judge/deliveries.ts";
-import { judgeFailing } from "./judge/failing.ts";
-import { judgeElsewhere, judgeForeign, judgeForeignSentinels, judgeUnapplied } from "./judge/foreign.ts";
-import { judgeForeignReplicas } from "./judge/foreign-replicas.ts";
+import { judgeClocks, judgeTiming } from "./judge/timing.ts";
+import { judgeCompanions, judgeDeliveries } from "./judge/companions.ts";
+import { judgeFailing } from "./judge/absence.ts";
+import {
+  judgeElsewhere,
+  judgeForeign,
+  judgeForeignSentinels,
+  judgeUnapplied,
+  judgeForeignReplicas,
+} from "./judge/foreign.ts";
 import { judgeCrowds } from "./judge/full.ts";
 import { judgeLostWrites } from "./judge/lost-writes.ts";
 import { judgeMaster } from "./judge/master.ts";
 import { judgeNodes } from "./judge/nodes.ts";
-import { judgeRestore } from "./judge/restore.ts";
-import { judgeRotation } from "./judge/rotation.ts";
+import { judgeRestore, judgeRotation } from "./judge/unfinished.ts";
 import { judgeSentinels } from "./judge/sentinels.ts";
-import { judgeTiming } from "./judge/timing.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { listed, viewOf, type View } from "./view.ts";
 
@@ -39,7 +41,7 @@ export function findings(topology: Topology, snapshot: Snapshot): Finding[] {
     ...judgeForeign(view),
     ...judgeMaster(view),
     ...judgeAccess(view),
-    ...judgeScripts(view),
+    judgeScripts(view),
     ...judgeCertificates(view),
     ...judgeNodes(view),
     ...judgeFailing(view),
@@ -50,18 +52,18 @@ export function findings(topology: Topology, snapshot: Snapshot): Finding[] {
     ...judgeClocks(view),
     ...judgeTiming(view),
     ...judgeCompanions(view),
-    ...judgeDeliveries(view),
+    judgeDeliveries(view),
     ...judgeBackups(view),
     ...judgeLostWrites(view),
-    ...(restore === null ? [] : [restore]),
-    ...judgeRotation(view),
-    ...judgeOldWay(view),
-    ...judgeUnapplied(view),
+    restore,
+    judgeRotation(view),
+    judgeOldWay(view),
+    judgeUnapplied(view),
     ...judgeCluster(view),
-  ];
+  ].filter((finding) => finding !== null);
   return onePerCause(found)
     .filter((finding) => isTold(snapshot, finding))
-    .sort(byWeight);
+    .sort(worstFirst(FINDING_CODES));
 }
 
 /** Only advice can be dismissed: what hurts somebody is told whatever was said of it once. */
@@ -96,15 +98,6 @@ function onePerCause(found: readonly Finding[]): Finding[] {
     if (nodes.length === 0) return first;
     return { ...first, node: null, message: `${first.message}; the same with ${listed(nodes)}` };
   });
-}
-
-const WEIGHT = { error: 0, warning: 1, info: 2 } as const;
-
-function byWeight(one: Finding, other: Finding): number {
-  return (
-    WEIGHT[one.severity] - WEIGHT[other.severity] ||
-    FINDING_CODES.indexOf(one.code) - FINDING_CODES.indexOf(other.code)
-  );
 }
 
 /** Instead of one finding a node. A node that was given up is worth its own. */

@@ -35,8 +35,8 @@ export function healthChecks(
   const all = subjects(view);
   // Some subjects have a line only where they are set up, and may have a finding without.
   const unlisted = [...new Set(bad.map(place))].filter((group) => all.every(({ kind }) => kind !== group));
-  const more = unlisted.map((kind): Subject => ({ check: kind, kind, seen: "", well: false }));
-  return [...all, ...more].map(({ check, kind, seen, well }) => {
+  const more = unlisted.map((kind): Subject => ({ kind, seen: "", well: false }));
+  return [...all, ...more].map(({ kind, check = kind, seen, well }) => {
     const mine = bad.filter(
       (finding) => place(finding) === kind && (kind !== "node" || finding.node === check),
     );
@@ -54,8 +54,9 @@ function failed(check: string, findings: Finding[]): HealthCheck {
 }
 
 interface Subject {
-  check: string;
   kind: CheckGroup;
+  /** The name of its line, where that is not its kind: a node's. */
+  check?: string;
   /** What was seen of it when nothing was found. */
   seen: string;
   well: boolean;
@@ -87,7 +88,7 @@ function masterSubject({ topology, snapshot, master }: View): Subject {
       : `${nameAt(topology, snapshot.master)} at ${snapshot.master.host}:${snapshot.master.port}, epoch ${snapshot.epoch ?? "unknown"}`;
   const isAdopted = snapshot.master !== null && isGuest(snapshot, snapshot.master);
   const well = isAdopted || (master?.state === "up" && master.role === "master");
-  return { check: "master", kind: "master", seen, well };
+  return { kind: "master", seen, well };
 }
 
 function nodeSubject(node: RedisSeen): Subject {
@@ -116,55 +117,41 @@ function agreement({ topology, snapshot, reachable }: View): Subject {
   const [only] = named;
   const agree = named.length === 1 && only !== "nobody";
   const seen = agree ? `${count} name ${only}` : `${count} answer and name ${listed(named) || "nobody"}`;
-  return { check: "sentinels", kind: "sentinels", seen, well: agree && snapshot.master !== null };
+  return { kind: "sentinels", seen, well: agree && snapshot.master !== null };
 }
 
 function quorumSubject({ snapshot: { quorum } }: View): Subject {
   const seen = `${quorum.reachable} Sentinels answer, ${quorum.needed} needed`;
-  return { check: "quorum", kind: "quorum", seen, well: quorum.ok };
+  return { kind: "quorum", seen, well: quorum.ok };
 }
 
 function persistence({ snapshot }: View): Subject {
   const asked = snapshot.nodes.filter((node) => node.persistence !== null);
   const seen = `no failed save or append-only write on ${asked.length} of ${snapshot.nodes.length} nodes`;
-  return { check: "persistence", kind: "persistence", seen, well: asked.length > 0 };
+  return { kind: "persistence", seen, well: asked.length > 0 };
 }
 
 function memory({ master }: View): Subject {
-  const common = { check: "memory", kind: "memory" } as const;
-  if (master === null || master.memoryBytes === null) return { ...common, seen: "not known", well: false };
+  if (master === null || master.memoryBytes === null)
+    return { kind: "memory", seen: "not known", well: false };
   const limit = master.maxMemoryBytes ? ` of ${showBytes(master.maxMemoryBytes)}` : ", no limit";
-  return {
-    ...common,
-    seen: `the master uses ${showBytes(master.memoryBytes)}${limit}`,
-    well: true,
-  };
+  return { kind: "memory", seen: `the master uses ${showBytes(master.memoryBytes)}${limit}`, well: true };
 }
 
 function versions({ snapshot }: View): Subject {
   const found = [...new Set(snapshot.nodes.flatMap(({ version }) => version ?? []))];
-  return {
-    check: "versions",
-    kind: "versions",
-    seen: found.length > 0 ? `all answer with ${listed(found)}` : "not known",
-    well: found.length > 0,
-  };
+  const seen = found.length > 0 ? `all answer with ${listed(found)}` : "not known";
+  return { kind: "versions", seen, well: found.length > 0 };
 }
 
 function steward({ snapshot }: View): Subject {
   const { running, pid } = snapshot.steward;
-  return {
-    check: "steward",
-    kind: "steward",
-    seen: `runs${pid === null ? "" : ` (process ${pid})`}`,
-    well: running,
-  };
+  return { kind: "steward", seen: `runs${pid === null ? "" : ` (process ${pid})`}`, well: running };
 }
 
 function proxy({ snapshot: { companions } }: View): Subject[] {
   const found = companions.filter(({ kind }) => kind === "proxy");
   return found.map(({ url, state }) => ({
-    check: "proxy",
     kind: "proxy",
     seen: `runs at ${url}`,
     well: state === "running",
@@ -178,25 +165,25 @@ function monitoring({ snapshot }: View): Subject[] {
   const able = companions.filter(({ missing }) => missing === null);
   const running = able.filter(({ state }) => state === "running").length;
   const seen = `${running} of ${companions.length} run`;
-  return [{ check: "monitoring", kind: "monitoring", seen, well: running === able.length }];
+  return [{ kind: "monitoring", seen, well: running === able.length }];
 }
 
 function backups({ topology, snapshot: { backup, archive, keysKept } }: View): Subject[] {
   const { schedule, drill, pointInTime } = topology.backup;
   const made = keysKept?.id ?? null;
   if (schedule === null && drill === null && !pointInTime)
-    return made === null ? [] : [{ check: "backups", kind: "backups", seen: made, well: true }];
+    return made === null ? [] : [{ kind: "backups", seen: made, well: true }];
   const time = (at: number) => new Date(at).toISOString();
   const last = backup?.tries ? `the last one by schedule: ${time(backup.at)}` : "none was due yet";
   const until = archive?.until
     ? `the archive reaches to ${time(archive.until)}`
     : "the archive has not begun yet";
   const seen = [...(schedule === null ? [] : [last]), ...(pointInTime ? [until] : [])].join(", ");
-  return [{ check: "backups", kind: "backups", seen, well: true }];
+  return [{ kind: "backups", seen, well: true }];
 }
 
 /** A line of its own only while there is something to say: a pause was asked for, so it is no failure. */
 function pause({ snapshot: { pause: seen, observedAt } }: View): Subject[] {
   if (seen === null) return [];
-  return [{ check: "failover", kind: "failover", seen: pauseSentence(seen, observedAt), well: true }];
+  return [{ kind: "failover", seen: pauseSentence(seen, observedAt), well: true }];
 }

@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { cluster } from "../../test/kit/cluster.ts";
-import { Pace } from "./pace.ts";
-import { atWork, workSentence, type AtWork } from "./progress.ts";
+import { Pace, atWork, workSentence, type AtWork } from "./progress.ts";
 import type { Progress } from "./snapshot.ts";
 
 const GB = 1e9;

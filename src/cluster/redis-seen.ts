@@ -10,6 +10,7 @@ import {
   type Info,
   type PersistenceInfo,
   type ReplicationInfo,
+  type ServerInfo,
 } from "../redis/info.ts";
 import { letsAnybodyIn } from "../redis/default-user.ts";
 import { parseSlowlog } from "../redis/slow.ts";
@@ -27,12 +28,52 @@ export const READS = { state: "loading", reason: "reads its data set" } as const
 export function redisSeen(node: RedisNode, process: NodeProcess, heard: NodeReply): RedisSeen {
   if ("error" in heard) return silent(node, process, heard.error);
   const [text, priority, minReplicas, slow, user] = heard.replies;
-  const seen = answering(node, process, parseInfo(typeof text === "string" ? text : ""), user, {
-    priority: configNumber(priority),
-    minReplicas: configNumber(minReplicas),
-  });
-  const lastSlowId = parseSlowlog(slow)[0]?.id ?? null;
-  return { ...seen, lastSlowId, certificateUntil: heard.certificateUntil ?? null };
+  const info = parseInfo(typeof text === "string" ? text : "");
+  const toWrite = configNumber(minReplicas);
+  const replication = replicationInfo(info);
+  const memory = memoryInfo(info);
+  const stats = statsInfo(info);
+  const clients = clientsInfo(info);
+  const isMaster = replication.role === "master";
+  const loading = persistenceInfo(info).loading === true;
+  return {
+    node: node.id,
+    host: node.host,
+    port: node.port,
+    ...(loading ? READS : { state: "up", reason: null }),
+    complaints: {},
+    authError: false,
+    open: letsAnybodyIn(user),
+    foreign: null,
+    role: replication.role,
+    link: linkOf(replication),
+    follows: followsOf(replication),
+    offset: isMaster ? replication.masterOffset : replication.replicaOffset,
+    replId: replication.replId,
+    replId2: replication.replId2,
+    lagBytes: null,
+    lagSeconds: replication.lastIoSeconds ?? replication.linkDownSeconds,
+    priority: configNumber(priority) ?? replication.priority,
+    fenced: isMaster && toWrite !== null && toWrite >= START_FENCE,
+    connectedReplicas: isMaster
+      ? replication.replicas.filter(({ state, port }) => state === "online" && port > 0).length
+      : null,
+    minReplicas: minReplicasOf(replication, toWrite),
+    memoryBytes: memory.usedBytes,
+    maxMemoryBytes: memory.maxBytes,
+    scriptBytes: memory.scriptBytes,
+    evictionPolicy: memory.policy,
+    clients: clients.connected,
+    maxClients: clients.max,
+    lastSlowId: parseSlowlog(slow)[0]?.id ?? null,
+    opsPerSecond: stats.opsPerSecond,
+    evictedKeys: stats.evictedKeys,
+    keys: keyspaceInfo(info),
+    progress: progressOf(persistenceInfo(info), replication),
+    certificateUntil: heard.certificateUntil ?? null,
+    persistence: persistenceOf(info),
+    ...processSeen(process, serverInfo(info)),
+  };
 }
 
 function silent(node: RedisNode, process: NodeProcess, error: RedisError): RedisSeen {
@@ -71,14 +112,22 @@ function silent(node: RedisNode, process: NodeProcess, error: RedisError): Redis
     progress: null,
     certificateUntil: null,
     persistence: null,
-    runId: null,
-    version: null,
-    build: null,
-    uptimeSeconds: null,
-    pid: process.pid,
-    gaveUp: process.gaveUp,
-    ...(process.failing && { failing: process.failing }),
-    wanted: process.wanted,
+    ...processSeen(process, null),
+  };
+}
+
+/** The process of a node or Sentinel, with what its server tells of it; `server` is null when that does not answer. */
+export function processSeen({ pid, gaveUp, failing, wanted }: NodeProcess, server: ServerInfo | null) {
+  return {
+    runId: server?.runId ?? null,
+    version: server?.version ?? null,
+    build: server?.build ?? null,
+    uptimeSeconds: server?.uptimeSeconds ?? null,
+    // The server that answers on our port is reported, even when the runtime started another process.
+    pid: server?.pid ?? pid,
+    gaveUp,
+    ...(failing && { failing }),
+    wanted,
   };
 }
 
@@ -97,68 +146,6 @@ function stateOf(process: NodeProcess, error: RedisError): NodeState {
   if (process.state === "waiting") return "waiting";
   if (process.state === "running") return "unreachable";
   return error.kind === "timeout" ? "unreachable" : "down";
-}
-
-function answering(
-  node: RedisNode,
-  process: NodeProcess,
-  info: Info,
-  user: unknown,
-  config: { priority: number | null; minReplicas: number | null },
-): RedisSeen {
-  const replication = replicationInfo(info);
-  const server = serverInfo(info);
-  const memory = memoryInfo(info);
-  const stats = statsInfo(info);
-  const clients = clientsInfo(info);
-  const isMaster = replication.role === "master";
-  const loading = persistenceInfo(info).loading === true;
-  return {
-    node: node.id,
-    host: node.host,
-    port: node.port,
-    ...(loading ? READS : { state: "up", reason: null }),
-    complaints: {},
-    authError: false,
-    open: letsAnybodyIn(user),
-    foreign: null,
-    role: replication.role,
-    link: linkOf(replication),
-    follows: followsOf(replication),
-    offset: isMaster ? replication.masterOffset : replication.replicaOffset,
-    replId: replication.replId,
-    replId2: replication.replId2,
-    lagBytes: null,
-    lagSeconds: replication.lastIoSeconds ?? replication.linkDownSeconds,
-    priority: config.priority ?? replication.priority,
-    fenced: isMaster && config.minReplicas !== null && config.minReplicas >= START_FENCE,
-    connectedReplicas: isMaster
-      ? replication.replicas.filter(({ state, port }) => state === "online" && port > 0).length
-      : null,
-    minReplicas: minReplicasOf(replication, config.minReplicas),
-    memoryBytes: memory.usedBytes,
-    maxMemoryBytes: memory.maxBytes,
-    scriptBytes: memory.scriptBytes,
-    evictionPolicy: memory.policy,
-    clients: clients.connected,
-    maxClients: clients.max,
-    lastSlowId: null,
-    opsPerSecond: stats.opsPerSecond,
-    evictedKeys: stats.evictedKeys,
-    keys: keyspaceInfo(info),
-    progress: progressOf(persistenceInfo(info), replication),
-    certificateUntil: null,
-    persistence: persistenceOf(info),
-    runId: server.runId,
-    version: server.version,
-    build: server.build,
-    uptimeSeconds: server.uptimeSeconds,
-    // The server that answers on our port is reported, even when the runtime started another process.
-    pid: server.pid ?? process.pid,
-    gaveUp: process.gaveUp,
-    ...(process.failing && { failing: process.failing }),
-    wanted: process.wanted,
-  };
 }
 
 function minReplicasOf(

@@ -9,11 +9,12 @@ import {
   parseQuorum,
   parseReplicas,
 } from "../redis/sentinel-replies.ts";
-import { nodeAt, type NodeId, type SentinelNode, type Topology } from "../topology/model.ts";
+import type { SentinelNode, Topology } from "../topology/model.ts";
 import { isAway } from "./stale.ts";
 import type { NodeReply } from "./ask.ts";
-import { whySilent } from "./redis-seen.ts";
+import { whySilent, processSeen } from "./redis-seen.ts";
 import type { NodeProcess, SentinelSeen } from "./snapshot.ts";
+import { redisAt } from "./view.ts";
 
 /** Joins what a Sentinel said (the replies to `sentinelQuestions`, in their order) with its process. */
 export function sentinelSeen(
@@ -25,7 +26,6 @@ export function sentinelSeen(
   if ("error" in heard) return silent(node, process, heard.error);
   const [text, address, entry, replicas, peers, ckquorum, debug, user] = heard.replies;
   const info = parseInfo(typeof text === "string" ? text : "");
-  const server = serverInfo(info);
   const clients = clientsInfo(info);
   const said = parseMaster(entry);
   // Not the entry's own address: during a failover clients are told the promoted replica already.
@@ -75,24 +75,8 @@ export function sentinelSeen(
     maxClients: clients.max,
     certificateUntil: heard.certificateUntil ?? null,
     periods: parsePeriods(debug),
-    runId: server.runId,
-    version: server.version,
-    build: server.build,
-    uptimeSeconds: server.uptimeSeconds,
-    pid: server.pid ?? process.pid,
-    gaveUp: process.gaveUp,
-    ...(process.failing && { failing: process.failing }),
-    wanted: process.wanted,
+    ...processSeen(process, serverInfo(info)),
   };
-}
-
-function redisAt(
-  topology: Topology,
-  address: { host: string | null; port: number | null } | null,
-): NodeId | null {
-  if (address === null || address.host === null || address.port === null) return null;
-  const node = nodeAt(topology, address.host, address.port);
-  return node?.kind === "redis" ? node.id : null;
 }
 
 function silent(node: SentinelNode, process: NodeProcess, error: RedisError): SentinelSeen {
@@ -125,13 +109,6 @@ function silent(node: SentinelNode, process: NodeProcess, error: RedisError): Se
     maxClients: null,
     certificateUntil: null,
     periods: null,
-    runId: null,
-    version: null,
-    build: null,
-    uptimeSeconds: null,
-    pid: process.pid,
-    gaveUp: process.gaveUp,
-    ...(process.failing && { failing: process.failing }),
-    wanted: process.wanted,
+    ...processSeen(process, null),
   };
 }

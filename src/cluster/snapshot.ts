@@ -81,7 +81,22 @@ export interface Complaints {
 }
 
 /** What every server tells of itself, and its process. */
-interface ServerSeen {
+interface ServerSeen extends Address {
+  node: NodeId;
+  /** Set when it is not up: the waiting reason, or the error that we met. */
+  reason: string | null;
+  complaints: Complaints;
+  /** `NOAUTH` or `WRONGPASS` when the node rejected our credentials. */
+  authError: boolean;
+  /** It lets in who gives no password, though the cluster has one. */
+  open: boolean;
+  /** The server that answers at its address in its place, of which nothing else is told here; null for none. */
+  foreign: string | null;
+  clients: number | null;
+  /** `maxclients`; null when it is not told. */
+  maxClients: number | null;
+  /** Until when the certificate that it shows is valid: wall clock ms; null without TLS. */
+  certificateUntil: number | null;
   runId: string | null;
   version: string | null;
   /** Of the program: differs also between two packages of one version. */
@@ -95,21 +110,9 @@ interface ServerSeen {
 }
 
 export interface RedisSeen extends ServerSeen {
-  node: NodeId;
-  host: string;
-  port: number;
   state: NodeState;
-  /** Set when the state is not `up`: the waiting reason, or the error that we met. */
-  reason: string | null;
-  complaints: Complaints;
   /** It says that it is in a script, and hears nobody until that ends. Absent: it does not. */
   isInScript?: boolean;
-  /** `NOAUTH` or `WRONGPASS` when the node rejected our credentials. */
-  authError: boolean;
-  /** It lets in who gives no password, though the cluster has one. */
-  open: boolean;
-  /** The server that answers at its address in its place, of which nothing else is told here; null for none. */
-  foreign: string | null;
   role: "master" | "replica" | null;
   /** A replica's link to its master; null on a master. */
   link: "up" | "sync" | "down" | null;
@@ -141,9 +144,6 @@ export interface RedisSeen extends ServerSeen {
   scriptBytes?: number | null;
   /** `maxmemory-policy` in force. */
   evictionPolicy: string | null;
-  clients: number | null;
-  /** `maxclients`; null when it is not told. */
-  maxClients: number | null;
   /** The number of the last entry of its slow log: it counts them, and begins anew when the server does. */
   lastSlowId: number | null;
   opsPerSecond: number | null;
@@ -152,8 +152,6 @@ export interface RedisSeen extends ServerSeen {
   keys: Record<string, number> | null;
   /** Null while it does nothing of the kind. */
   progress: Progress | null;
-  /** Until when the certificate that it shows is valid: wall clock ms; null without TLS. */
-  certificateUntil: number | null;
   persistence: {
     aofEnabled: boolean;
     lastSaveOk: boolean;
@@ -167,17 +165,7 @@ export interface RedisSeen extends ServerSeen {
 }
 
 export interface SentinelSeen extends ServerSeen {
-  node: NodeId;
-  host: string;
-  port: number;
   up: boolean;
-  reason: string | null;
-  complaints: Complaints;
-  authError: boolean;
-  /** As of a Redis node. */
-  open: boolean;
-  /** As of a Redis node. */
-  foreign: string | null;
   /** The master's address as this Sentinel tells it to clients. */
   master: Address | null;
   /** The node at that address, null when it is none of ours. */
@@ -217,10 +205,6 @@ export interface SentinelSeen extends ServerSeen {
   pendingMs: number | null;
   /** How long a node must be silent before it takes it for down: ms. */
   downAfterMs: number | null;
-  clients: number | null;
-  /** As of a Redis node, like the next. */
-  maxClients: number | null;
-  certificateUntil: number | null;
   /** Its own timers, ms; null when it cannot tell them (Redis 6.2, which always runs with the stock ones). */
   periods: SentinelPeriods | null;
 }
@@ -269,7 +253,7 @@ export interface PauseSeen {
   until: number;
 }
 
-export interface Snapshot extends UpkeepSeen {
+export interface Snapshot extends Omit<RuntimeFacts, "processes"> {
   cluster: string;
   /** Wall clock ms. */
   observedAt: number;
@@ -281,11 +265,6 @@ export interface Snapshot extends UpkeepSeen {
   quorum: { ok: boolean; needed: number; reachable: number };
   nodes: RedisSeen[];
   sentinels: SentinelSeen[];
-  steward: StewardSeen;
-  operation: OperationSeen | null;
-  /** Null also when a pause has run out, whether or not everything it changed was put back. */
-  pause: PauseSeen | null;
-  companions: CompanionSeen[];
   /** On which machine each node is, as far as there are several and that is known. */
   machines?: ReadonlyMap<NodeId, string>;
 }
@@ -295,6 +274,7 @@ export interface RuntimeFacts extends UpkeepSeen {
   processes: NodeProcess[];
   steward: StewardSeen;
   operation: OperationSeen | null;
+  /** Null also when a pause has run out, whether or not everything it changed was put back. */
   pause: PauseSeen | null;
   companions: CompanionSeen[];
 }

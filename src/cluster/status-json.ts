@@ -1,4 +1,4 @@
-import type { NodeId, Topology } from "../topology/model.ts";
+import { isHiddenNode, type NodeId, type Topology } from "../topology/model.ts";
 import type { CompanionKind } from "../topology/companions.ts";
 import type { Finding } from "./finding.ts";
 import type {
@@ -10,7 +10,7 @@ import type {
   SentinelSeen,
   Snapshot,
 } from "./snapshot.ts";
-import { isHiddenNode, nodeAt } from "../topology/model.ts";
+import { redisAt } from "./view.ts";
 
 /** `vedette status --json`. Fields are added, never renamed or removed, within one `schema`. */
 export interface StatusJson {
@@ -139,6 +139,5 @@ function sentinelJson(topology: Topology, sentinel: SentinelSeen): SentinelJson 
 }
 
 function named(topology: Topology, { host, port }: Address): NamedAddress {
-  const node = nodeAt(topology, host, port);
-  return { node: node?.kind === "redis" ? node.id : null, host, port };
+  return { node: redisAt(topology, { host, port }), host, port };
 }

@@ -32,6 +32,11 @@ export function takesWrites({ state, role, fenced }: RedisSeen): boolean {
   return state === "up" && role === "master" && !fenced;
 }
 
+/** Whether a node acts as master. One that is cut off from the Sentinels does, too: clients have it. */
+export function hasMaster({ nodes }: Pick<Snapshot, "nodes">): boolean {
+  return nodes.some(({ state, role }) => state === "up" && role === "master");
+}
+
 /** Why no node of ours is the named master: for a snapshot in which none is. */
 export function whyNoMaster(snapshot: Snapshot): string {
   const { master } = snapshot;
@@ -53,6 +58,16 @@ export function configured(view: View, id: NodeId): RedisNode | null {
 /** `redis-slave-1`, or `10.0.0.9:6379` when no node of ours has that address. */
 export function nameAt(topology: Topology, { host, port }: Address): string {
   return nodeAt(topology, host, port)?.id ?? `${host}:${port}`;
+}
+
+/** The data node of ours at an address; null for any other, and for one that is not told in full. */
+export function redisAt(
+  topology: Topology,
+  address: { host: string | null; port: number | null } | null,
+): NodeId | null {
+  if (address === null || address.host === null || address.port === null) return null;
+  const node = nodeAt(topology, address.host, address.port);
+  return node?.kind === "redis" ? node.id : null;
 }
 
 /** True when both are the address of one of our nodes, or are simply equal: a node may have several. */

@@ -1,6 +1,6 @@
 import { until } from "../clock.ts";
 import { acting } from "../cluster/view.ts";
-import type { NodeProcess, OperationSeen, Snapshot } from "../cluster/snapshot.ts";
+import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import type { Candidate } from "../runtimes/history.ts";
 import { candidatesFor } from "../operations/history/promotion-choice.ts";
@@ -93,7 +93,17 @@ export class MasterWatch {
     const early = runtime.restartsByItself && topology.failover.fast && operation === null;
     // It is being started again this very moment, and would be master again before anybody has decided.
     if (early) await this.hold(known.master);
-    const reaction = await this.decide(known, process.wanted, operation, tilted, handled);
+    const death: MasterDeath = {
+      master: known.master,
+      epoch: known.epoch,
+      evidence: "process-ended",
+      wanted: process.wanted,
+      // A drill makes the master fail to see what the cluster does, and this is part of it.
+      operation: operation === null || operation.kind === "practise" ? null : operation.name,
+      tilted,
+      handled,
+    };
+    const reaction = await this.decide(death, operation !== null);
     if (early && "left" in reaction && !reaction.asked) await this.ctx.runtime.releaseHold(known.master);
     if ("promotion" in reaction) this.noteSuccessor(reaction.promotion, processes, known.seen);
     return reaction;
@@ -109,28 +119,12 @@ export class MasterWatch {
     if (pid !== null) this.known = { master: promoted, pid, epoch, seen };
   }
 
-  private async decide(
-    known: Known,
-    wanted: boolean,
-    operation: OperationSeen | null,
-    tilted: boolean,
-    handled: boolean,
-  ): Promise<Reaction> {
-    const death: MasterDeath = {
-      master: known.master,
-      epoch: known.epoch,
-      evidence: "process-ended",
-      wanted,
-      // A drill makes the master fail to see what the cluster does, and this is part of it.
-      operation: operation === null || operation.kind === "practise" ? null : operation.name,
-      tilted,
-      handled,
-    };
+  private async decide(death: MasterDeath, leased: boolean): Promise<Reaction> {
     const { decision, now } = await this.judge(death);
-    if (decision.do !== "ask") return { from: known.master, left: decision.why, asked: false };
+    if (decision.do !== "ask") return { from: death.master, left: decision.why, asked: false };
     const ready = await this.prepare(death, decision.sentinel, now);
-    if ("left" in ready) return { from: known.master, left: ready.left, asked: false };
-    return this.ask(known.master, ready.sentinel, ready.now, operation !== null);
+    if ("left" in ready) return { from: death.master, left: ready.left, asked: false };
+    return this.ask(death.master, ready.sentinel, ready.now, leased);
   }
 
   private async judge(death: MasterDeath): Promise<{ decision: FastDecision; now: Snapshot }> {

@@ -1,12 +1,11 @@
 import { unsettled } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { takesWrites } from "../cluster/view.ts";
+import { takesWrites, hasMaster } from "../cluster/view.ts";
 import { explain } from "../errors.ts";
 import { persist } from "../operations/actions/persist.ts";
 import { requireNode, withNode, type Context } from "../operations/context.ts";
 import { KEPT_OUT } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";
-import { hasMaster } from "./held-up.ts";
 
 /** Replicas copy all data from the new master, but the application is needed: ms. */
 const WHOLE_WITHIN_MS = 15_000;

@@ -1,8 +1,15 @@
 import { describe, expect, it } from "vitest";
 import type { RedisSeen } from "../cluster/snapshot.ts";
 import { seedCluster } from "../../test/kit/cluster.ts";
-import { decided, obeyed, replacedMasters, seen, unseen, type RivalMasters } from "./rival-masters.ts";
-import { decisionOf } from "./decision.ts";
+import {
+  decided,
+  obeyed,
+  replacedMasters,
+  seen,
+  unseen,
+  decisionOf,
+  type RivalMasters,
+} from "./rival-masters.ts";
 
 const built = seedCluster();
 const { topology } = built;

@@ -1,7 +1,7 @@
-import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Snapshot, Address } from "../cluster/snapshot.ts";
 import { takesWrites } from "../cluster/view.ts";
-import type { NodeId } from "../topology/model.ts";
-import { isLater, type Decision } from "./decision.ts";
+import type { NodeId, Topology } from "../topology/model.ts";
+import { namedMaster } from "../cluster/assemble.ts";
 
 /**
  * Who holds itself for master, beside whom the Sentinels have named.
@@ -63,4 +63,34 @@ export function replacedMasters({ decided: latest, since }: RivalMasters): NodeI
   return [...since].flatMap(([node, epoch]) =>
     node !== latest.master && epoch < latest.epoch ? [node] : [],
   );
+}
+
+/** Which node of ours a majority of the Sentinels names, and the config epoch of that decision. */
+export interface Decision {
+  master: NodeId;
+  epoch: number;
+}
+
+/** Every move of the master has an epoch of its own, higher than any before. */
+function isLater(decision: Decision, than: Decision | null): boolean {
+  return than === null || decision.epoch > than.epoch;
+}
+
+/** One Sentinel's opinion of the master. */
+export interface NamedBySentinel {
+  master: Address | null;
+  epoch: number | null;
+}
+
+/** Null without a majority, and while a Sentinel knows of a later decision than that: the others are about to hear of it. */
+export function decisionOf(topology: Topology, said: readonly NamedBySentinel[]): Decision | null {
+  const named = namedMaster(topology, said);
+  if (named?.node == null) return null;
+  const agreeing = said.filter(({ master }) => master?.host === named.host && master.port === named.port);
+  const epoch = highestEpoch(agreeing);
+  return epoch < 0 || epoch < highestEpoch(said) ? null : { master: named.node, epoch };
+}
+
+function highestEpoch(said: readonly NamedBySentinel[]): number {
+  return Math.max(-1, ...said.map(({ epoch }) => epoch ?? -1));
 }

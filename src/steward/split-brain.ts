@@ -2,15 +2,36 @@ import type { OperationSeen, Snapshot } from "../cluster/snapshot.ts";
 import { ASK_DEADLINE_MS, type Context } from "../operations/context.ts";
 import { PendingDemotion } from "../operations/actions/promotion/pending-demotion.ts";
 import { RedisError } from "../redis/redis-error.ts";
-import type { NodeId } from "../topology/model.ts";
-import { decided, obeyed, replacedMasters, seen, unseen, type RivalMasters } from "./rival-masters.ts";
-import { askForDecision, decisionOf, type Decision } from "./decision.ts";
+import type { NodeId, SentinelNode, Topology } from "../topology/model.ts";
+import {
+  decided,
+  obeyed,
+  replacedMasters,
+  seen,
+  unseen,
+  decisionOf,
+  type RivalMasters,
+  type Decision,
+  type NamedBySentinel,
+} from "./rival-masters.ts";
+import { ask, type ObserveOptions } from "../cluster/ask.ts";
+import { parseAddress, parseMaster } from "../redis/sentinel-replies.ts";
 
 /** How long after a refused connection the node is tried again, and after a script that keeps it busy: ms. */
 const TRY_AGAIN_MS = 50;
 const BUSY_AGAIN_MS = 5;
 /** Longer than its last writes take to be read; should we end meanwhile, it is as before: ms. */
 const FENCE_MS = 10_000;
+
+export interface GuardEvents {
+  /**
+   * A master that lives was replaced, and is about to be told. What is given back is done once the node takes no more writes,
+   * and before it follows: for what it has in memory alone.
+   */
+  replaced(node: NodeId, epoch: number): (() => Promise<void>) | null;
+  /** A master that had been replaced has woken, or come back into reach, and follows the new one. */
+  obeyed(node: NodeId, decision: Decision): void;
+}
 
 /**
  * Sees to it that a master which was replaced takes no more writes.
@@ -31,14 +52,7 @@ export class SplitBrainGuard {
   constructor(
     private readonly ctx: Context,
     recorded: Decision | null,
-    private readonly events: {
-      /**
-       * It lives, and is about to be told. What is given back is done once the node takes no more writes, and before it
-       * follows: for what it has in memory alone.
-       */
-      replaced(node: NodeId, epoch: number): (() => Promise<void>) | null;
-      obeyed(node: NodeId, decision: Decision): void;
-    },
+    private readonly events: GuardEvents,
   ) {
     const { nodes } = ctx.topology.redis;
     this.demotions = new Map(nodes.map((node) => [node.id, new PendingDemotion(ctx, node)]));
@@ -128,4 +142,25 @@ export class SplitBrainGuard {
       throw error;
     }
   }
+}
+
+/** Asks the Sentinels, and returns as soon as a majority agrees: one that hangs keeps nobody waiting. Null without one. */
+async function askForDecision(topology: Topology, options: ObserveOptions): Promise<Decision | null> {
+  const said: NamedBySentinel[] = [];
+  const asked = topology.sentinel.nodes.map(async (node) => {
+    said.push(await askOne(topology.name, node, options));
+    return decisionOf(topology, said) ?? Promise.reject(new Error("no majority yet"));
+  });
+  return Promise.any(asked).catch(() => null);
+}
+
+async function askOne(name: string, node: SentinelNode, options: ObserveOptions): Promise<NamedBySentinel> {
+  const questions = [
+    ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
+    ["SENTINEL", "MASTER", name],
+  ] satisfies [string, ...string[]][];
+  const heard = await ask(node, questions, options);
+  if ("error" in heard) return { master: null, epoch: null };
+  const [address, entry] = heard.replies;
+  return { master: parseAddress(address), epoch: parseMaster(entry)?.configEpoch ?? null };
 }

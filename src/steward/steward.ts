@@ -12,18 +12,16 @@ import { shortenInfoPeriod } from "../operations/actions/sentinel-timing/sentine
 import { whyCompanionEnded, whyEnded } from "../operations/reasons.ts";
 import type { Positions } from "../runtimes/records.ts";
 import { nodeAt, type NodeId } from "../topology/model.ts";
-import { needsFreshest, provenFreshest } from "./freshest-replicas.ts";
+import { needsFreshest, provenFreshest, notePositions, saysMore } from "./positions.ts";
 import { WakeableSleep } from "./wakeable-sleep.ts";
-import { notePositions, saysMore } from "./positions.ts";
 import { configure } from "./configure.ts";
 import { Decisions, type DecisionEvents } from "./decisions.ts";
-import { currentPause } from "./pause-in-force.ts";
+import { currentPause, TimingKeeper } from "./timing-keeper.ts";
 import { LostWritesKeeper } from "./lost-writes-keeper.ts";
 import { MasterWatch } from "./master-watch.ts";
 import { confirmed, repairs, type Repair } from "./repairs.ts";
 import type { Spread } from "./spreader.ts";
 import { Supervisor, type FailingSince } from "./supervisor.ts";
-import { TimingKeeper } from "./timing-keeper.ts";
 import { onRequest, UnrecordedMoves } from "./unrecorded-moves.ts";
 
 /** The steward's needs of the place where the nodes run, beside the runtime interface. */

@@ -1,10 +1,13 @@
-import { isSetBack } from "../cluster/judge/clock.ts";
-import type { SentinelSeen, Snapshot } from "../cluster/snapshot.ts";
+import { isSetBack } from "../cluster/judge/timing.ts";
+import type { SentinelSeen, Snapshot, PauseSeen } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
-import type { Context } from "../operations/context.ts";
+import { underLease, type Context } from "../operations/context.ts";
 import { applyTiming } from "../operations/actions/sentinel-timing/sentinel-periods.ts";
 import { timingNow, timingSentence, timingSteps } from "../cluster/sentinel-timing.ts";
 import type { NodeId, SentinelNode, Topology } from "../topology/model.ts";
+import { pauseInForce } from "../cluster/pause.ts";
+import { endPause } from "../operations/actions/sentinel-timing/end-pause.ts";
+import { PAUSE } from "../runtimes/notes.ts";
 
 /** ms. */
 const STOP_DEADLINE_MS = 10_000;
@@ -65,4 +68,20 @@ export class TimingKeeper {
       this.failing.add(node.id);
     }
   }
+}
+
+/** The pause in force. One that is over is put back here, unless an operation is at work, which does so itself. */
+export async function currentPause(ctx: Context): Promise<PauseSeen | null> {
+  const { runtime, clock } = ctx;
+  const record = await runtime.store.read(PAUSE);
+  if (record === null) return null;
+  const inForce = pauseInForce(record, clock.now());
+  if (inForce !== null) return inForce;
+  if ((await runtime.store.operation()) !== null) return null;
+  try {
+    await underLease(ctx, "resume", "change", () => endPause(ctx, "steward"));
+  } catch (error) {
+    ctx.report(`could not end the pause yet: ${explain(error)}`);
+  }
+  return null;
 }

@@ -19,18 +19,16 @@ export function judgeAccess(view: View): Finding[] {
 }
 
 /** The steward has taken them from the application: that is for a person to undo, who knows which script it was. */
-export function judgeScripts({ topology, snapshot: { scriptsRefused } }: View): Finding[] {
-  if (!scriptsRefused) return [];
+export function judgeScripts({ topology, snapshot: { scriptsRefused } }: View): Finding | null {
+  if (!scriptsRefused) return null;
   const { since, ended } = scriptsRefused;
-  return [
-    {
-      code: "SCRIPTS_REFUSED",
-      severity: "error",
-      node: null,
-      message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${ended} that did not end held nodes within minutes`,
-      action: "mend the script, then vedette acl --allow-scripts",
-    },
-  ];
+  return {
+    code: "SCRIPTS_REFUSED",
+    severity: "error",
+    node: null,
+    message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${ended} that did not end held nodes within minutes`,
+    action: "mend the script, then vedette acl --allow-scripts",
+  };
 }
 
 /** Instead of one finding a node, and all that follows from it: nothing can be told of a cluster that does not let us in. */
@@ -61,8 +59,8 @@ function runningOf({ snapshot: { nodes, sentinels } }: View) {
 }
 
 /** Clients may come in as before the addresses, users or TLS were changed: somebody has to end that one day. */
-export function judgeOldWay({ snapshot: { oldWay, observedAt } }: View): Finding[] {
-  if (!oldWay) return [];
+export function judgeOldWay({ snapshot: { oldWay, observedAt } }: View): Finding | null {
+  if (!oldWay) return null;
   const { clients, last, doors } = oldWay;
   const [first, ...others] = clients;
   const more = others.length === 0 ? "" : ` and ${others.length} more`;
@@ -71,18 +69,16 @@ export function judgeOldWay({ snapshot: { oldWay, observedAt } }: View): Finding
     first === undefined
       ? `nobody ${minutes === 0 ? "does" : `has for ${minutes} min`}`
       : `${first}${more} ${others.length === 0 ? "does" : "do"}`;
-  return [
-    {
-      code: "OLD_WAY_OPEN",
-      severity: "info",
-      node: null,
-      message: `clients may still come in ${wayThrough(doors)}, and ${who}`,
-      action:
-        first === undefined
-          ? "vedette up ends it once nobody has for 10 minutes"
-          : "give them what vedette connect-info prints; vedette up ends it once nobody comes so any more",
-    },
-  ];
+  return {
+    code: "OLD_WAY_OPEN",
+    severity: "info",
+    node: null,
+    message: `clients may still come in ${wayThrough(doors)}, and ${who}`,
+    action:
+      first === undefined
+        ? "vedette up ends it once nobody has for 10 minutes"
+        : "give them what vedette connect-info prints; vedette up ends it once nobody comes so any more",
+  };
 }
 
 function wayThrough(doors: readonly OldDoor[]): string {

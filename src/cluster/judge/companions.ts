@@ -4,7 +4,8 @@ import type { Finding } from "../finding.ts";
 import type { CompanionSeen, Snapshot, StewardSeen } from "../snapshot.ts";
 import { listed, type View } from "../view.ts";
 import { because } from "./cure.ts";
-import { keepsEnding } from "./failing.ts";
+import { keepsEnding, ofCompanion } from "./absence.ts";
+import { waysOf } from "../../topology/ways.ts";
 
 /**
  * What watches the cluster and does not run. It harms nobody now: nobody would be told of what does. A proxy is another
@@ -16,8 +17,8 @@ export function judgeCompanions({ topology, snapshot }: View): Finding[] {
   const wanted = stopped.filter((each) => each.wanted && each.missing === null);
   return [
     ...away.filter(({ kind }) => kind === "proxy").flatMap((each) => proxy(snapshot, each)),
-    ...snapshot.companions.flatMap((each) => moved(topology, each)),
-    ...unserved(snapshot.steward),
+    ...snapshot.companions.map((each) => moved(topology, each)),
+    unserved(snapshot.steward),
     ...wanted.filter((each) => each.blocked === null).map((each) => down(snapshot, each)),
     ...byReason(wanted, "blocked").map(([why, all]) => blocked(why, all)),
     // Grafana is for those who have it: `up` and `status` say in a word that it is not installed.
@@ -25,38 +26,33 @@ export function judgeCompanions({ topology, snapshot }: View): Finding[] {
       stopped.filter(({ kind }) => kind !== "grafana"),
       "missing",
     ).map(([why, all]) => missing(why, all)),
-  ];
+  ].filter((finding) => finding !== null);
 }
 
 /** At its port Prometheus may find the steward of another cluster, and take its figures for ours. */
-function unserved({ running, unserved: why }: StewardSeen): Finding[] {
-  if (!running || why == null) return [];
-  return [
-    {
-      code: "COMPANION_BLOCKED",
-      severity: "warning",
-      node: null,
-      message: `Prometheus cannot ask the steward: ${why}`,
-      action: "set monitoring.steward.port to another and type vedette up",
-    },
-  ];
+function unserved({ running, unserved: why }: StewardSeen): Finding | null {
+  if (!running || why == null) return null;
+  return {
+    code: "COMPANION_BLOCKED",
+    severity: "warning",
+    node: null,
+    message: `Prometheus cannot ask the steward: ${why}`,
+    action: "set monitoring.steward.port to another and type vedette up",
+  };
 }
 
 /** Whoever goes where the topology has it finds nobody, or a stranger who takes what he is given. */
-function moved(topology: Topology, { node, kind, state, url }: CompanionSeen): Finding[] {
+function moved(topology: Topology, seen: CompanionSeen): Finding | null {
+  const { node, kind, state, url } = seen;
   const companion = companions(topology).find(({ id }) => id === node);
   const wanted = companion === undefined ? url : urlOf(topology, companion);
-  if (state === "stopped" || url === wanted) return [];
-  const proxies = kind === "proxy";
-  return [
-    {
-      code: proxies ? "PROXY_DOWN" : "COMPANION_DOWN",
-      severity: proxies ? "error" : "warning",
-      node,
-      message: `${node} is still at ${url}, and not at ${wanted}${proxies ? ": clients that go there reach nothing of ours" : ""}`,
-      action: "vedette up, which says what is in the way if it stays there",
-    },
-  ];
+  if (state === "stopped" || url === wanted) return null;
+  return {
+    ...ofCompanion(seen),
+    node,
+    message: `${node} is still at ${url}, and not at ${wanted}${kind === "proxy" ? ": clients that go there reach nothing of ours" : ""}`,
+    action: "vedette up, which says what is in the way if it stays there",
+  };
 }
 
 /** Those that one reason keeps from running make one finding. */
@@ -140,4 +136,27 @@ function named(all: readonly CompanionSeen[]): string {
     ...(exporters.length > 3 ? [`${exporters.length} exporters`] : exporters.map(({ node }) => node)),
     ...others,
   ]);
+}
+
+/** Alerts that nobody gets: everything that watches runs, and is of no use. */
+export function judgeDeliveries({ topology, snapshot: { undelivered } }: View): Finding | null {
+  const settings = topology.monitoring?.alertmanager ?? null;
+  if (settings === null || !undelivered) return null;
+  const ways = waysOf(settings);
+  const closed = ways.flatMap(({ id, name }) => {
+    const found = undelivered.ways.find((each) => each.id === id);
+    return found === undefined
+      ? []
+      : [`${name}: ${found.why ?? "vedette logs redis-alertmanager tells why"}`];
+  });
+  if (closed.length === 0) return null;
+  const whom = closed.length === ways.length ? "reach nobody" : "do not reach all who are to get them";
+  return {
+    code: "ALERTS_UNDELIVERED",
+    severity: "warning",
+    node: null,
+    message: `alerts ${whom}: ${closed.join("; ")}`,
+    action:
+      "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try it: vedette alerts --test",
+  };
 }

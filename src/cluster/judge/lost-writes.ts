@@ -30,15 +30,14 @@ export function lostSentence(
 /** Redis says nothing of writes that it drops, and their clients were told that they are done. */
 export function judgeLostWrites({ snapshot: { lostWrites = [] } }: View): Finding[] {
   return lostWrites.map((lost) => {
-    const { id, node, to, commands, gone, cause, advice } = lost;
+    const { id, node, commands, gone, cause, advice } = lost;
     const kept = commands !== null;
-    const amount =
-      kept || gone > 0 ? `${lostAmount(lost)} of ${node}, which are ${kept ? "kept" : "gone"}` : null;
+    const fate = kept || gone > 0 ? `, which are ${kept ? "kept" : "gone"}` : "";
     return {
       code: "WRITES_DROPPED",
       severity: "warning",
       node,
-      message: `${to} took over ${amount === null ? `from ${node}, which may have had writes that it alone had` : `without ${amount}`}: ${cause}`,
+      message: `${lostSentence(lost)}${fate}: ${cause}`,
       action: kept
         ? `vedette lost-writes ${id} shows them, with --apply puts them back, with --forget deletes them; ${advice}`
         : `vedette lost-writes ${id} --forget ends this message: nothing of them can be put back; ${advice}`,

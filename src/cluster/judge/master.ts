@@ -9,9 +9,8 @@ import { bestCandidate } from "../candidates.ts";
 import { replicasWithLink } from "../conditions.ts";
 import { configured, listed, nameAt, type View } from "../view.ts";
 import { whyIrreplaceable } from "../replaceable.ts";
-import { cureOf } from "./cure.ts";
-import { overrule } from "./foreign-replicas.ts";
-import { cureOfWaiting } from "./waiting.ts";
+import { cureOf, cureOfWaiting } from "./cure.ts";
+import { overrule } from "./foreign.ts";
 
 /** Is there one master, the one that the Sentinels name, and does it take writes? */
 export function judgeMaster(view: View): Finding[] {

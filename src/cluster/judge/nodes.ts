@@ -1,17 +1,11 @@
 import prettyBytes from "pretty-bytes";
-import { cureOfWayIn } from "./access.ts";
 import type { Finding } from "../finding.ts";
-import { percent } from "../progress.ts";
-import type { Progress, RedisSeen } from "../snapshot.ts";
+import type { RedisSeen } from "../snapshot.ts";
 import { configured, nameAt, sameNode, type View } from "../view.ts";
-import { isFull, NOT_YET } from "../trouble.ts";
-import { because, cureOf, cureOfLink } from "./cure.ts";
-import { keepsEnding } from "./failing.ts";
-import { nodeFull } from "./full.ts";
-import { cureOfWaiting } from "./waiting.ts";
-import { judgePersistence } from "./persistence.ts";
+import { because, cureOfLink, cureOfFiles } from "./cure.ts";
 import { showBytes } from "../../topology/units.ts";
 import { settingOf } from "../../topology/model.ts";
+import { nodeAbsence } from "./absence.ts";
 
 /** A replica further behind than this would lose too much if it were promoted: bytes, seconds. */
 const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
@@ -24,107 +18,9 @@ const MEMORY_LIMIT = 0.9;
 export function judgeNodes(view: View): Finding[] {
   return view.snapshot.nodes.flatMap((node) => {
     const state = node.state === "up" ? [replication(view, node), memoryHigh(view, node)] : [];
-    const found = [absence(view, node), ...state].filter((finding) => finding !== null);
-    return [...found, ...judgePersistence(view, node)];
+    const persistence = [saveFailing(node), aofOff(view, node) ?? aofFailing(node)];
+    return [nodeAbsence(view, node), ...state, ...persistence].filter((finding) => finding !== null);
   });
-}
-
-/** Why a node is not `up`. A master that is down or silent is MASTER_DOWN already. */
-function absence(view: View, node: RedisSeen): Finding | null {
-  const isMaster = view.master?.node === node.node;
-  if (node.authError) return nodeAuth(view, node);
-  if (isFull(node)) return nodeFull(view, node.node);
-  if (node.state === "loading") return nodeLoading(node, isMaster);
-  if (node.state === "up") return null;
-  if (node.gaveUp) return nodeGaveUp(view, node);
-  if (isMaster) return null;
-  if (node.state === "waiting") return nodeWaiting(view, node);
-  return node.state === "unreachable" ? nodeUnreachable(view, node) : nodeDown(view, node);
-}
-
-function nodeAuth(view: View, { node, reason }: RedisSeen): Finding {
-  return {
-    code: "NODE_AUTH",
-    severity: "error",
-    node,
-    message: `${node} rejects our password${because(reason)}`,
-    action: cureOfWayIn(view, node),
-  };
-}
-
-function nodeLoading({ node, progress }: RedisSeen, isMaster: boolean): Finding {
-  return {
-    code: "NODE_LOADING",
-    severity: isMaster ? "error" : "warning",
-    node,
-    message: `${node} reads its data set${farOf(progress)} and answers nothing else yet`,
-    action: "vedette status --watch",
-  };
-}
-
-function farOf(progress: Progress | null): string {
-  return progress === null || progress.total === null ? "" : ` (${percent(progress)})`;
-}
-
-function nodeGaveUp(view: View, seen: RedisSeen): Finding {
-  const { node } = seen;
-  return {
-    code: "NODE_GAVE_UP",
-    severity: "error",
-    node,
-    message: keepsEnding(seen, view.snapshot),
-    action: cureOf(view, seen) ?? `vedette logs ${node}, then vedette start ${node}`,
-  };
-}
-
-function nodeWaiting(view: View, seen: RedisSeen): Finding {
-  const { node, reason } = seen;
-  return {
-    code: "NODE_WAITING",
-    severity: "warning",
-    node,
-    message: `${node} waits to be started safely${because(reason)}`,
-    action: cureOfWaiting(view, seen),
-  };
-}
-
-function nodeUnreachable(view: View, seen: RedisSeen): Finding {
-  const { node, reason, pid } = seen;
-  const who = pid === null ? node : `${node} (process ${pid})`;
-  if (reason === NOT_YET)
-    return {
-      code: "NODE_UNREACHABLE",
-      severity: "warning",
-      node,
-      message: `${who} does not answer: ${reason}`,
-      action: "vedette status --watch",
-    };
-  const busy = reason?.includes("BUSY ") === true;
-  return {
-    code: "NODE_UNREACHABLE",
-    severity: "error",
-    node,
-    message: `${who} does not answer${because(reason)}`,
-    action: busy
-      ? `vedette restart ${node}, which ends the script, or the server where the script has written`
-      : (cureOf(view, seen) ?? `vedette logs ${node}, then vedette restart ${node}`),
-  };
-}
-
-function nodeDown(view: View, seen: RedisSeen): Finding {
-  const { node, reason, wanted } = seen;
-  const { snapshot } = view;
-  const why = wanted ? because(reason) : ": it was stopped on request, or never started";
-  const restarted = wanted && snapshot.steward.running && snapshot.pause === null;
-  return {
-    code: "NODE_DOWN",
-    severity: "warning",
-    node,
-    message: `${node} is not running${why}${restarted ? "; the steward restarts it" : ""}`,
-    action:
-      cureOf(view, seen) ??
-      (restarted ? `vedette logs ${node}` : wanted ? "vedette up" : `vedette start ${node}`),
-  };
 }
 
 /** At most one finding a replica: the first of these explains the rest. */
@@ -221,4 +117,50 @@ function memoryHigh(view: View, seen: RedisSeen): Finding | null {
 /** `maxmemory-policy` as configured; Redis's own default is `noeviction`. */
 export function evictionPolicy(view: View, node: string): string {
   return settingOf(configured(view, node) ?? { directives: [] }, "maxmemory-policy") ?? "noeviction";
+}
+
+/** Redis refuses writes when a snapshot fails (stop-writes-on-bgsave-error). */
+function saveFailing({ node, persistence, complaints }: RedisSeen): Finding | null {
+  if (persistence === null || persistence.lastSaveOk) return null;
+  return {
+    code: "SAVE_FAILING",
+    severity: "error",
+    node,
+    message: `the last snapshot (RDB) of ${node} failed, and it may refuse writes until one succeeds${because(complaints.save)}`,
+    action:
+      cureOfFiles(node, complaints.save) ?? `check free disk space and memory, then vedette logs ${node}`,
+  };
+}
+
+/**
+ * `CONFIG SET appendonly no` leaves the old file behind, and a start reads it and nothing else: an RDB beside it, however new,
+ * is not looked at. While a replica copies its master Redis itself has it off (replication.c, readSyncBulkPayload).
+ */
+function aofOff(view: View, { node, role, link, persistence }: RedisSeen): Finding | null {
+  const wanted = configured(view, node)?.appendOnly === true;
+  if (!wanted || persistence === null || persistence.aofEnabled) return null;
+  if (role !== "master" && link !== "up") return null;
+  return {
+    code: "AOF_OFF",
+    severity: "error",
+    node,
+    message: `${node} writes no append-only file any more (appendonly is no, expected yes): after a crash it would start with what the file had when it was switched off`,
+    action: "vedette doctor --fix",
+  };
+}
+
+function aofFailing({ node, persistence, complaints }: RedisSeen): Finding | null {
+  if (persistence === null || !persistence.aofEnabled) return null;
+  if (persistence.lastAofWriteOk && persistence.lastAofRewriteOk) return null;
+  return {
+    code: "AOF_FAILING",
+    severity: persistence.lastAofWriteOk ? "warning" : "error",
+    node,
+    message: `${
+      persistence.lastAofWriteOk
+        ? `the last rewrite of ${node}'s append-only file failed, and the file keeps growing`
+        : `${node} cannot write its append-only file, and refuses writes`
+    }${because(complaints.append)}`,
+    action: cureOfFiles(node, complaints.append) ?? `check free disk space, then vedette logs ${node}`,
+  };
 }

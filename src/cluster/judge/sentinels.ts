@@ -1,15 +1,11 @@
 import { isHiddenNode } from "../../topology/model.ts";
-import { cureOfWayIn } from "./access.ts";
 import type { Finding } from "../finding.ts";
 import { isGuest } from "../guest.ts";
 import type { SentinelSeen } from "../snapshot.ts";
 import { staleEntries } from "../stale.ts";
 import { listed, nameAt, sameNode, type View } from "../view.ts";
-import { isFull, NOT_YET } from "../trouble.ts";
-import { cureOf } from "./cure.ts";
-import { keepsEnding } from "./failing.ts";
-import { nodeFull } from "./full.ts";
-import { cureOfQuorum } from "./waiting.ts";
+import { cureOfQuorum } from "./cure.ts";
+import { sentinelAbsence } from "./absence.ts";
 
 /** Can the Sentinels decide, do they agree, and do they know the cluster as it is? */
 export function judgeSentinels(view: View): Finding[] {
@@ -17,7 +13,7 @@ export function judgeSentinels(view: View): Finding[] {
     ...noQuorum(view),
     disagreement(view),
     ...view.snapshot.sentinels.flatMap((sentinel) =>
-      sentinel.up ? knowledge(view, sentinel) : [absence(view, sentinel)],
+      sentinel.up ? knowledge(view, sentinel) : [sentinelAbsence(view, sentinel)],
     ),
   ].filter((finding) => finding !== null);
 }
@@ -26,15 +22,8 @@ function noQuorum(view: View): Finding[] {
   const { snapshot, reachable } = view;
   const { needed, reachable: count } = snapshot.quorum;
   if (count < needed) {
-    return [
-      {
-        code: "NO_QUORUM",
-        severity: "error",
-        node: null,
-        message: `${count} of ${snapshot.sentinels.length} Sentinels answer, ${needed} must agree: nobody can name a master or fail over${masterGone(view)}`,
-        action: cureOfQuorum(view),
-      },
-    ];
+    const message = `${count} of ${snapshot.sentinels.length} Sentinels answer, ${needed} must agree: nobody can name a master or fail over${masterGone(view)}`;
+    return [{ code: "NO_QUORUM", severity: "error", node: null, message, action: cureOfQuorum(view) }];
   }
   return reachable
     .filter((sentinel) => sentinel.quorumOk === false && sentinel.master !== null)
@@ -54,58 +43,6 @@ function masterGone({ snapshot, reachable }: View): string {
   return seen === undefined || seen.state === "up"
     ? ""
     : `; ${seen.node}, the last master, does not answer, so that nobody takes writes`;
-}
-
-function absence(view: View, sentinel: SentinelSeen): Finding {
-  const { node, reason, authError, gaveUp, pid } = sentinel;
-  const why = reason === null ? "" : `: ${reason}`;
-  if (authError) {
-    return {
-      code: "SENTINEL_AUTH",
-      severity: "error",
-      node,
-      message: `${node} rejects our password${why}`,
-      action: cureOfWayIn(view, node),
-    };
-  }
-  if (isFull(sentinel)) return nodeFull(view, node);
-  if (gaveUp) {
-    return {
-      code: "NODE_GAVE_UP",
-      severity: "error",
-      node,
-      message: keepsEnding(sentinel, view.snapshot),
-      action: cureOf(view, sentinel) ?? `vedette logs ${node}, then vedette start ${node}`,
-    };
-  }
-  return pid === null ? sentinelDown(view, sentinel) : sentinelSilent(sentinel);
-}
-
-function sentinelSilent({ node, reason, pid }: SentinelSeen): Finding {
-  return {
-    code: "SENTINEL_DOWN",
-    severity: "warning",
-    node,
-    message: `${node} (process ${pid}) does not answer${reason === null ? "" : `: ${reason}`}`,
-    action:
-      reason === NOT_YET ? "vedette status --watch" : `vedette logs ${node}, then vedette restart ${node}`,
-  };
-}
-
-function sentinelDown(view: View, sentinel: SentinelSeen): Finding {
-  const { node, reason, wanted } = sentinel;
-  const { steward, pause } = view.snapshot;
-  const why = wanted ? (reason === null ? "" : `: ${reason}`) : ": it was stopped on request";
-  const restarted = wanted && steward.running && pause === null;
-  return {
-    code: "SENTINEL_DOWN",
-    severity: "warning",
-    node,
-    message: `${node} is not running${why}${restarted ? "; the steward restarts it" : ""}`,
-    action:
-      cureOf(view, sentinel) ??
-      (restarted ? `vedette logs ${node}` : wanted ? "vedette up" : `vedette start ${node}`),
-  };
 }
 
 /** A majority that names a master, and a minority that does not. Without a majority it is NO_MASTER. */

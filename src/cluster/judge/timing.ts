@@ -12,10 +12,7 @@ export function judgeTiming({ topology, snapshot, reachable }: View): Finding[] 
   if (snapshot.operation !== null) return [];
   const action = snapshot.steward.running ? "vedette status --watch" : "vedette up";
   const wanted = timingNow(topology.sentinel, snapshot.pause, snapshot.observedAt);
-  return reachable.flatMap((sentinel) => {
-    const finding = tooOld(wanted, sentinel) ?? drift(wanted, sentinel, action);
-    return finding === null ? [] : [finding];
-  });
+  return reachable.flatMap((sentinel) => tooOld(wanted, sentinel) ?? drift(wanted, sentinel, action) ?? []);
 }
 
 /** It cannot be given other periods, and without them not the down-after that was asked for. */
@@ -49,4 +46,49 @@ function difference(name: string, is: number | null, expected: number): string |
 
 function found(node: string, message: string, action: string): Finding {
   return { code: "SENTINEL_TIMING", severity: "warning", node, message, action };
+}
+
+/** A Sentinel is right again by itself after as long as its clock was set back: ms that are worth no restart. */
+const SOON_OVER_MS = 10_000;
+/** ms. */
+const STOCK_PING_MS = 1_000;
+
+/**
+ * By how much a Sentinel's clock was set back since somebody last answered it: ms; 0 when it was not. It sends the next PING
+ * when its clock says so (sentinelSendPeriodicCommands), and takes nobody for silent whom it has not asked.
+ *
+ * Of a master that was named since then nothing tells it but the other Sentinels: to that one it does not connect before its
+ * clock has caught up (sentinelReconnectInstance), and takes it for down.
+ */
+function setBackMs({ up, silentMs, peers }: SentinelSeen): number {
+  const back = -Math.min(0, ...[silentMs, ...peers.map((peer) => peer.silentMs)].map((ms) => ms ?? 0));
+  return up && back > SOON_OVER_MS ? back : 0;
+}
+
+/**
+ * Whether a Sentinel asks nobody, since its clock was set back. An answer that was on its way at that moment bears the new
+ * time; then nothing lies in its future but its own last PING.
+ */
+export function isSetBack(sentinel: SentinelSeen): boolean {
+  const { up, silentMs, pendingMs, flags, periods } = sentinel;
+  const idleMs = SOON_OVER_MS + 2 * (periods?.ping ?? STOCK_PING_MS);
+  const asksNobody = pendingMs === 0 && (silentMs ?? 0) > idleMs && !flags.includes("disconnected");
+  return up && (setBackMs(sentinel) > 0 || asksNobody);
+}
+
+export function judgeClocks({ reachable, snapshot }: View): Finding[] {
+  return reachable.filter(isSetBack).map((sentinel) => {
+    const back = setBackMs(sentinel);
+    const by = back === 0 ? "" : ` by ${prettyMs(back, { unitCount: 2 })}`;
+    const restarted = snapshot.steward.running && snapshot.pause === null;
+    return {
+      code: "SENTINEL_CLOCK",
+      severity: "error",
+      node: sentinel.node,
+      message: `the clock of ${sentinel.node} was set back${by}: for as long it asks nobody, and would not replace a master that hangs`,
+      action: restarted
+        ? `vedette status --watch: the steward restarts it`
+        : `vedette restart ${sentinel.node}`,
+    };
+  });
 }

@@ -1,6 +1,5 @@
 import { until } from "../../clock.ts";
-import { Pace } from "../../cluster/pace.ts";
-import { atWork } from "../../cluster/progress.ts";
+import { Pace, atWork } from "../../cluster/progress.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/pool.ts";
 import type { Context } from "../context.ts";

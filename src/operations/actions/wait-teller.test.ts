@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
-import { Pace } from "../../cluster/pace.ts";
-import type { AtWork } from "../../cluster/progress.ts";
+import { Pace, type AtWork } from "../../cluster/progress.ts";
 import { WaitTeller } from "./wait-teller.ts";
 
 /** What is said of looks that are half a second apart. */

@@ -1,5 +1,4 @@
-import { Pace } from "../../cluster/pace.ts";
-import { workSentence, type AtWork } from "../../cluster/progress.ts";
+import { Pace, workSentence, type AtWork } from "../../cluster/progress.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 

@@ -1,5 +1,5 @@
 import { until } from "../../../clock.ts";
-import { judgeChoice } from "../../../cluster/sentinel-choice.ts";
+import { judgeChoice } from "../../../cluster/candidates.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { explain } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";

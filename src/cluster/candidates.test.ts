@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { cluster } from "../../test/kit/cluster.ts";
-import { judgeChoice, wouldChoose } from "./sentinel-choice.ts";
+import { judgeChoice, wouldChoose } from "./candidates.ts";
 import type { RedisSeen } from "./snapshot.ts";
 
 type Polled = { priority?: number; offset?: number; runId?: string; flags?: string[] };

@@ -1,5 +1,5 @@
 import type { Finding } from "../finding.ts";
-import type { View } from "../view.ts";
+import { listed, type View } from "../view.ts";
 
 /** Old data that is kept needs room and a decision; a restore that was cut short has left the cluster in pieces. */
 export function judgeRestore({ snapshot: { restore, operation } }: View): Finding | null {
@@ -22,5 +22,20 @@ export function judgeRestore({ snapshot: { restore, operation } }: View): Findin
     action: runs
       ? "wait until it has ended: vedette status --watch"
       : "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",
+  };
+}
+
+/** An old password that still lets people in is forgotten easily. */
+export function judgeRotation({ snapshot: { rotation, operation } }: View): Finding | null {
+  if (!rotation || operation?.kind === "rotate") return null;
+  const since = rotation.since === null ? "" : ` since ${new Date(rotation.since).toISOString()}`;
+  return {
+    code: "ROTATION_UNFINISHED",
+    severity: "info",
+    node: null,
+    message: `the old and the new password of ${listed(rotation.users) || "some users"} are both valid${since}`,
+    action: rotation.users.includes("application")
+      ? "give your clients the new one, then vedette rotate finish"
+      : "vedette rotate finish",
   };
 }
