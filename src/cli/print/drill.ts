@@ -1,16 +1,8 @@
 import type { Check, DrillRun } from "../../operations/drill/record.ts";
 import type { Scenario } from "../../operations/drill/scenario.ts";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
-import {
-  amount,
-  FIGURE_NAMES,
-  FIGURES,
-  figuresOf,
-  type Figure,
-  type Range,
-} from "../../operations/drill/summary.ts";
-import type { Colours } from "./colours.ts";
-import { coloursFor } from "./colours.ts";
+import { amount, FIGURES, figureRows, type Figure, type Range } from "../../operations/drill/summary.ts";
+import { coloursFor, type Colours } from "./colours.ts";
 import { table, WIDTH, wrap } from "./table.ts";
 
 /** `vedette drill --list`. */
@@ -34,14 +26,9 @@ export function printDrillTitle({ id, title }: Scenario, run: number, runs: numb
 /** Verdict and figures of one run. */
 export function printDrillRun(run: DrillRun, colour: boolean): string {
   const colours = coloursFor(colour);
-  const figures = figuresOf(run);
-  const rows = FIGURES.flatMap((figure) => {
-    const value = figures[figure];
-    return value === null ? [] : [[FIGURE_NAMES[figure], amount(figure, value)]];
-  });
   return [
     "",
-    ...table([{ title: "WHAT" }, { title: "MEASURED", align: "right" }], rows),
+    ...table([{ title: "WHAT" }, { title: "MEASURED", align: "right" }], figureRows(run)),
     "",
     ...checks(run.checks, colours),
     ...(run.caveat === null ? [] : ["", ...wrap(run.caveat, WIDTH).map((line) => colours.dim(line))]),
@@ -68,9 +55,9 @@ function checks(all: readonly Check[], colours: Colours): string[] {
 }
 
 function spreads({ id, summary, runs }: ScenarioResult, colours: Colours): string[] {
-  const rows = FIGURES.flatMap((figure) => {
-    const spread = summary[figure];
-    return spread === null ? [] : [[FIGURE_NAMES[figure], ...cells(figure, spread)]];
+  const rows = FIGURES.flatMap(({ id: figure, name }) => {
+    const spread = summary[figure] ?? null;
+    return spread === null ? [] : [[name, ...cells(figure, spread)]];
   });
   const right = (title: string) => ({ title, align: "right" as const });
   const columns = [{ title: "WHAT" }, right("MEDIAN"), right("LEAST"), right("MOST"), right("RUNS")];
@@ -106,7 +93,7 @@ function overviewOf({ scenarios }: DrillSuite, colours: Colours): string[] {
 }
 
 function median(figure: Figure, { summary }: ScenarioResult): string {
-  const spread = summary[figure];
+  const spread = summary[figure] ?? null;
   return spread === null ? "-" : amount(figure, spread.median);
 }
 

@@ -1,6 +1,6 @@
-import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
-import { amount, FIGURE_NAMES, FIGURES } from "../../operations/drill/summary.ts";
 import { html } from "hono/html";
+import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
+import { amount, FIGURES } from "../../operations/drill/summary.ts";
 import { sheet, type Html } from "../sheet.ts";
 import { stamp } from "../times.ts";
 import type { Told } from "./events.ts";
@@ -105,15 +105,15 @@ function section(result: ScenarioResult, told: Told, several: boolean): Html {
 }
 
 function medians({ summary, runs }: ScenarioResult): Html {
-  const rows = FIGURES.flatMap((figure) => {
-    const spread = summary[figure];
+  const rows = FIGURES.flatMap(({ id: figure, name }) => {
+    const spread = summary[figure] ?? null;
     if (spread === null) return [];
     const cells = [spread.median, spread.min, spread.max].map(
       (value) => html`<td class="number">${amount(figure, value)}</td>`,
     );
     return [
       html`<tr>
-        <td>${FIGURE_NAMES[figure]}</td>
+        <td>${name}</td>
         ${cells}
       </tr>`,
     ];
@@ -138,6 +138,6 @@ function badge({ ok, skipped }: ScenarioResult): Html {
 }
 
 function median(figure: "writeGapMs" | "lost" | "backMs", { summary }: ScenarioResult): string {
-  const spread = summary[figure];
+  const spread = summary[figure] ?? null;
   return spread === null ? "–" : amount(figure, spread.median);
 }

@@ -1,6 +1,6 @@
-import type { Check, DrillRun } from "../../operations/drill/record.ts";
-import { amount, FIGURE_NAMES, FIGURES, figuresOf } from "../../operations/drill/summary.ts";
 import { html } from "hono/html";
+import type { Check, DrillRun } from "../../operations/drill/record.ts";
+import { amount, figureRows } from "../../operations/drill/summary.ts";
 import { sinceFault } from "../axis.ts";
 import { roleChart } from "../role-chart.ts";
 import { tile, type Html } from "../sheet.ts";
@@ -70,15 +70,10 @@ function checkTable(checks: readonly Check[]): Html {
 }
 
 function figureTable(run: DrillRun): Html {
-  const figures = figuresOf(run);
-  const measured = FIGURES.flatMap((figure): [string, string][] => {
-    const value = figures[figure];
-    return value === null ? [] : [[FIGURE_NAMES[figure], amount(figure, value)]];
-  });
   const { writes, reads, before, after } = run;
   const failed = Object.entries(writes.failed).map(([reason, count]) => `${count} ${reason}`);
   const rows: [string, string][] = [
-    ...measured,
+    ...figureRows(run),
     ["config epoch", `${before.epoch ?? "?"} → ${after.epoch ?? "?"}`],
     [`writes acknowledged to ${writes.writers} clients`, String(writes.acknowledged)],
     ["attempts that failed since the fault", failed.join(", ") || "none"],

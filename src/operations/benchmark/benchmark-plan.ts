@@ -51,19 +51,12 @@ function whole(option: string, text: string | undefined, fallback: number, most:
 
 function testNames(text: string): BenchTest[] {
   const names = text.split(",").map((name) => name.trim().toLowerCase());
-  const unknown = names.filter((name) => !isTest(name));
-  const known = names.filter(isTest);
-  if (unknown.length === 0) return BENCH_TESTS.filter((name) => known.includes(name));
-  throw new UsageError(
-    `reading --tests ${text}: there is no test ${unknown.map((name) => `"${name}"`).join(", ")}`,
-    {
-      next: `the tests are ${BENCH_TESTS.join(",")}`,
-    },
-  );
-}
-
-function isTest(name: string): name is BenchTest {
-  return BENCH_TESTS.some((test) => test === name);
+  const unknown = names.filter((name) => !BENCH_TESTS.some((test) => test === name));
+  if (unknown.length === 0) return BENCH_TESTS.filter((test) => names.includes(test));
+  const quoted = unknown.map((name) => `"${name}"`).join(", ");
+  throw new UsageError(`reading --tests ${text}: there is no test ${quoted}`, {
+    next: `the tests are ${BENCH_TESTS.join(",")}`,
+  });
 }
 
 /** Different keys, fields or members that a test writes: enough to miss the CPU's caches, few enough to clean up. */

@@ -4,17 +4,7 @@ import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { assertCan, namedMaster } from "../preconditions.ts";
 import { cleanKeys, seedKeys } from "./bench-keys.ts";
-import {
-  commandOf,
-  estimateBytes,
-  keyspace,
-  parseCsv,
-  trafficBytes,
-  BENCH_PREFIX,
-  type BenchFigures,
-  type BenchSettings,
-  type BenchTest,
-} from "./benchmark-plan.ts";
+import { commandOf, estimateBytes, keyspace, parseCsv, trafficBytes, BENCH_PREFIX, BENCH_TESTS, type BenchFigures, type BenchSettings, type BenchTest } from "./benchmark-plan.ts";
 import { withNode, type Context } from "../context.ts";
 import { look, requireMaster } from "../look.ts";
 import { assertRoom } from "../inspect/memory-headroom.ts";
@@ -110,17 +100,10 @@ async function measureAndClean(
 async function measureAll(bench: Bench, master: RedisNode, replicas: RedisNode[]): Promise<BenchResult[]> {
   const { ctx, settings } = bench;
   const { tests } = settings;
-  if (tests.includes("get") || replicas.length > 0) {
-    const seed = () =>
-      withNode(ctx, master, (redis) => seedKeys(redis, settings, replicas.length), BUSY_DEADLINE_MS);
-    await seed();
-  }
-  const results = await withUser(bench, master, (user) => measureNode(bench, master, "master", tests, user));
-  for (const replica of replicas) {
-    results.push(
-      ...(await withUser(bench, replica, (user) => measureNode(bench, replica, "replica", ["get"], user))),
-    );
-  }
+  if (tests.includes("get") || replicas.length > 0)
+    await withNode(ctx, master, (redis) => seedKeys(redis, settings, replicas.length), BUSY_DEADLINE_MS);
+  const results = await measureNode(bench, master, "master", tests);
+  for (const replica of replicas) results.push(...(await measureNode(bench, replica, "replica", ["get"])));
   return results;
 }
 
@@ -129,44 +112,26 @@ async function measureNode(
   node: RedisNode,
   role: BenchResult["role"],
   tests: readonly BenchTest[],
-  user: BenchUser | null,
 ): Promise<BenchResult[]> {
+  return withLogin(bench.ctx, node, async (login) => {
   const results: BenchResult[] = [];
   for (const test of tests) {
     bench.ctx.report(`${test} on ${node.id}`);
     const doing = `${bench.doing}: ${test} on ${node.id}`;
-    const args = [...argumentsFor(bench, node, user), ...commandOf(test, bench.settings)];
+    const args = [...argumentsFor(bench, node, login), ...commandOf(test, bench.settings)];
     const figures = parseCsv(await runProgram(doing, bench.program, args, { signal: bench.signal }));
     if (figures === null) throw new VedetteError(`${doing}: redis-benchmark printed no figures`);
     results.push({ node: node.id, role, test, ...figures });
   }
   return results;
+  });
 }
 
-function argumentsFor({ program, settings }: Bench, node: RedisNode, user: BenchUser | null): string[] {
+function argumentsFor({ program, settings }: Bench, node: RedisNode, login: string[]): string[] {
   const { host, port } = program.address(node);
   const { requests, clients, pipeline } = settings;
-  const login = user === null ? [] : ["--user", user.name, "-a", user.password];
   const load = ["-n", requests, "-c", clients, "-P", pipeline, "-r", keyspace(settings)].map(String);
   return ["-h", host, "-p", String(port), ...program.tls, ...login, ...load, "--csv"];
-}
-
-/** Without a password there is nothing to hide: redis-benchmark goes in as everybody does. */
-async function withUser<T>(
-  bench: Bench,
-  node: RedisNode,
-  use: (user: BenchUser | null) => Promise<T>,
-): Promise<T> {
-  const { ctx } = bench;
-  if (ctx.access.password === null) return use(null);
-  const user = await withNode(ctx, node, addBenchUser, BUSY_DEADLINE_MS);
-  try {
-    return await use(user);
-  } finally {
-    await withNode(ctx, node, removeBenchUser, BUSY_DEADLINE_MS).catch((error: unknown) =>
-      ctx.report(`the user ${user.name} is still on ${node.id}: ${explain(error)}`),
-    );
-  }
 }
 
 /** On whoever is master by now. */
@@ -182,43 +147,25 @@ function leftBehind(error: unknown): string {
 /** Fixed, so that the next benchmark replaces what a killed one left. */
 const BENCH_USER = "vedette-benchmark";
 
-const BENCH_COMMANDS = [
-  "set",
-  "get",
-  "incr",
-  "lpush",
-  "rpush",
-  "hset",
-  "sadd",
-  "ping",
-  "auth",
-  "hello",
-  "select",
-];
-
-interface BenchUser {
-  name: string;
-  password: string;
-}
+const BENCH_COMMANDS = [...BENCH_TESTS, "auth", "hello", "select"];
 
 /**
  * Gives redis-benchmark a login of its own. It takes passwords on its command line only, which everybody on the
  * machine can read: so it gets one that is made up for this run, opens nothing but the benchmark's own keys, and
- * is gone afterwards.
+ * is gone afterwards. `use` gets the arguments with which it logs in.
  */
-async function addBenchUser(redis: RedisConnection): Promise<BenchUser> {
+async function withLogin<T>(ctx: Context, node: RedisNode, use: (login: string[]) => Promise<T>): Promise<T> {
+  // Without a password there is nothing to hide: redis-benchmark goes in as everybody does.
+  if (ctx.access.password === null) return use([]);
+  const acl = (...args: string[]) => withNode(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_DEADLINE_MS);
   const password = randomBytes(24).toString("hex");
-  const rules = [
-    "reset",
-    "on",
-    `>${password}`,
-    `~${BENCH_PREFIX}*`,
-    ...BENCH_COMMANDS.map((command) => `+${command}`),
-  ];
-  await redis.call("ACL", "SETUSER", BENCH_USER, ...rules);
-  return { name: BENCH_USER, password };
-}
-
-async function removeBenchUser(redis: RedisConnection): Promise<void> {
-  await redis.call("ACL", "DELUSER", BENCH_USER);
+  const commands = BENCH_COMMANDS.map((command) => `+${command}`);
+  await acl("SETUSER", BENCH_USER, "reset", "on", `>${password}`, `~${BENCH_PREFIX}*`, ...commands);
+  try {
+    return await use(["--user", BENCH_USER, "-a", password]);
+  } finally {
+    await acl("DELUSER", BENCH_USER).catch((error: unknown) =>
+      ctx.report(`the user ${BENCH_USER} is still on ${node.id}: ${explain(error)}`),
+    );
+  }
 }

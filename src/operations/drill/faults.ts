@@ -2,7 +2,7 @@ import type { Access } from "../../redis/access.ts";
 import { until } from "../../clock.ts";
 import { explain, VedetteError } from "../../errors.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
-import { findNode, type ClusterNode, type NodeId, type RedisNode } from "../../topology/model.ts";
+import type { ClusterNode, NodeId, RedisNode } from "../../topology/model.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { beforeSwitchover, switchoverLeased } from "../switchover.ts";
 import type { Targets } from "./applicable.ts";
@@ -251,7 +251,7 @@ export class Faults {
   }
 
   private endedNodes(kind: ClusterNode["kind"]): ClusterNode[] {
-    const nodes = [...this.ended].map((id) => findNode(this.ctx.topology, id));
-    return nodes.filter((node) => node?.kind === kind).filter((node) => node !== null);
+    const nodes = [...this.ended].map((id) => requireNode(this.ctx.topology, id));
+    return nodes.filter((node) => node.kind === kind);
   }
 }

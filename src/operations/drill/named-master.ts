@@ -2,7 +2,7 @@ import { ask } from "../../cluster/ask.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/pool.ts";
 import { parseAddress } from "../../redis/sentinel-replies.ts";
-import { majority, type NodeId, type SentinelNode, type Topology } from "../../topology/model.ts";
+import { majority, type NodeId, type SentinelNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 
 /** How often every Sentinel is asked, and how long it may take: ms. */
@@ -18,15 +18,12 @@ export class NamedMasterPoll {
   private readonly opinions = new Map<NodeId, Address>();
   private readonly pool = new ConnectionPool();
 
-  constructor(
-    private readonly ctx: Context,
-    private readonly topology: Topology = ctx.topology,
-  ) {}
+  constructor(private readonly ctx: Context) {}
 
   /** Asks until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await Promise.all(this.topology.sentinel.nodes.map((sentinel) => this.ask(sentinel)));
+      await Promise.all(this.ctx.topology.sentinel.nodes.map((sentinel) => this.ask(sentinel)));
       await this.ctx.clock.sleep(ASK_EVERY_MS, signal);
     }
     this.pool.close();
@@ -48,17 +45,15 @@ export class NamedMasterPoll {
 
   /** The address that a majority of all configured Sentinels names, or null. */
   majority(): Address | null {
-    const votes = new Map<string, number>();
-    for (const address of this.opinions.values())
-      votes.set(keyOf(address), (votes.get(keyOf(address)) ?? 0) + 1);
-    const enough = majority(this.topology);
-    return this.candidates().find((address) => (votes.get(keyOf(address)) ?? 0) >= enough) ?? null;
+    const named = [...this.opinions.values()].map(keyOf);
+    const votes = (address: Address) => named.filter((key) => key === keyOf(address)).length;
+    return this.candidates().find((address) => votes(address) >= majority(this.ctx.topology)) ?? null;
   }
 
   private async ask(sentinel: SentinelNode): Promise<void> {
-    const { access, clock } = this.ctx;
+    const { access, clock, topology } = this.ctx;
     const options = { access, clock, deadlineMs: ANSWER_WITHIN_MS, pool: this.pool };
-    const heard = await ask(sentinel, [["SENTINEL", "GET-MASTER-ADDR-BY-NAME", this.topology.name]], options);
+    const heard = await ask(sentinel, [["SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name]], options);
     // A Sentinel that is silent keeps its last opinion: that is what its clients know, too.
     const address = "error" in heard ? null : parseAddress(heard.replies[0]);
     if (address !== null) this.note(sentinel.id, address);

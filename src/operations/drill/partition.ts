@@ -1,10 +1,11 @@
 import { randomBytes } from "node:crypto";
 import type { Access } from "../../redis/access.ts";
-import { connect, type RedisConnection } from "../../redis/client.ts";
-import { dial, type RedisNode } from "../../topology/model.ts";
+import type { RedisConnection } from "../../redis/client.ts";
+import type { RedisNode } from "../../topology/model.ts";
 import type { User } from "../../topology/users.ts";
-import { ASK_DEADLINE_MS, type Context } from "../context.ts";
+import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 import { assertObeyed, PENDING_DEMOTION_NAME } from "../actions/promotion/pending-demotion.ts";
+import { clientsIn } from "../examine/replies.ts";
 
 /** ACL users of those that a partition keeps away. */
 const LOCKED_OUT: readonly User[] = ["replication", "sentinel"];
@@ -65,12 +66,7 @@ export class Partition {
   }
 
   private async use(access: Access, work: (redis: RedisConnection) => Promise<void>): Promise<void> {
-    const redis = await connect({ ...dial(this.node), ...access, deadlineMs: ASK_DEADLINE_MS });
-    try {
-      await work(redis);
-    } finally {
-      redis.close();
-    }
+    await withNode({ ...this.ctx, access }, this.node, work, ASK_DEADLINE_MS);
   }
 }
 
@@ -90,19 +86,8 @@ async function setPassword(redis: RedisConnection, password: string): Promise<vo
 
 /** The ids of whoever carries decisions or data in a CLIENT LIST. Sentinel names its connections (sentinelSetClientName). */
 export function peers(clients: string): string[] {
-  return clients.split("\n").flatMap((line) => {
-    const fields = new Map(
-      line
-        .trim()
-        .split(" ")
-        .map((field): [string, string] => {
-          const at = field.indexOf("=");
-          return [field.slice(0, at), field.slice(at + 1)];
-        }),
-    );
-    const id = fields.get("id");
-    const replica = /S/.test(fields.get("flags") ?? "");
-    const name = fields.get("name") ?? "";
+  return clientsIn(clients).flatMap(({ id, flags = "", name = "" }) => {
+    const replica = flags.includes("S");
     const decides = /^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(name) || name === PENDING_DEMOTION_NAME;
     return id !== undefined && (replica || decides) ? [id] : [];
   });

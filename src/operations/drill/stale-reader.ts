@@ -1,21 +1,12 @@
 import { connect, type RedisConnection } from "../../redis/client.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-
-/** One acknowledged write, looked for on a replica. */
-export interface Sought {
-  key: string;
-  number: number;
-  /** When it was acknowledged: monotonic ms. */
-  at: number;
-}
+import type { Written } from "./writer.ts";
 
 /** How long after its acknowledgement a write was, or still was not, to be read there. */
-export interface Read extends Sought {
-  node: string;
+export interface Read extends Written {
   /** ms after the acknowledgement; 0 when it was there at the first look. */
   staleMs: number;
-  seen: boolean;
 }
 
 const EVERY_MS = 50;
@@ -34,7 +25,7 @@ export class StaleReader {
   constructor(
     private readonly ctx: Context,
     private readonly node: RedisNode,
-    private readonly newest: () => Sought | null,
+    private readonly newest: () => Written | null,
   ) {}
 
   async run(signal: AbortSignal): Promise<void> {
@@ -46,7 +37,7 @@ export class StaleReader {
     this.close();
   }
 
-  private async look(sought: Sought, signal: AbortSignal): Promise<void> {
+  private async look(sought: Written, signal: AbortSignal): Promise<void> {
     const { clock } = this.ctx;
     let looks = 0;
     for (;;) {
@@ -59,7 +50,7 @@ export class StaleReader {
       const age = clock.monotonic() - sought.at;
       if (there || age > PATIENCE_MS) {
         const staleMs = there && looks === 1 ? 0 : Math.round(age);
-        this.reads.push({ ...sought, node: this.node.id, staleMs, seen: there });
+        this.reads.push({ ...sought, staleMs });
         return;
       }
       if (signal.aborted) return;
@@ -68,7 +59,7 @@ export class StaleReader {
   }
 
   /** Null without an answer. */
-  private async isThere({ key, number }: Sought): Promise<boolean | null> {
+  private async isThere({ key, number }: Written): Promise<boolean | null> {
     const { access } = this.ctx;
     try {
       this.redis ??= await connect({ ...dial(this.node), ...access, deadlineMs: ANSWER_WITHIN_MS });

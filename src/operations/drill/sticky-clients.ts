@@ -32,13 +32,14 @@ export class StickyClients {
   }
 
   private async runOne(signal: AbortSignal): Promise<void> {
+    const { ctx, key, node } = this;
     let redis: RedisConnection | null = null;
     const end = () => redis?.close();
     signal.addEventListener("abort", end);
     while (!signal.aborted) {
       try {
-        redis ??= await this.open();
-        await this.write(redis);
+        redis ??= await connect({ ...dial(node), ...ctx.access, deadlineMs: CONNECT_WITHIN_MS });
+        this.accepted.push(await timedWrite(ctx.clock, redis, key, node.id, PATIENCE_MS));
       } catch (error) {
         // Refused by a replica or behind a fence it stays where it is; only the server ends its connection.
         if (!(error instanceof RedisError && error.reply !== null)) {
@@ -46,19 +47,9 @@ export class StickyClients {
           redis = null;
         }
       }
-      await this.ctx.clock.sleep(PERIOD_MS, signal);
+      await ctx.clock.sleep(PERIOD_MS, signal);
     }
     signal.removeEventListener("abort", end);
     redis?.close();
-  }
-
-  private open(): Promise<RedisConnection> {
-    const { access } = this.ctx;
-    return connect({ ...dial(this.node), ...access, deadlineMs: CONNECT_WITHIN_MS });
-  }
-
-  private async write(redis: RedisConnection): Promise<void> {
-    const { ctx, key, node } = this;
-    this.accepted.push(await timedWrite(ctx.clock, redis, key, node.id, PATIENCE_MS));
   }
 }

@@ -10,7 +10,7 @@ import { drill } from "./drill.ts";
 import { durationsOf } from "./failover-marks.ts";
 import type { DrillEvent, DrillRun, Through } from "./record.ts";
 import type { Scenario, ScenarioId } from "./scenario.ts";
-import { figuresOf, summarise, type Summary } from "./summary.ts";
+import { summarise, FIGURES, type Summary } from "./summary.ts";
 import { proveHealth } from "./trial.ts";
 
 /** One scenario with all its runs. */
@@ -171,7 +171,7 @@ async function runAll(
         signal,
       );
       runs.push(done);
-      await remember(ctx, done);
+      await ctx.runtime.store.tell(eventOf(done, ctx.clock.now()));
       events.ends(scenario, done);
     } catch (error) {
       if (signal.aborted || !(error instanceof VedetteError)) throw error;
@@ -208,11 +208,7 @@ export async function rememberPractice(ctx: Context, { scenarios }: DrillSuite):
   }
 }
 
-/** Writes a run into the history. */
-async function remember(ctx: Context, run: DrillRun): Promise<void> {
-  await ctx.runtime.store.tell(eventOf(run, ctx.clock.now()));
-}
-
+/** A run as the history has it. */
 function eventOf(run: DrillRun, time: number) {
   const { lost, acknowledged } = run.writes;
   const verdict = run.ok ? "passed" : "FAILED";
@@ -223,7 +219,7 @@ function eventOf(run: DrillRun, time: number) {
     to: run.after.master,
     epoch: run.after.epoch,
     cause: `${run.scenario}: ${verdict}, ${lost ?? "unknown"} of ${acknowledged} acknowledged writes lost`,
-    durationsMs: durationsOf(figuresOf(run)),
+    durationsMs: durationsOf(Object.fromEntries(FIGURES.map(({ id, of }) => [id, of(run)]))),
     by: `vedette drill ${run.scenario}`,
   };
 }

@@ -9,79 +9,44 @@ export interface Range {
   runs: number;
 }
 
+/** `id` is for programs, `name` for screens and reports; `of` gives null for what did not happen. */
+const figure = <Id extends string>(id: Id, name: string, of: (run: DrillRun) => number | null) => ({ id, name, of });
+
+/** What is told of every run. */
 export const FIGURES = [
-  "writeGapMs",
-  "detectedMs",
-  "promotedMs",
-  "switchedMs",
-  "firstWriteMs",
-  "reconfiguredMs",
-  "backMs",
-  "lost",
-  "duplicated",
-  "secondMasterWrites",
-  "maxStaleMs",
-] as const;
+  figure("writeGapMs", "no write was acknowledged for", (run) => run.writes.gapMs),
+  figure("detectedMs", "a Sentinel held the master for down after", (run) => run.marks.detectedMs),
+  figure("promotedMs", "the leading Sentinel saw the new master after", (run) => run.marks.promotedMs),
+  figure("switchedMs", "a majority sent clients to it after", (run) => run.marks.switchedMs),
+  figure("firstWriteMs", "it acknowledged the first write after", (run) => run.marks.firstWriteMs),
+  figure("reconfiguredMs", "all other replicas followed it after", (run) => run.marks.reconfiguredMs),
+  figure("backMs", "the cluster was whole again after", (run) => run.marks.backMs),
+  figure("lost", "acknowledged writes lost", (run) => run.writes.lost),
+  figure("duplicated", "writes applied twice by a retry", (run) => run.writes.duplicated),
+  figure("secondMasterWrites", "writes taken by a second master", (run) => run.secondMaster.writes),
+  figure("maxStaleMs", "a replica was behind by at most", (run) => run.reads.maxStaleMs),
+];
 
-export type Figure = (typeof FIGURES)[number];
-export type Summary = Record<Figure, Range | null>;
-
-/** What each figure is called, on screens and in reports. */
-export const FIGURE_NAMES: Record<Figure, string> = {
-  writeGapMs: "no write was acknowledged for",
-  detectedMs: "a Sentinel held the master for down after",
-  promotedMs: "the leading Sentinel saw the new master after",
-  switchedMs: "a majority sent clients to it after",
-  firstWriteMs: "it acknowledged the first write after",
-  reconfiguredMs: "all other replicas followed it after",
-  backMs: "the cluster was whole again after",
-  lost: "acknowledged writes lost",
-  duplicated: "writes applied twice by a retry",
-  secondMasterWrites: "writes taken by a second master",
-  maxStaleMs: "a replica was behind by at most",
-};
+export type Figure = (typeof FIGURES)[number]["id"];
+export type Summary = Partial<Record<Figure, Range | null>>;
 
 /** A figure with its unit: figures that end with `Ms` are durations. */
-export function amount(figure: Figure, value: number): string {
-  if (!figure.endsWith("Ms")) return String(value);
+export function amount(id: Figure, value: number): string {
+  if (!id.endsWith("Ms")) return String(value);
   return value < 1_000 ? `${Math.round(value)} ms` : `${(value / 1_000).toFixed(2)} s`;
 }
 
-/** What one run says of each figure; null for what did not happen. */
-export function figuresOf({ writes, marks, secondMaster, reads }: DrillRun): Record<Figure, number | null> {
-  return {
-    writeGapMs: writes.gapMs,
-    detectedMs: marks.detectedMs,
-    promotedMs: marks.promotedMs,
-    switchedMs: marks.switchedMs,
-    firstWriteMs: marks.firstWriteMs,
-    reconfiguredMs: marks.reconfiguredMs,
-    backMs: marks.backMs,
-    lost: writes.lost,
-    duplicated: writes.duplicated,
-    secondMasterWrites: secondMaster.writes,
-    maxStaleMs: reads.maxStaleMs,
-  };
+/** The name and the amount of each figure that a run has. */
+export function figureRows(run: DrillRun): [string, string][] {
+  return FIGURES.flatMap(({ id, name, of }) => {
+    const value = of(run);
+    return value === null ? [] : [[name, amount(id, value)]];
+  });
 }
 
 /** Medians and ranges over all runs of a scenario. */
 export function summarise(runs: readonly DrillRun[]): Summary {
-  const each = runs.map(figuresOf);
-  const spreadOf = (figure: Figure) =>
-    rangeOf(each.flatMap((figures) => (figures[figure] === null ? [] : [figures[figure]])));
-  return {
-    writeGapMs: spreadOf("writeGapMs"),
-    detectedMs: spreadOf("detectedMs"),
-    promotedMs: spreadOf("promotedMs"),
-    switchedMs: spreadOf("switchedMs"),
-    firstWriteMs: spreadOf("firstWriteMs"),
-    reconfiguredMs: spreadOf("reconfiguredMs"),
-    backMs: spreadOf("backMs"),
-    lost: spreadOf("lost"),
-    duplicated: spreadOf("duplicated"),
-    secondMasterWrites: spreadOf("secondMasterWrites"),
-    maxStaleMs: spreadOf("maxStaleMs"),
-  };
+  return Object.fromEntries(FIGURES.map(({ id, of }) => [id, rangeOf(runs.flatMap((run) => of(run) ?? []))]));
 }
 
 export function rangeOf(values: readonly number[]): Range | null {

@@ -3,18 +3,19 @@ import { mentions, unsettled } from "../../cluster/settled.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { nameAt } from "../../cluster/view.ts";
 import { explain, VedetteError } from "../../errors.ts";
-import { parseInfo, replicationInfo } from "../../redis/info.ts";
+import { replicationInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { SETTLE_DEADLINE_MS } from "../plans/plan-up.ts";
 import { awaitCluster } from "../actions/await-cluster.ts";
 import { shortenInfoPeriod, setPeriods } from "../actions/sentinel-timing/sentinel-periods.ts";
-import { writeGap, type FailoverMarks } from "./failover-marks.ts";
+import { writeGap, tenths, type FailoverMarks } from "./failover-marks.ts";
 import type { Faults } from "./faults.ts";
 import { spanMs, type DrillStep } from "./scenario.ts";
 import type { DrillObserver } from "./observer.ts";
 import { isCalm } from "./undo-fault.ts";
+import { askInfo } from "../../redis/client.ts";
 
 /** Writes of each client before the fault: they show what is usual. */
 const WARM_UP_WRITES = 60;
@@ -214,7 +215,7 @@ export class DrillTrial {
   }
 
   private since(): number {
-    return Math.round((this.ctx.clock.monotonic() - this.faultAt) * 10) / 10;
+    return tenths(this.ctx.clock.monotonic() - this.faultAt);
   }
 
   /** As `until`, but an interruption is an error. */
@@ -229,8 +230,8 @@ export class DrillTrial {
 /** The node is a replica of that master, with its link up. False when it does not answer. */
 async function followsMaster(ctx: Context, node: RedisNode, master: Address): Promise<boolean> {
   try {
-    const info = await withNode(ctx, node, (redis) => redis.call("INFO", "replication"));
-    const { linkUp, masterHost, masterPort } = replicationInfo(parseInfo(String(info)));
+    const info = await withNode(ctx, node, (redis) => askInfo(redis, "replication"));
+    const { linkUp, masterHost, masterPort } = replicationInfo(info);
     return linkUp === true && masterHost === master.host && masterPort === master.port;
   } catch {
     return false;

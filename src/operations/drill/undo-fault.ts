@@ -34,7 +34,7 @@ export async function restart(ctx: Context, old: ClusterNode): Promise<void> {
  * not named another; and one that woke up too late to prevent a failover is watched until that is over.
  */
 export async function thaw(ctx: Context, old: RedisNode): Promise<void> {
-  const named = (await until(() => decision(ctx, old), decisionWait(ctx)))?.master ?? null;
+  const named = await decidedMaster(ctx, old);
   const order = new PendingDemotion(ctx, old);
   try {
     if (named !== null && named.node !== old.id) await leaveWord(order, named);
@@ -53,10 +53,10 @@ async function leaveWord(order: PendingDemotion, master: Address): Promise<void>
 
 /** Makes a node that still says it is master a replica of the one that the Sentinels name, if that is another. */
 export async function stepDown(ctx: Context, old: RedisNode): Promise<void> {
-  const named = (await until(() => decision(ctx, old), decisionWait(ctx)))?.master ?? null;
+  const named = await decidedMaster(ctx, old);
   if (named === null || named.node === old.id) return;
   try {
-    await demote(ctx, old, named);
+    assertObeyed(await withNode(ctx, old, (redis) => redis.callAll(demotionCommands(named))));
   } catch (error) {
     ctx.report(
       `${old.id} could not be told that ${named.node} is master now; Sentinel will do it: ${explain(error)}`,
@@ -64,16 +64,15 @@ export async function stepDown(ctx: Context, old: RedisNode): Promise<void> {
   }
 }
 
-function decisionWait({ topology, clock }: Context) {
-  const { downAfterMs, failoverTimeoutMs } = topology.sentinel;
-  return { deadlineMs: downAfterMs + 3 * failoverTimeoutMs, everyMs: 20, clock };
-}
-
-/** What is seen once the Sentinels name another master, or have no doubt about this one. */
-async function decision(ctx: Context, old: RedisNode): Promise<Snapshot | null> {
-  const snapshot = await look(ctx);
-  const moved = snapshot.master !== null && snapshot.master.node !== old.id;
-  return moved || isCalm(snapshot) ? snapshot : null;
+/** Whom the Sentinels name, once that is another master or they have no doubt about this one; null when they do not decide in time. */
+async function decidedMaster(ctx: Context, old: RedisNode): Promise<Snapshot["master"]> {
+  const decided = async () => {
+    const snapshot = await look(ctx);
+    const moved = snapshot.master !== null && snapshot.master.node !== old.id;
+    return moved || isCalm(snapshot) ? snapshot.master : null;
+  };
+  const { downAfterMs, failoverTimeoutMs } = ctx.topology.sentinel;
+  return until(decided, { deadlineMs: downAfterMs + 3 * failoverTimeoutMs, everyMs: 20, clock: ctx.clock });
 }
 
 /** No Sentinel holds the master for down or fails it over, and all that answer name the same one. */
@@ -86,9 +85,4 @@ export function isCalm({ master, sentinels }: Snapshot): boolean {
       (each) => each.masterNode === master.node && !each.flags.some((flag) => trouble.includes(flag)),
     )
   );
-}
-
-async function demote(ctx: Context, old: RedisNode, master: Address): Promise<void> {
-  const replies = await withNode(ctx, old, (redis) => redis.callAll(demotionCommands(master)));
-  assertObeyed(replies);
 }

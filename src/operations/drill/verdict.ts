@@ -78,7 +78,7 @@ function lostWrites({ expects }: Scenario, slo: Topology["slo"], { writes }: Evi
   // What a majority has confirmed must survive whatever the scenario is.
   if (confirmedBy > 0) return { ...check, expected: "none: all were confirmed", measured, ok: lost === 0 };
   const judged = expects.lostWrites;
-  if ("judge" in judged && typeof judged.judge === "string") {
+  if (typeof judged.judge === "string") {
     const counted = judged.judge === "replicated" ? lostReplicated : lostOnDisk;
     const whose = judged.judge === "replicated" ? "the replicas had had time to get" : `were ${judged.judge}`;
     return {

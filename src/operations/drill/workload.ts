@@ -1,5 +1,5 @@
-import type { Access } from "../../redis/access.ts";
 import { setMaxListeners } from "node:events";
+import type { Access } from "../../redis/access.ts";
 import { until } from "../../clock.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
@@ -7,9 +7,9 @@ import type { RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
-import { StaleReader, type Read, type Sought } from "./stale-reader.ts";
+import { StaleReader, type Read } from "./stale-reader.ts";
 import { WriterLink, type Route } from "./writer-link.ts";
-import { DrillWriter, type Acknowledged, type Failed } from "./writer.ts";
+import { DrillWriter, type Acknowledged, type Failed, type Written, type Count } from "./writer.ts";
 
 /** How many clients write at one time while a drill looks closely. */
 const WRITERS = 4;
@@ -20,9 +20,6 @@ const BATCH_DEADLINE_MS = 5_000;
 /** A master that has just come back refuses writes for a moment: ms. */
 const CLEAN_DEADLINE_MS = 20_000;
 const RECENT = 200;
-
-/** An acknowledged write and the key that it is in. */
-type Written = Acknowledged & { key: string };
 
 /** Clients that write, clients that read from every node, and what they were told. */
 export class Workload {
@@ -46,7 +43,7 @@ export class Workload {
       (_, i) => new DrillWriter(ctx, `${prefix}writer-${i + 1}`, new WriterLink(route, ways), confirmBy),
     );
     const read = closely ? ctx.topology.redis.nodes : [];
-    this.readers = read.map((node) => new StaleReader(ctx, node, () => this.newest()));
+    this.readers = read.map((node) => new StaleReader(ctx, node, () => this.lastAcknowledged()));
   }
 
   get clients(): number {
@@ -71,7 +68,7 @@ export class Workload {
 
   /** A Sentinel has announced another master. */
   leave(to: Address): void {
-    for (const writer of this.writers) writer.leave(to);
+    for (const writer of this.writers) writer.link.leave(to);
   }
 
   get acknowledged(): number {
@@ -83,19 +80,13 @@ export class Workload {
     return this.writers.every((writer) => writer.acknowledged.length >= each);
   }
 
-  lastAcknowledged(): Acknowledged | null {
+  lastAcknowledged(): Written | null {
     const last = this.writers.map((writer) => writer.acknowledged.at(-1) ?? null);
     return last.reduce((newest, each) => ((each?.at ?? 0) > (newest?.at ?? 0) ? each : newest), null);
   }
 
   firstAcknowledgedAfter(at: number): Acknowledged | null {
-    const next = this.writers.map(
-      (writer) => writer.acknowledged.slice(-RECENT).find((each) => each.at > at) ?? null,
-    );
-    return next.reduce(
-      (first, each) => ((each?.at ?? Infinity) < (first?.at ?? Infinity) ? each : first),
-      null,
-    );
+    return this.recent().find((each) => each.at > at) ?? null;
   }
 
   /** Of each writer the last writes only: for conditions that are asked again and again. */
@@ -106,9 +97,7 @@ export class Workload {
   }
 
   all(): Written[] {
-    return this.writers.flatMap((writer) =>
-      writer.acknowledged.map((each) => ({ ...each, key: writer.key })),
-    );
+    return this.writers.flatMap((writer) => writer.acknowledged);
   }
 
   failed(): Failed[] {
@@ -123,17 +112,15 @@ export class Workload {
   }
 
   /** What one node lacks, and holds twice; null when it could not be asked. */
-  async countOn(id: NodeId): Promise<{ missing: Written[]; twice: number } | null> {
+  async countOn(id: NodeId): Promise<Count | null> {
     try {
       return await this.onNode(id, async (redis) => {
         const missing: Written[] = [];
         let twice = 0;
         for (const writer of this.writers) {
           const count = await writer.countOn(redis);
-          const gone = new Set(count.missing);
-          const lost = writer.acknowledged.filter((each) => gone.has(each.number));
-          missing.push(...lost.map((each) => ({ ...each, key: writer.key })));
-          twice += count.twice.length;
+          missing.push(...count.missing);
+          twice += count.twice;
         }
         return { missing, twice };
       });
@@ -167,22 +154,11 @@ export class Workload {
   private async onNode<T>(id: NodeId, use: (redis: RedisConnection) => Promise<T>): Promise<T> {
     return withNode(this.ctx, requireNode(this.ctx.topology, id), use, BATCH_DEADLINE_MS);
   }
-
-  private newest(): Sought | null {
-    let newest: Sought | null = null;
-    for (const { key, acknowledged } of this.writers) {
-      const last = acknowledged.at(-1);
-      if (last !== undefined && last.at > (newest?.at ?? 0))
-        newest = { key, number: last.number, at: last.at };
-    }
-    return newest;
-  }
 }
 
 /** When the last write before the fault must have been made to be on the disk by then: ms before it. */
 export function diskDelayMs(topology: Topology): number {
-  const delays = topology.redis.nodes.map((node) => delayOf(node));
-  return Math.max(...delays);
+  return Math.max(...topology.redis.nodes.map(delayOf));
 }
 
 /** A background fsync may postpone a write by two seconds (flushAppendOnlyFile). */

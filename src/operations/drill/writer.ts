@@ -13,6 +13,9 @@ export interface Acknowledged {
   by: Address;
 }
 
+/** An acknowledged write and the key that it is in. */
+export type Written = Acknowledged & { key: string };
+
 /** A write that was not acknowledged: what its client was told. */
 export interface Failed {
   /** Monotonic ms. */
@@ -21,10 +24,10 @@ export interface Failed {
   reason: string;
 }
 
-/** Acknowledged numbers that a node does not hold, and numbers that it holds more than once. */
+/** Acknowledged writes that a node does not hold, and how many it holds more than once. */
 export interface Count {
-  missing: number[];
-  twice: number[];
+  missing: Written[];
+  twice: number;
 }
 
 const PERIOD_MS = 10;
@@ -41,14 +44,14 @@ const BATCH = 500;
  * was applied although its client was told otherwise.
  */
 export class DrillWriter {
-  readonly acknowledged: Acknowledged[] = [];
+  readonly acknowledged: Written[] = [];
   readonly failed: Failed[] = [];
   private next = 1;
 
   constructor(
     private readonly ctx: Context,
     readonly key: string,
-    private readonly link: WriterLink,
+    readonly link: WriterLink,
     /** So many replicas must have confirmed a write (WAIT) before it counts as acknowledged; 0 for none. */
     private readonly confirmBy: number,
   ) {}
@@ -64,23 +67,18 @@ export class DrillWriter {
     this.link.close();
   }
 
-  /** A Sentinel has announced another master: whoever hears of it leaves the present one. */
-  leave(to: Address): void {
-    this.link.leave(to);
-  }
-
   /** Compares a node with what was acknowledged. */
   async countOn(redis: RedisConnection): Promise<Count> {
-    const count: Count = { missing: [], twice: [] };
-    const numbers = this.acknowledged.map((each) => each.number);
-    for (let from = 0; from < numbers.length; from += BATCH) {
-      const part = numbers.slice(from, from + BATCH);
-      const values = await redis.call("HMGET", this.key, ...part.map(String));
+    const count: Count = { missing: [], twice: 0 };
+    const writes = [...this.acknowledged];
+    for (let from = 0; from < writes.length; from += BATCH) {
+      const part = writes.slice(from, from + BATCH);
+      const values = await redis.call("HMGET", this.key, ...part.map(({ number }) => String(number)));
       if (!Array.isArray(values)) throw new VedetteError("reading writes back: HMGET gave no list");
-      part.forEach((number, at) => {
+      part.forEach((write, at) => {
         const times = Number(values[at] ?? 0);
-        if (times === 0) count.missing.push(number);
-        else if (times > 1) count.twice.push(number);
+        if (times === 0) count.missing.push(write);
+        else if (times > 1) count.twice += 1;
       });
     }
     return count;
@@ -95,7 +93,7 @@ export class DrillWriter {
       const { redis, master: by } = reached;
       await this.send(redis, number);
       if (this.confirmBy > 0 && !(await this.confirmed(redis))) return this.fail("unconfirmed");
-      this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), by });
+      this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), by, key: this.key });
       this.next += 1;
     } catch (error) {
       // Whatever it was (closed, silent, READONLY, NOREPLICAS): ask anew who is master.

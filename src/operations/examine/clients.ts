@@ -70,8 +70,7 @@ export class RefusalWatch {
   }
 
   private async of(node: RedisNode, isReplica: boolean): Promise<ClientsSeen> {
-    const { access, clock, pool } = this.ctx;
-    const options = { access, clock, deadlineMs: ASK_DEADLINE_MS, ...(pool && { pool }) };
+    const options = { ...this.ctx, deadlineMs: ASK_DEADLINE_MS };
     const heard = await ask(node, COUNTERS, options);
     if ("error" in heard) return { refused: [], astray: [] };
     const figures = figuresOf(heard.replies.join("\r\n"));

@@ -2,7 +2,7 @@ import { createConnection } from "node:net";
 import { until } from "../../clock.ts";
 import type { Examination, SentinelExamined } from "../../cluster/doctor/examination.ts";
 import type { Snapshot, Address } from "../../cluster/snapshot.ts";
-import { type NodeId, type SentinelNode, nodeAt, type ClusterNode } from "../../topology/model.ts";
+import { nodeAt, type NodeId, type SentinelNode, type ClusterNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { installedServer } from "../inspect/installed.ts";
@@ -26,19 +26,16 @@ export interface ExamineOptions {
 /** How long a proxy may lead nowhere: ms. */
 const PROXY_MS = 2_000;
 
-const USUAL: ExamineOptions = { apartMs: 1_000, root: "/" };
-
 /**
  * Looks closely: settings, logs, load, the host, backups. It takes a little more than a second, for rates, and changes
  * nothing. What is dead or refuses is left out; the snapshot says so.
  */
 export async function examine(
   ctx: Context,
-  options: Partial<ExamineOptions> = {},
+  { apartMs = 1_000, root = "/" }: Partial<ExamineOptions> = {},
 ): Promise<{ snapshot: Snapshot; examination: Examination }> {
-  const { apartMs, root } = { ...USUAL, ...options };
   const begun = await Promise.all(ctx.topology.redis.nodes.map((node) => beginNode(ctx, node)));
-  const looking = [...begun].filter((each) => each !== null);
+  const looking = begun.filter((each) => each !== null);
   try {
     const from = ctx.clock.monotonic();
     const [backups, installed, sentinels] = await Promise.all([
@@ -50,11 +47,18 @@ export async function examine(
     const snapshot = await look(ctx);
     const checks = await ctx.runtime.healthCommands();
     const files = await filesOf(ctx);
-    const nodes = await Promise.all(
-      looking
-        .filter(({ id }) => isOursAndUp(snapshot, id))
-        .map((each) => finish(each, snapshot, { checks, files, root })),
-    );
+    const finish = (each: Begun) => {
+      const seen = snapshot.nodes.find(({ node }) => node === each.id);
+      return each.finish({
+        pid: seen?.pid ?? null,
+        followed: seen?.follows?.host ?? null,
+        sampled: sampledNode(snapshot) === each.id,
+        healthCheck: checks.get(each.id) ?? null,
+        files: files.get(each.id) ?? null,
+        root,
+      });
+    };
+    const nodes = await Promise.all(looking.filter(({ id }) => isOursAndUp(snapshot, id)).map(finish));
     const examination: Examination = {
       examinedAt: ctx.clock.now(),
       host: examineHost(root),
@@ -81,18 +85,8 @@ async function proxyLeads(ctx: Context, { companions }: Snapshot): Promise<boole
 }
 
 /** Somebody else may answer at its address. */
-function isOursAndUp({ nodes, sentinels }: Snapshot, id: NodeId): boolean {
-  return (
-    nodes.some(({ node, state }) => node === id && state === "up") ||
-    sentinels.some(({ node, up }) => node === id && up)
-  );
-}
-
-/** What nodes do not tell of themselves. */
-interface FromOutside {
-  checks: ReadonlyMap<NodeId, readonly string[] | null>;
-  files: ReadonlyMap<NodeId, boolean>;
-  root: string;
+function isOursAndUp(snapshot: Snapshot, id: NodeId): boolean {
+  return answers(snapshot, id) || snapshot.sentinels.some(({ node, up }) => node === id && up);
 }
 
 /** Volumes are read at the start of a container alone. */
@@ -100,18 +94,6 @@ async function filesOf({ runtime }: Context): Promise<ReadonlyMap<NodeId, boolea
   if (!runtime.runsHere) return new Map();
   const { redis } = await runtime.records();
   return new Map(redis.map(({ node, hasData }) => [node, hasData]));
-}
-
-function finish(begun: Begun, snapshot: Snapshot, { checks, files, root }: FromOutside) {
-  const seen = snapshot.nodes.find(({ node }) => node === begun.id);
-  return begun.finish({
-    pid: seen?.pid ?? null,
-    followed: seen?.follows?.host ?? null,
-    sampled: sampledNode(snapshot) === begun.id,
-    healthCheck: checks.get(begun.id) ?? null,
-    files: files.get(begun.id) ?? null,
-    root,
-  });
 }
 
 /** Keys are looked at on one replica, so that the master's clients do not wait for it. */
@@ -162,14 +144,14 @@ async function deadAddresses(ctx: Context, snapshot: Snapshot): Promise<Examinat
   const byKey = new Map(told.map(({ host, port }) => [`${host} ${port}`, { host, port }]));
   const asked = [...byKey.values()].map(async (address) => {
     const node = nodeAt(ctx.topology, address.host, address.port);
-    if (node === null || !answers(snapshot, node) || isReached(node, address)) return null;
+    if (node === null || !answers(snapshot, node.id) || isReached(node, address)) return null;
     const reason = await whyUnreachable(address);
     return reason === null ? null : { ...address, node: node.id, reason };
   });
   return (await Promise.all(asked)).filter((each) => each !== null);
 }
 
-function answers({ nodes }: Snapshot, { id }: ClusterNode): boolean {
+function answers({ nodes }: Snapshot, id: NodeId): boolean {
   return nodes.some(({ node, state }) => node === id && state === "up");
 }
 

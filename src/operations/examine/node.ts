@@ -35,29 +35,19 @@ export interface Begun {
 
 /** The first look at a node, over a connection that stays open for the second; null when it does not answer. */
 export async function beginNode(ctx: Context, node: RedisNode): Promise<Begun | null> {
+  const redis = await connect({ ...dial(node), ...ctx.access, deadlineMs: DEADLINE_MS }).catch(() => null);
+  if (redis === null) return null; // the snapshot says why
   try {
-    const redis = await connect({ ...dial(node), ...ctx.access, deadlineMs: DEADLINE_MS });
-    try {
-      const first = await counted(ctx, redis);
-      return {
-        id: node.id,
-        finish: (facts) => unlessDead(() => closer(ctx, node, redis, first, facts)),
-        close: () => redis.close(),
-      };
-    } catch {
-      redis.close();
-      return null;
-    }
+    const first = await counted(ctx, redis);
+    return {
+      id: node.id,
+      // Null when it ended meanwhile: the snapshot says so.
+      finish: (facts) => closer(ctx, node, redis, first, facts).catch(() => null),
+      close: () => redis.close(),
+    };
   } catch {
-    return null; // the snapshot says why
-  }
-}
-
-async function unlessDead<T>(work: () => Promise<T>): Promise<T | null> {
-  try {
-    return await work();
-  } catch {
-    return null; // it ended meanwhile: the snapshot says so
+    redis.close();
+    return null;
   }
 }
 

@@ -17,12 +17,12 @@ export interface SlowSum {
 const LAST = 128;
 
 /** What is in the slow logs of the last hour, what took longest in all first. */
-export async function slowCommands({ topology, access, clock, pool }: Context): Promise<SlowSum[]> {
-  const options = { access, clock, deadlineMs: ASK_DEADLINE_MS, ...(pool && { pool }) };
+export async function slowCommands(ctx: Context): Promise<SlowSum[]> {
+  const { topology, clock } = ctx;
   const sums = new Map<string, SlowSum>();
   await Promise.all(
     topology.redis.nodes.map(async (node) => {
-      const heard = await ask(node, [["SLOWLOG", "GET", LAST]], options);
+      const heard = await ask(node, [["SLOWLOG", "GET", LAST]], { ...ctx, deadlineMs: ASK_DEADLINE_MS });
       for (const { time, ms, command } of "error" in heard ? [] : slowOf(heard.replies[0])) {
         if (time < clock.now() - HOUR_MS) continue;
         const key = `${node.id} ${command}`;

@@ -1,7 +1,7 @@
 import prettyMs from "pretty-ms";
 import type { NodeId } from "../../topology/model.ts";
 import type { Failover } from "./failovers.ts";
-import type { Stretch } from "./lanes.ts";
+import type { Stretch, Span } from "./lanes.ts";
 import { isNear, type Gap } from "./outages.ts";
 
 /**
@@ -15,7 +15,7 @@ import { isNear, type Gap } from "./outages.ts";
 export function writeGaps(
   roles: ReadonlyMap<NodeId, readonly Stretch[]>,
   failovers: readonly Failover[],
-  off: readonly Pick<Stretch, "fromMs" | "toMs">[],
+  off: readonly Span[],
   seen: readonly Gap[],
 ): Gap[] {
   const all = [...roles.values()].flat();
@@ -67,10 +67,10 @@ function gapOf(failover: Failover): Gap | null {
 
 /** What no stretch covers. */
 function between(
-  stretches: readonly Pick<Stretch, "fromMs" | "toMs">[],
+  stretches: readonly Span[],
   from: number,
   to: number,
-): Pick<Gap, "fromMs" | "toMs">[] {
+): Span[] {
   const gaps = [];
   let at = from;
   for (const { fromMs, toMs } of stretches.toSorted((a, b) => a.fromMs - b.fromMs)) {
@@ -100,12 +100,12 @@ export function longest(gaps: readonly Gap[]): Gap | null {
   return gaps.toSorted((a, b) => b.toMs - b.fromMs - (a.toMs - a.fromMs))[0] ?? null;
 }
 
-export function totalMs(gaps: readonly Gap[]): number {
-  return gaps.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
+export function totalMs(spans: readonly Span[]): number {
+  return spans.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }
 
 /** As exact as it is worth to be: `256ms`, `1.5s`, `2m 3s`. */
-export function lengthInWords({ fromMs, toMs }: Pick<Gap, "fromMs" | "toMs">): string {
+export function lengthInWords({ fromMs, toMs }: Span): string {
   const ms = toMs - fromMs;
   return prettyMs(ms < 1_000 ? Math.round(ms) : Math.round(ms / 100) * 100);
 }

@@ -5,10 +5,14 @@ import { isMove } from "./failover-sources.ts";
 
 export type Role = "master" | "replica" | "down";
 
-/** Something that lasted. In the history wall clock ms. */
-export interface Stretch<State = Role> {
+/** In the history wall clock ms. */
+export interface Span {
   fromMs: number;
   toMs: number;
+}
+
+/** Something that lasted. */
+export interface Stretch<State = Role> extends Span {
   state: State;
 }
 

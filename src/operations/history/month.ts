@@ -3,14 +3,8 @@ import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { Failover } from "./failovers.ts";
 import { totalMs, writeGaps } from "./gaps.ts";
-import { lanes, stops, type Stretch } from "./lanes.ts";
+import { lanes, stops, type Stretch, type Span } from "./lanes.ts";
 import { outages, type Gap } from "./outages.ts";
-
-/** Wall clock ms. */
-export interface Span {
-  fromMs: number;
-  toMs: number;
-}
 
 /** What a month was like, as far as the history tells. */
 export interface Month {
@@ -64,7 +58,7 @@ export function judgeMonth(
   const gaps = within(
     writeGaps(all, failovers, off, outages(history, snapshot.steward.running ? now : null)),
   );
-  const stoppedMs = within(off).reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
+  const stoppedMs = totalMs(within(off));
   const ranMs = known.toMs - known.fromMs - stoppedMs;
   const backups = own.filter(({ kind, cause }) => kind === "backup" && cause?.startsWith("dump-") === true);
   return {

@@ -3,15 +3,16 @@ import type { NodeId, Topology } from "../../topology/model.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 
 /** What a data node's log says of its part in a failover. Times are wall clock ms. */
-export type NodeLogEvent = { node: NodeId; time: number } & (
+export type NodeLogEvent = { node: NodeId; time: number } & Told;
+
+type Told =
   | { what: "promoted" }
   /** Where its history ends and its own begins: bytes. */
   | { what: "forks"; replId: string; offset: number }
   | { what: "lost" }
   /** It has everything up to this offset and asks for what follows: bytes. */
   | { what: "asks"; replId: string; offset: number }
-  | { what: "linked"; to: NodeId | null }
-);
+  | { what: "linked"; to: NodeId | null };
 
 /** What of a node's log tells of failovers. Valkey says primary where Redis says master. */
 export const NODE_LINE =
@@ -36,12 +37,6 @@ export function nodeLogEvents(topology: Topology, lines: readonly LogLine[]): No
     })
     .sort((a, b) => a.time - b.time);
 }
-
-type Told = NodeLogEvent extends infer T
-  ? T extends NodeLogEvent
-    ? Omit<T, "node" | "time">
-    : never
-  : never;
 
 function tell(message: string, connecting: NodeId | null): Told | null {
   if (/^(?:MASTER|PRIMARY) MODE enabled/.test(message)) return { what: "promoted" };

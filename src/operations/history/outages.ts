@@ -1,11 +1,9 @@
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import { isMove } from "./failover-sources.ts";
-import { isOperation } from "./lanes.ts";
+import { isOperation, type Span } from "./lanes.ts";
 
 /** A time in which clients could not write, as far as the history tells. Wall clock ms. */
-export interface Gap {
-  fromMs: number;
-  toMs: number;
+export interface Gap extends Span {
   why: string;
 }
 
@@ -13,7 +11,7 @@ export interface Gap {
 const NOTED_AFTER_MS = 5_000;
 
 /** Whether they are one and the same, of which two have told. */
-export function isNear(one: Pick<Gap, "fromMs" | "toMs">, other: Pick<Gap, "fromMs" | "toMs">): boolean {
+export function isNear(one: Span, other: Span): boolean {
   return one.fromMs <= other.toMs + NOTED_AFTER_MS && other.fromMs <= one.toMs + NOTED_AFTER_MS;
 }
 

@@ -1,5 +1,5 @@
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
-import type { NodeId } from "../../topology/model.ts";
+import type { NodeId, ClusterNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import { readLines } from "../logs/matching-lines.ts";
 import { failovers, type Failover } from "./failovers.ts";
@@ -22,21 +22,11 @@ export async function readFailovers(
   since: number,
 ): Promise<Failover[]> {
   const { redis, sentinel } = ctx.topology;
-  const from = since - LONGEST_MS;
-  const [sentinels, nodes] = await Promise.all([
-    readLines(
-      ctx,
-      sentinel.nodes.map(({ id }) => id),
-      SENTINEL_LINE,
-      from,
-    ),
-    readLines(
-      ctx,
-      redis.nodes.map(({ id }) => id),
-      NODE_LINE,
-      from,
-    ),
-  ]);
+  const read = (of: readonly ClusterNode[], wanted: RegExp) => {
+    const ids = of.map(({ id }) => id);
+    return readLines(ctx, ids, wanted, since - LONGEST_MS);
+  };
+  const [sentinels, nodes] = await Promise.all([read(sentinel.nodes, SENTINEL_LINE), read(redis.nodes, NODE_LINE)]);
   return failovers(ctx.topology, { events, sentinels, nodes });
 }
 

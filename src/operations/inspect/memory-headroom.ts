@@ -1,6 +1,6 @@
 import { VedetteError } from "../../errors.ts";
-import type { RedisConnection } from "../../redis/client.ts";
-import { memoryInfo, parseInfo, type MemoryInfo } from "../../redis/info.ts";
+import { askInfo, type RedisConnection } from "../../redis/client.ts";
+import { memoryInfo, type MemoryInfo } from "../../redis/info.ts";
 import { showBytes } from "../../topology/units.ts";
 
 /** Above this share of maxmemory even one small key may push a user's key out. */
@@ -26,8 +26,7 @@ export async function assertRoom(
   doing: string,
   next: string,
 ): Promise<void> {
-  const info = await redis.call("INFO", "memory");
-  const why = overflows(memoryInfo(parseInfo(String(info))), bytes);
+  const why = overflows(memoryInfo(await askInfo(redis, "memory")), bytes);
   if (why !== null) throw new VedetteError(`${doing}: ${why}; nothing was written`, { next });
 }
 

@@ -1,22 +1,14 @@
 import { RedisError } from "../../redis/redis-error.ts";
-import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
+import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { serverInfo } from "../../redis/info.ts";
-import {
-  parseLatencyHistory,
-  parseLatencyLatest,
-  parseSlowlog,
-  type LatencySample,
-  type SlowEntry,
-} from "../../redis/slow.ts";
-import { dial, type NodeId, type RedisNode } from "../../topology/model.ts";
-import { ASK_DEADLINE_MS, type Context } from "../context.ts";
+import { parseLatencyHistory, parseLatencyLatest, parseSlowlog, type LatencySample, type SlowEntry } from "../../redis/slow.ts";
+import type { NodeId, RedisNode } from "../../topology/model.ts";
+import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 
 /** What `vedette monitor` reports, as it happens. */
 export type SlowEvent = { node: NodeId } & (
-  | { kind: "slow"; entry: SlowEntry }
+  | Slow
   | { kind: "latency"; sample: LatencySample }
-  /** More entries than the slow log holds came between two looks. */
-  | { kind: "missed"; count: number }
   /** From which time on the server notes anything: µs (-1 = never) and ms (0 = never). */
   | { kind: "thresholds"; slowlogMicros: number | null; latencyMs: number | null }
   | { kind: "lost"; reason: string }
@@ -46,20 +38,21 @@ export async function watchSlow(
 ): Promise<void> {
   let memory: Memory | null = null;
   let lost = false;
+  const watch = async (redis: RedisConnection) => {
+    const before = memory;
+    memory = await greet(redis, before);
+    if (lost) use({ node: node.id, kind: "back", restarted: before !== null && before.runId !== memory.runId });
+    if (before === null) use({ node: node.id, kind: "thresholds", ...(await thresholds(redis)) });
+    lost = false;
+    while (!signal.aborted) {
+      for (const event of await lookForSlow(redis, memory)) use({ node: node.id, ...event });
+      for (const sample of await lookForLatency(redis, memory)) use({ node: node.id, kind: "latency", sample });
+      await ctx.clock.sleep(LOOK_EVERY_MS, signal);
+    }
+  };
   while (!signal.aborted) {
     try {
-      const redis = await open(ctx, node);
-      try {
-        const before: Memory | null = memory;
-        memory = await greet(redis, before);
-        if (lost)
-          use({ node: node.id, kind: "back", restarted: before !== null && before.runId !== memory.runId });
-        if (before === null) use({ node: node.id, kind: "thresholds", ...(await thresholds(redis)) });
-        lost = false;
-        await watchConnected(ctx, node, redis, memory, signal, use);
-      } finally {
-        redis.close();
-      }
+      await withNode(ctx, node, watch, ASK_DEADLINE_MS);
     } catch (error) {
       if (!(error instanceof RedisError)) throw error;
       if (!lost) use({ node: node.id, kind: "lost", reason: error.message });
@@ -67,10 +60,6 @@ export async function watchSlow(
       await ctx.clock.sleep(LOOK_EVERY_MS, signal);
     }
   }
-}
-
-function open({ access }: Context, node: RedisNode): Promise<RedisConnection> {
-  return connect({ ...dial(node), ...access, deadlineMs: ASK_DEADLINE_MS });
 }
 
 /**
@@ -100,22 +89,10 @@ async function thresholds(
   };
 }
 
-async function watchConnected(
-  ctx: Context,
-  { id }: RedisNode,
-  redis: RedisConnection,
-  memory: Memory,
-  signal: AbortSignal,
-  use: (event: SlowEvent) => void,
-): Promise<void> {
-  while (!signal.aborted) {
-    for (const event of await lookForSlow(redis, memory)) use({ node: id, ...event });
-    for (const sample of await lookForLatency(redis, memory)) use({ node: id, kind: "latency", sample });
-    await ctx.clock.sleep(LOOK_EVERY_MS, signal);
-  }
-}
-
-type Slow = { kind: "slow"; entry: SlowEntry } | { kind: "missed"; count: number };
+type Slow =
+  | { kind: "slow"; entry: SlowEntry }
+  /** More entries than the slow log holds came between two looks. */
+  | { kind: "missed"; count: number };
 
 async function lookForSlow(redis: RedisConnection, memory: Memory): Promise<Slow[]> {
   const [newest] = parseSlowlog(await redis.call("SLOWLOG", "GET", 1));

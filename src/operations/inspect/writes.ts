@@ -58,36 +58,25 @@ export async function askWrites(ctx: Context, snapshot: Snapshot): Promise<Write
   const node = guest ?? (id === null ? null : findNode(ctx.topology, id));
   // What answers at an address of the topology may be another node; and no password is said at one that is no node's.
   const elsewhere = snapshot.elsewhere ?? (master !== null && node === null ? whyNoMaster(snapshot) : null);
-  if (elsewhere !== null) return { ok: null, reason: elsewhere, since: null, tookMs: null };
-  if (id === null || node === null)
-    return { ok: false, reason: whyNoMaster(snapshot), since: null, tookMs: null };
+  if (elsewhere !== null) return notKnown(elsewhere);
+  if (id === null || node === null) return notTaken(whyNoMaster(snapshot), null);
   const state = nodes.find((each) => each.node === id)?.state;
-  if (state === "down" || state === "waiting")
-    return { ok: false, reason: `the master ${id} is down`, since: await downSince(ctx, id), tookMs: null };
-  const { access, clock, pool } = await withGuest(ctx);
+  if (state === "down" || state === "waiting") return notTaken(`the master ${id} is down`, await downSince(ctx, id));
   const question: Question = ["SETRANGE", `vedette:writes:${randomUUID()}`, 0, ""];
-  const options = { access, clock, deadlineMs: DEADLINE_MS, ...(pool && { pool }) };
+  const options = { ...(await withGuest(ctx)), deadlineMs: DEADLINE_MS };
+  const { clock } = ctx;
   const begun = clock.monotonic();
   const answer = await ask({ ...node, id }, [question], options);
   if ("replies" in answer) return { ok: true, reason: null, since: null, tookMs: clock.monotonic() - begun };
   const said = answer.error.reply;
-  if (said === null)
-    return {
-      ok: false,
-      reason: `the master ${id} does not answer`,
-      since: await stoppedSince(ctx, snapshot),
-      tookMs: null,
-    };
+  if (said === null) return notTaken(`the master ${id} does not answer`, await stoppedSince(ctx, snapshot));
   const why = REFUSALS[said];
-  if (why === undefined)
-    return { ok: null, reason: "the master does not let us ask", since: null, tookMs: null };
-  return {
-    ok: false,
-    reason: `the master ${id} refuses them: ${why}`,
-    since: await stoppedSince(ctx, snapshot),
-    tookMs: null,
-  };
+  if (why === undefined) return notKnown("the master does not let us ask");
+  return notTaken(`the master ${id} refuses them: ${why}`, await stoppedSince(ctx, snapshot));
 }
+
+const notKnown = (reason: string): Writes => ({ ok: null, reason, since: null, tookMs: null });
+const notTaken = (reason: string, since: number | null): Writes => ({ ok: false, reason, since, tookMs: null });
 
 /** As the steward has noted it; without one nobody would have noted the end. */
 async function stoppedSince({ runtime }: Context, { steward }: Snapshot): Promise<number | null> {

@@ -129,8 +129,7 @@ function fromNodes({ snapshot, seconds, rates }: Rates): KeyFigures {
     };
   });
   const all = [...rates.values()];
-  const sum = (of: (rate: (typeof all)[number]) => number) =>
-    all.reduce((total, rate) => total + of(rate), 0);
+  const sum = (of: "hits" | "misses") => all.reduce((total, rate) => total + rate[of], 0);
   const master = nodes.find((each) => each.role === "master");
   return {
     source: "nodes",
@@ -138,10 +137,7 @@ function fromNodes({ snapshot, seconds, rates }: Rates): KeyFigures {
     whole: {
       // Of a replica one cannot tell what its clients sent from what its master did: the master's alone are certain.
       commandsPerSecond: master?.commandsPerSecond ?? null,
-      hitRatio: ratio(
-        sum((each) => each.hits),
-        sum((each) => each.misses),
-      ),
+      hitRatio: ratio(sum("hits"), sum("misses")),
       masters: nodes.filter((each) => each.role === "master").length,
       replicas: snapshot.nodes.find((each) => each.node === master?.node)?.connectedReplicas ?? null,
       quorum: snapshot.quorum.ok,

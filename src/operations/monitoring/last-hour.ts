@@ -7,16 +7,10 @@ import { HOUR_MS } from "../../topology/units.ts";
 
 const EVERY_MS = 15_000;
 
-/** Of a look, what is drawn: all of it would take megabytes by the end of the hour. */
-type Kept = Pick<
-  RedisSeen,
-  "node" | "role" | "clients" | "memoryBytes" | "maxMemoryBytes" | "keys" | "lagBytes"
->;
-
 interface Moment {
   /** Wall clock ms. */
   at: number;
-  nodes: { seen: Kept; rates: NodeRates | null }[];
+  nodes: { seen: ReturnType<typeof kept>; rates: NodeRates | null }[];
 }
 
 type Values = (node: Moment["nodes"][number], isMaster: boolean) => Record<string, number | null>;
@@ -109,6 +103,7 @@ export class LastHour {
   }
 }
 
-function kept({ node, role, clients, memoryBytes, maxMemoryBytes, keys, lagBytes }: RedisSeen): Kept {
+/** Of a look, what is drawn: all of it would take megabytes by the end of the hour. */
+function kept({ node, role, clients, memoryBytes, maxMemoryBytes, keys, lagBytes }: RedisSeen) {
   return { node, role, clients, memoryBytes, maxMemoryBytes, keys, lagBytes };
 }

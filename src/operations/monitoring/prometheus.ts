@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
-import * as z from "zod";
 import { VedetteError } from "../../errors.ts";
 import { textWithin } from "../../runtimes/text-within.ts";
+
+import * as z from "zod";
 
 /** How long Prometheus may take to answer: ms. */
 const ASK_MS = 5_000;
@@ -26,27 +27,26 @@ export interface FiringAlert {
   activeAt: number;
 }
 
+const Labels = z.record(z.string(), z.string());
+const Point = z.tuple([z.number(), z.string()]);
 const Answer = z.object({ status: z.string(), error: z.string().optional(), data: z.unknown() });
 const Vector = z.object({
   resultType: z.literal("vector"),
   result: z.array(
-    z.object({ metric: z.record(z.string(), z.string()), value: z.tuple([z.number(), z.string()]) }),
+    z.object({ metric: Labels, value: Point }),
   ),
 });
 const Matrix = z.object({
   resultType: z.literal("matrix"),
   result: z.array(
-    z.object({
-      metric: z.record(z.string(), z.string()),
-      values: z.array(z.tuple([z.number(), z.string()])),
+    z.object({ metric: Labels,
+      values: z.array(Point),
     }),
   ),
 });
 const Alerts = z.object({
-  alerts: z.array(
-    z.object({
-      labels: z.record(z.string(), z.string()),
-      annotations: z.record(z.string(), z.string()),
+  alerts: z.array(z.object({ labels: Labels,
+      annotations: Labels,
       state: z.enum(["pending", "firing"]),
       activeAt: z.string(),
     }),

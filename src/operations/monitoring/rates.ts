@@ -31,35 +31,27 @@ export type Counters = Record<keyof NodeRates, number>;
 
 /** Looks at every node's counters twice, a second apart. A node that does not answer both times has no rates. */
 export async function measureRates(ctx: Context): Promise<Rates> {
-  const first = await counters(ctx);
+  const { nodes } = ctx.topology.redis;
+  const counters = () => Promise.all(nodes.map((node) => countersOf(ctx, node)));
+  const first = await counters();
   const begun = ctx.clock.monotonic();
   await ctx.clock.sleep(APART_MS); // allow-sleep: the second is what is measured over
-  const second = await counters(ctx);
+  const second = await counters();
   const seconds = (ctx.clock.monotonic() - begun) / 1000;
   const snapshot = await look(ctx);
   const rates = new Map<NodeId, NodeRates>();
-  for (const [node, later] of second) {
-    const before = first.get(node);
-    if (before !== undefined) rates.set(node, difference(before, later, seconds));
+  for (const [i, { id }] of nodes.entries()) {
+    const [before, later] = [first[i], second[i]];
+    if (before && later) rates.set(id, difference(before, later, seconds));
   }
   return { snapshot, seconds, rates };
 }
 
-async function counters(ctx: Context): Promise<Map<NodeId, Counters>> {
-  const asked = ctx.topology.redis.nodes.map(async (node): Promise<[NodeId, Counters | null]> => [
-    node.id,
-    await countersOf(ctx, node),
-  ]);
-  return new Map((await Promise.all(asked)).flatMap(([id, found]) => (found === null ? [] : [[id, found]])));
-}
-
 /** Null for one that is dead or loading: the snapshot says so. */
-export async function countersOf(
-  { access, clock, pool }: Context,
+export async function countersOf(ctx: Context,
   node: RedisNode,
 ): Promise<Counters | null> {
-  const options = { access, clock, deadlineMs: ASK_DEADLINE_MS, ...(pool && { pool }) };
-  const heard = await ask(node, [["INFO", "stats"]], options);
+  const heard = await ask(node, [["INFO", "stats"]], { ...ctx, deadlineMs: ASK_DEADLINE_MS });
   if ("error" in heard) return null;
   const stats = parseInfo(String(heard.replies[0])).get("stats");
   const entries = Object.entries(FIELDS).map(([name, key]) => [name, Number(stats?.get(key) ?? 0)]);

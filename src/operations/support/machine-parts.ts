@@ -1,16 +1,5 @@
 import { statfs } from "node:fs/promises";
-import {
-  arch,
-  availableParallelism,
-  cpus,
-  freemem,
-  loadavg,
-  release,
-  totalmem,
-  type,
-  uptime,
-  version,
-} from "node:os";
+import os from "node:os";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
@@ -50,10 +39,10 @@ export async function hostPart({ topology, runtime }: Context, snapshot: Snapsho
   const what = "this machine: memory, load, disks, kernel settings, limits of processes";
   const host = {
     time: { utc: new Date().toISOString(), zone: Intl.DateTimeFormat().resolvedOptions().timeZone },
-    uptimeSeconds: Math.round(uptime()),
-    load: loadavg(),
-    cpus: { count: cpus().length, usable: availableParallelism(), model: cpus()[0]?.model ?? null },
-    memory: { totalBytes: totalmem(), freeBytes: freemem(), lines: linesOf("/proc/meminfo", OF_MEMORY) },
+    uptimeSeconds: Math.round(os.uptime()),
+    load: os.loadavg(),
+    cpus: { count: os.cpus().length, usable: os.availableParallelism(), model: os.cpus()[0]?.model ?? null },
+    memory: { totalBytes: os.totalmem(), freeBytes: os.freemem(), lines: linesOf("/proc/meminfo", OF_MEMORY) },
     kernel: Object.fromEntries(Object.entries(KERNEL_FILES).map(([name, file]) => [name, textOf(file)])),
     disks: await disks(topology),
     ownLimits: textOf("/proc/self/limits")?.split("\n") ?? null,
@@ -92,7 +81,7 @@ async function diskAt(dir: string): Promise<unknown> {
 
 export async function versionsPart({ runtime }: Context, vedette: string): Promise<Gathered> {
   const distribution = linesOf("/etc/os-release", /^(?:PRETTY_NAME|ID|VERSION_ID)=/);
-  const system = { type: type(), release: release(), version: version(), arch: arch(), distribution };
+  const system = { type: os.type(), release: os.release(), version: os.version(), arch: os.arch(), distribution };
   const own = { vedette, node: process.versions.node, system };
   const part = (place: object) =>
     jsonPart("versions.json", "versions of all that runs here", { ...own, ...place });

@@ -10,11 +10,7 @@ export const CHECK_BEFORE_SENDING: readonly string[] = [
 
 /** README.txt: for whoever is handed the bundle. */
 export function readmePart(about: Pick<BundleManifest, "cluster" | "madeAt" | "vedette">): Part {
-  return { name: "README.txt", what: "for whoever is handed this", content: textOf(about) };
-}
-
-function textOf(about: Parameters<typeof readmePart>[0]): string {
-  return `Support bundle of the Redis cluster ${about.cluster}, made ${about.madeAt} by Vedette ${about.vedette}.
+  const content = `Support bundle of the Redis cluster ${about.cluster}, made ${about.madeAt} by Vedette ${about.vedette}.
 
 Where to look first
   doctor.json         what is not as it should be and why, how bad it is and what to do
@@ -43,4 +39,5 @@ What is not in here
 
 Before you send it
 ${CHECK_BEFORE_SENDING.map((each) => `  - ${each}\n`).join("")}`;
+  return { name: "README.txt", what: "for whoever is handed this", content };
 }

@@ -43,15 +43,11 @@ function note(stateDir: string, name: string, missing: Missing[]): Part[] {
     const content = readFileSync(file);
     const part = { name: `state/${name}`, what: "as Vedette has written it down", content };
     if (content.length <= MOST_BYTES) return [part];
-    missing.push({
-      part: `state/${name}`,
-      why: `it is larger (${content.length} bytes) than a note ever is`,
-    });
-    return [];
+    missing.push({ part: part.name, why: `it is larger (${content.length} bytes) than a note ever is` });
   } catch (error) {
     missing.push({ part: `state/${name}`, why: explain(error) });
-    return [];
   }
+  return [];
 }
 
 /** Names, sizes and rights: what is missing or belongs to somebody else is the cause of many a failure. */
