@@ -1,5 +1,5 @@
 import { systemClock } from "../src/clock.ts";
-import { prometheusOf } from "../src/operations/monitoring/alerts.ts";
+import { prometheusOf } from "../src/operations/monitoring/prometheus.ts";
 import { claimPorts } from "../src/runtimes/local/free-ports.ts";
 import { usageOf } from "../src/runtimes/local/usage.ts";
 import { companions, companionUrl } from "../src/topology/companions.ts";

@@ -186,9 +186,7 @@ export function isPure(path: string): boolean {
       path,
     ) ||
     /^src\/operations\/(plans\/.*|benchmark\/benchmark-plan)\.ts$/.test(path) ||
-    /^src\/operations\/drill\/(scenarios?|targets|applicable|failover-marks|figures|record|summary|verdict)\.ts$/.test(
-      path,
-    )
+    /^src\/operations\/drill\/(scenarios?|failover-marks|figures|record|verdict)\.ts$/.test(path)
   );
 }
 

@@ -4,7 +4,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import { context, type Context } from "../operations/context.ts";
 import { glance } from "../operations/look.ts";
-import { SentinelSubscription } from "../operations/events/sentinel-subscription.ts";
+import { SentinelSubscription } from "../operations/events/sentinel-events.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import { POD_STATE, TOPOLOGY_FILE } from "../render/kubernetes/places.ts";
 import { Pods, rolesOf } from "../runtimes/kubernetes/pods.ts";

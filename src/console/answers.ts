@@ -2,7 +2,7 @@ import type { Context as Request, Hono } from "hono";
 import { statusJson } from "../cluster/status-json.ts";
 import { eventJson } from "../operations/events/cluster-event.ts";
 import { isMove } from "../operations/history/failover-sources.ts";
-import { happenings, historyJson } from "../operations/history/history-json.ts";
+import { happenings, historyJson } from "../operations/history/happenings.ts";
 import { monthJson } from "../operations/history/month.ts";
 import { servingChecks, writesJson } from "../operations/inspect/writes.ts";
 import type { Topology } from "../topology/model.ts";

@@ -2,12 +2,10 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import { keptIn, type BackupsKept } from "../operations/backup/kept/safety.ts";
 import type { Context } from "../operations/context.ts";
-import { RefusalWatch, type ClientsSeen } from "../operations/examine/clients.ts";
-import { slowCommands, type SlowSum } from "../operations/examine/slow-commands.ts";
+import { RefusalWatch, slowCommands, type ClientsSeen, type SlowSum } from "../operations/examine/clients.ts";
 import type { Failover } from "../operations/history/failovers.ts";
 import { readFailovers } from "../operations/history/read-failovers.ts";
-import { graphsOfPrometheus, type Graph } from "../operations/monitoring/graphs.ts";
-import { LastHour } from "../operations/monitoring/last-hour.ts";
+import { graphsOfPrometheus, LastHour, type Graph } from "../operations/monitoring/graphs.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import { Paced, type Latest } from "./paced.ts";
 

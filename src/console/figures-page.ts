@@ -2,7 +2,7 @@ import { html } from "hono/html";
 import prettyBytes from "pretty-bytes";
 import prettyMs from "pretty-ms";
 import { fullAfterMs } from "../cluster/memory-trend.ts";
-import type { Prefixes } from "../operations/examine/prefixes.ts";
+import type { Prefixes } from "../operations/examine/key-sample.ts";
 import type { Topology } from "../topology/model.ts";
 import { lineChart } from "./line-chart.ts";
 import type { Html } from "./sheet.ts";

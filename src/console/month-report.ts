@@ -1,8 +1,6 @@
 import { html } from "hono/html";
-import { factsOf } from "../operations/history/failover-words.ts";
-import type { Failover } from "../operations/history/failovers.ts";
-import { gapMs, gapsInWords, lengthInWords, longest } from "../operations/history/gaps.ts";
-import type { Gap } from "../operations/history/outages.ts";
+import { factsOf, type Failover } from "../operations/history/failovers.ts";
+import { gapMs, gapsInWords, lengthInWords, longest, type Gap } from "../operations/history/gaps.ts";
 import { percentOf, type Month } from "../operations/history/month.ts";
 import { byClock } from "./axis.ts";
 import { roleChart } from "./role-chart.ts";

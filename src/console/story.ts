@@ -1,13 +1,10 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { isMove } from "../operations/history/failover-sources.ts";
-import { factsOf, stepsOf } from "../operations/history/failover-words.ts";
-import type { Failover } from "../operations/history/failovers.ts";
-import { gapsInWords, writeGaps } from "../operations/history/gaps.ts";
-import { happenings, type Happening } from "../operations/history/history-json.ts";
-import { inWords, worthReading } from "../operations/history/in-words.ts";
+import { factsOf, stepsOf, type Failover } from "../operations/history/failovers.ts";
+import { gapsInWords, writeGaps, outages } from "../operations/history/gaps.ts";
+import { happenings, inWords, worthReading, type Happening } from "../operations/history/happenings.ts";
 import { lanes, stops } from "../operations/history/lanes.ts";
-import { outages } from "../operations/history/outages.ts";
 import type { Topology } from "../topology/model.ts";
 import { byClock, ON_PHONE } from "./axis.ts";
 import { valueOf } from "./paced.ts";

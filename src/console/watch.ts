@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import type { Context } from "../operations/context.ts";
 import type { ClusterEvent } from "../operations/events/cluster-event.ts";
 import { EventStream } from "../operations/events/event-stream.ts";
-import { keyPrefixes, type Prefixes } from "../operations/examine/prefixes.ts";
+import { keyPrefixes, type Prefixes } from "../operations/examine/key-sample.ts";
 import { judgeMonth, monthOf, monthSpan, type Month } from "../operations/history/month.ts";
 import { readFailovers } from "../operations/history/read-failovers.ts";
 import { ConnectionPool } from "../redis/pool.ts";

@@ -1,7 +1,6 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { Context } from "../operations/context.ts";
-import type { HeardEvent } from "../operations/events/sentinel-events.ts";
-import { SentinelSubscription } from "../operations/events/sentinel-subscription.ts";
+import { SentinelSubscription, type HeardEvent } from "../operations/events/sentinel-events.ts";
 import type { Decision } from "./rival-masters.ts";
 import { SplitBrainGuard, type GuardEvents } from "./split-brain.ts";
 import { Spreader, type SpreaderEvents } from "./spreader.ts";

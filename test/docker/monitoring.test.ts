@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
-import { clusterAlerts, prometheusOf } from "../../src/operations/monitoring/alerts.ts";
+import { clusterAlerts, prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
 import { connect } from "../../src/redis/client.ts";
 import { findProgram } from "../../src/runtimes/local/companion-programs.ts";
 import { allNodes } from "../../src/topology/model.ts";

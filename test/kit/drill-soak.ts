@@ -1,7 +1,6 @@
-import { notApplicable } from "../../src/operations/drill/applicable.ts";
+import { notApplicable, type Scenario } from "../../src/operations/drill/scenario.ts";
 import { drill } from "../../src/operations/drill/drill.ts";
 import type { DrillRun } from "../../src/operations/drill/record.ts";
-import type { Scenario } from "../../src/operations/drill/scenario.ts";
 import { SCENARIOS } from "../../src/operations/drill/scenarios.ts";
 import { neededReplicas } from "../../src/topology/durability.ts";
 import { LiveCluster } from "./live-cluster.ts";

@@ -1,6 +1,6 @@
 import type { DrillRun } from "../../src/operations/drill/record.ts";
 import type { DrillSuite } from "../../src/operations/drill/suite.ts";
-import { summarise } from "../../src/operations/drill/summary.ts";
+import { summarise } from "../../src/operations/drill/figures.ts";
 
 /** What others may put into names and messages. */
 export const HOSTILE = `<script>alert("x")</script>'&`;

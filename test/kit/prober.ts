@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { systemClock } from "../../src/clock.ts";
-import { timedWrite } from "../../src/operations/drill/timed-write.ts";
+import { timedWrite } from "../../src/operations/drill/role-timeline.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
 import type { NodeId } from "../../src/topology/model.ts";

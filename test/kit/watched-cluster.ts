@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { until } from "../../src/clock.ts";
-import { clusterAlerts } from "../../src/operations/monitoring/alerts.ts";
+import { clusterAlerts } from "../../src/operations/monitoring/prometheus.ts";
 import { findProgram } from "../../src/runtimes/local/companion-programs.ts";
 import type { AlertName } from "../../src/topology/alerts.ts";
 import type { Contained } from "../../src/topology/companions.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { until } from "../../src/clock.ts";
 import { findings } from "../../src/cluster/findings.ts";
-import { prometheusOf } from "../../src/operations/monitoring/alerts.ts";
+import { prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { smtpServer, webhook, type Mailbox } from "../kit/mailbox.ts";

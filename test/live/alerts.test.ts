@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { issue } from "../../src/certificates/authority.ts";
 import { until } from "../../src/clock.ts";
-import { prometheusOf } from "../../src/operations/monitoring/alerts.ts";
+import { prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
 import { stopNode } from "../../src/operations/one-node.ts";
 import { withNode } from "../../src/operations/context.ts";
 import { noteLostWrites } from "../../src/runtimes/lost-writes.ts";

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { CompanionSeen } from "../../src/cluster/snapshot.ts";
 import { historyFile, readHistory } from "../../src/runtimes/history.ts";
-import { prometheusOf } from "../../src/operations/monitoring/alerts.ts";
+import { prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
 import { keyFigures } from "../../src/operations/monitoring/key-figures.ts";
 import { switchover } from "../../src/operations/switchover.ts";
 import { alertRules } from "../../src/render/alert-rules.ts";

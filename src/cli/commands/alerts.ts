@@ -1,4 +1,4 @@
-import { clusterAlerts } from "../../operations/monitoring/alerts.ts";
+import { clusterAlerts } from "../../operations/monitoring/prometheus.ts";
 import { testAlert } from "../../operations/monitoring/test-alert.ts";
 import { alertmanagerPassword } from "../../runtimes/state/companion-files.ts";
 import type { Invocation } from "../command.ts";

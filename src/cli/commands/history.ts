@@ -4,8 +4,12 @@ import { isMove } from "../../operations/history/failover-sources.ts";
 import type { Invocation } from "../command.ts";
 import { openAnyway } from "../open.ts";
 import { printFailovers } from "../print/failovers.ts";
-import { happenings, historyJson, type Happening } from "../../operations/history/history-json.ts";
-import { worthReading } from "../../operations/history/in-words.ts";
+import {
+  happenings,
+  historyJson,
+  worthReading,
+  type Happening,
+} from "../../operations/history/happenings.ts";
 import { printHistory } from "../print/history.ts";
 import { readSpan } from "../span.ts";
 

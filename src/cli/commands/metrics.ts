@@ -1,4 +1,4 @@
-import { keyPrefixes } from "../../operations/examine/prefixes.ts";
+import { keyPrefixes } from "../../operations/examine/key-sample.ts";
 import { keyFigures } from "../../operations/monitoring/key-figures.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";

@@ -1,7 +1,7 @@
 import type { Check, DrillRun } from "../../operations/drill/record.ts";
 import type { Scenario } from "../../operations/drill/scenario.ts";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
-import { amount, FIGURES, figureRows, type Figure, type Range } from "../../operations/drill/summary.ts";
+import { amount, FIGURES, figureRows, type Figure, type Range } from "../../operations/drill/figures.ts";
 import { coloursFor, type Colours } from "./colours.ts";
 import { table, WIDTH, wrap } from "./table.ts";
 

@@ -1,5 +1,4 @@
-import { factsOf, stepsOf } from "../../operations/history/failover-words.ts";
-import type { Failover } from "../../operations/history/failovers.ts";
+import { factsOf, stepsOf, type Failover } from "../../operations/history/failovers.ts";
 import { coloursFor, type Colours } from "./colours.ts";
 import { harmless, localStamp } from "./text.ts";
 import { wrap, WIDTH } from "./table.ts";

@@ -7,8 +7,7 @@ import { parseTopology } from "../../topology/load.ts";
 import { parseEvent } from "../../redis/events.ts";
 import { eventPrinter, isWorthReading } from "./events.ts";
 import { printFailovers } from "./failovers.ts";
-import { historyJson, type Happening } from "../../operations/history/history-json.ts";
-import { worthReading } from "../../operations/history/in-words.ts";
+import { historyJson, worthReading, type Happening } from "../../operations/history/happenings.ts";
 import { printHistory } from "./history.ts";
 
 const AT = new Date(2026, 10, 23, 9, 30, 0).getTime();

@@ -1,5 +1,4 @@
-import type { Happening } from "../../operations/history/history-json.ts";
-import { inWords } from "../../operations/history/in-words.ts";
+import { inWords, type Happening } from "../../operations/history/happenings.ts";
 import { coloursFor } from "./colours.ts";
 import { table } from "./table.ts";
 import { harmless, localStamp } from "./text.ts";

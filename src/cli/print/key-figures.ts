@@ -1,5 +1,5 @@
 import prettyBytes from "pretty-bytes";
-import type { Prefixes } from "../../operations/examine/prefixes.ts";
+import type { Prefixes } from "../../operations/examine/key-sample.ts";
 import type { KeyFigures, NodeFigures } from "../../operations/monitoring/key-figures.ts";
 import { coloursFor, type Colours } from "./colours.ts";
 import { table } from "./table.ts";

@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { bundledPart, bundleManifest } from "../../operations/support/manifest.ts";
+import { bundledPart, bundleManifest, readmePart } from "../../operations/support/manifest.ts";
 import { bundleName } from "../../operations/support/part.ts";
-import { readmePart } from "../../operations/support/readme.ts";
 import { bundleJson, printBundle } from "./support.ts";
 
 const NOW = Date.UTC(2026, 10, 23, 9, 2, 5);

@@ -1,7 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import type { Bundle } from "../../operations/support/bundle.ts";
 import type { Missing } from "../../operations/support/part.ts";
-import { CHECK_BEFORE_SENDING } from "../../operations/support/readme.ts";
+import { CHECK_BEFORE_SENDING } from "../../operations/support/manifest.ts";
 import { coloursFor, type Colours } from "./colours.ts";
 import { harmless } from "./text.ts";
 

@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
-import { amount, FIGURES } from "../../operations/drill/summary.ts";
+import { amount, FIGURES } from "../../operations/drill/figures.ts";
 import { sheet, type Html } from "../sheet.ts";
 import { stamp } from "../times.ts";
 import type { Told } from "./events.ts";

@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import type { Check, DrillRun } from "../../operations/drill/record.ts";
-import { amount, figureRows } from "../../operations/drill/summary.ts";
+import { amount, figureRows } from "../../operations/drill/figures.ts";
 import { sinceFault } from "../axis.ts";
 import { roleChart } from "../role-chart.ts";
 import { tile, type Html } from "../sheet.ts";

@@ -4,7 +4,18 @@ import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { assertCan, namedMaster } from "../preconditions.ts";
 import { cleanKeys, seedKeys } from "./bench-keys.ts";
-import { commandOf, estimateBytes, keyspace, parseCsv, trafficBytes, BENCH_PREFIX, BENCH_TESTS, type BenchFigures, type BenchSettings, type BenchTest } from "./benchmark-plan.ts";
+import {
+  commandOf,
+  estimateBytes,
+  keyspace,
+  parseCsv,
+  trafficBytes,
+  BENCH_PREFIX,
+  BENCH_TESTS,
+  type BenchFigures,
+  type BenchSettings,
+  type BenchTest,
+} from "./benchmark-plan.ts";
 import { withNode, type Context } from "../context.ts";
 import { look, requireMaster } from "../look.ts";
 import { assertRoom } from "../inspect/memory-headroom.ts";
@@ -114,16 +125,16 @@ async function measureNode(
   tests: readonly BenchTest[],
 ): Promise<BenchResult[]> {
   return withLogin(bench.ctx, node, async (login) => {
-  const results: BenchResult[] = [];
-  for (const test of tests) {
-    bench.ctx.report(`${test} on ${node.id}`);
-    const doing = `${bench.doing}: ${test} on ${node.id}`;
-    const args = [...argumentsFor(bench, node, login), ...commandOf(test, bench.settings)];
-    const figures = parseCsv(await runProgram(doing, bench.program, args, { signal: bench.signal }));
-    if (figures === null) throw new VedetteError(`${doing}: redis-benchmark printed no figures`);
-    results.push({ node: node.id, role, test, ...figures });
-  }
-  return results;
+    const results: BenchResult[] = [];
+    for (const test of tests) {
+      bench.ctx.report(`${test} on ${node.id}`);
+      const doing = `${bench.doing}: ${test} on ${node.id}`;
+      const args = [...argumentsFor(bench, node, login), ...commandOf(test, bench.settings)];
+      const figures = parseCsv(await runProgram(doing, bench.program, args, { signal: bench.signal }));
+      if (figures === null) throw new VedetteError(`${doing}: redis-benchmark printed no figures`);
+      results.push({ node: node.id, role, test, ...figures });
+    }
+    return results;
   });
 }
 
@@ -157,7 +168,8 @@ const BENCH_COMMANDS = [...BENCH_TESTS, "auth", "hello", "select"];
 async function withLogin<T>(ctx: Context, node: RedisNode, use: (login: string[]) => Promise<T>): Promise<T> {
   // Without a password there is nothing to hide: redis-benchmark goes in as everybody does.
   if (ctx.access.password === null) return use([]);
-  const acl = (...args: string[]) => withNode(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_DEADLINE_MS);
+  const acl = (...args: string[]) =>
+    withNode(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_DEADLINE_MS);
   const password = randomBytes(24).toString("hex");
   const commands = BENCH_COMMANDS.map((command) => `+${command}`);
   await acl("SETUSER", BENCH_USER, "reset", "on", `>${password}`, `~${BENCH_PREFIX}*`, ...commands);

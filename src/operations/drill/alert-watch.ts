@@ -3,9 +3,8 @@ import { explain } from "../../errors.ts";
 import { holdMs, scrapeEveryMs } from "../../render/rule-spans.ts";
 import type { AlertName } from "../../topology/alerts.ts";
 import type { Monitoring } from "../../topology/monitoring.ts";
-import { clusterAlerts, prometheusOf } from "../monitoring/alerts.ts";
+import { clusterAlerts, prometheusOf, type FiringAlert } from "../monitoring/prometheus.ts";
 import type { Context } from "../context.ts";
-import type { FiringAlert } from "../monitoring/prometheus.ts";
 import type { AlertSeen } from "./record.ts";
 
 /** These look back over minutes, so that they fire when what they tell of is over; the others only while it lasts. */

@@ -5,11 +5,10 @@ import type { Lease } from "../../runtimes/cluster-store.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../topology/model.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { beforeSwitchover, switchoverLeased } from "../switchover.ts";
-import type { Targets } from "./applicable.ts";
+import type { Targets, DrillStep, Target } from "./scenario.ts";
 import { Disaster } from "./disaster.ts";
 import { Partition } from "./partition.ts";
 import { FullDisk } from "./full-disk.ts";
-import type { DrillStep, Target } from "./scenario.ts";
 import { restart, stepDown, thaw } from "./undo-fault.ts";
 
 /** A server that ends by a failure of its own writes a report and tests its memory first: ms. */

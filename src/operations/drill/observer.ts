@@ -1,23 +1,21 @@
-import type { Access } from "../../redis/access.ts";
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
+import type { Access } from "../../redis/access.ts";
 import { nameAt } from "../../cluster/view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { allNodes, type NodeId, type RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { isAboutUs, type HeardEvent } from "../events/sentinel-events.ts";
-import { SentinelSubscription } from "../events/sentinel-subscription.ts";
+import { isAboutUs, SentinelSubscription, type HeardEvent } from "../events/sentinel-events.ts";
 import { writeAddress } from "../inspect/proxied.ts";
 import { TEST_PREFIX } from "../test-replication.ts";
 import { tenths } from "./failover-marks.ts";
 import type { Switched } from "./figures.ts";
 import { NamedMasterPoll } from "./named-master.ts";
-import { RoleTimeline } from "./role-timeline.ts";
+import { RoleTimeline, type Accepted } from "./role-timeline.ts";
 import type { DrillEvent, Through } from "./record.ts";
 import { StickyClients } from "./sticky-clients.ts";
-import type { Accepted } from "./timed-write.ts";
 import { Workload } from "./workload.ts";
-import { byProxy, bySentinels } from "./writer-link.ts";
+import { byProxy, bySentinels } from "./writer.ts";
 
 /** Without an acknowledged write for so long clients notice: ms. */
 const OUTAGE_MS = 200;

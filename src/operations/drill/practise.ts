@@ -7,7 +7,7 @@ import { sentinelMarks, writeGap, type FailoverMarks, type WriteGap } from "./fa
 import { Faults } from "./faults.ts";
 import { DrillObserver, type Watch } from "./observer.ts";
 import type { DrillEvent } from "./record.ts";
-import { assignTargets } from "./applicable.ts";
+import { assignTargets } from "./scenario.ts";
 import { DrillTrial, failoverDeadlineMs, troubledNodes, type Ordeal, type Outcome } from "./trial.ts";
 
 /** A failure to practise, on a cluster that was found fit for it. */

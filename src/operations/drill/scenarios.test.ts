@@ -1,10 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
 import { seedCluster, cluster } from "../../../test/kit/cluster.ts";
-import { notApplicable, assignTargets } from "./applicable.ts";
+import { notApplicable, assignTargets, spanMs, type ScenarioId } from "./scenario.ts";
 import { peers } from "./partition.ts";
 import { findScenario, SCENARIOS } from "./scenarios.ts";
-import { spanMs, type ScenarioId } from "./scenario.ts";
 
 const HERE = { steward: true, smallDisk: true, throwAway: true };
 

@@ -3,7 +3,7 @@ import { connect, type RedisConnection } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { timedWrite, type Accepted } from "./timed-write.ts";
+import { timedWrite, type Accepted } from "./role-timeline.ts";
 
 /** Between two writes of one client: ms. */
 const PERIOD_MS = 5;

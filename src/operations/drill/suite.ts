@@ -5,12 +5,11 @@ import { assertOurs } from "../preconditions.ts";
 import type { Context } from "../context.ts";
 import { votersOf } from "../events/sentinel-events.ts";
 import type { Question, Verb } from "../verb.ts";
-import { notApplicable, type Place } from "./applicable.ts";
+import { notApplicable, type Place, type Scenario, type ScenarioId } from "./scenario.ts";
 import { drill } from "./drill.ts";
 import { durationsOf } from "./failover-marks.ts";
 import type { DrillEvent, DrillRun, Through } from "./record.ts";
-import type { Scenario, ScenarioId } from "./scenario.ts";
-import { summarise, FIGURES, type Summary } from "./summary.ts";
+import { summarise, FIGURES, type Summary } from "./figures.ts";
 import { proveHealth } from "./trial.ts";
 
 /** One scenario with all its runs. */

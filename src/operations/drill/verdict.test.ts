@@ -7,10 +7,10 @@ import {
   secondMasterWrites,
   tally,
   throughput,
+  rangeOf,
 } from "./figures.ts";
 import type { ScenarioId } from "./scenario.ts";
 import { findScenario } from "./scenarios.ts";
-import { rangeOf } from "./summary.ts";
 import { isOk, verdict, type Evidence } from "./verdict.ts";
 
 const SLO = { writeGapMs: 10_000, lostWrites: 0 };

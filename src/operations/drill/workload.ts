@@ -8,8 +8,15 @@ import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { StaleReader, type Read } from "./stale-reader.ts";
-import { WriterLink, type Route } from "./writer-link.ts";
-import { DrillWriter, type Acknowledged, type Failed, type Written, type Count } from "./writer.ts";
+import {
+  WriterLink,
+  DrillWriter,
+  type Route,
+  type Acknowledged,
+  type Failed,
+  type Written,
+  type Count,
+} from "./writer.ts";
 
 /** How many clients write at one time while a drill looks closely. */
 const WRITERS = 4;

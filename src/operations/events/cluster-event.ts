@@ -2,8 +2,8 @@ import type { SentinelEvent } from "../../redis/events.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { parseHistoryLine, type HistoryEvent } from "../../runtimes/history.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
-import { eventFields } from "../history/history-json.ts";
-import { eventOfLine } from "../history/sentinel-failover-log.ts";
+import { eventFields } from "../history/happenings.ts";
+import { eventOfLine } from "../history/failover-logs.ts";
 import { isAboutUs } from "./sentinel-events.ts";
 
 /** What `vedette events` tells. `time` is wall clock ms. */

@@ -2,6 +2,8 @@ import { connect, type RedisConnection } from "../../redis/client.ts";
 import { parseEvent, type SentinelEvent } from "../../redis/events.ts";
 import { dial, type NodeId, type SentinelNode, type Topology } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { explain } from "../../errors.ts";
 
 /** One event as one Sentinel told it. */
 export interface HeardEvent {
@@ -43,5 +45,103 @@ export async function listen(
   } catch (error) {
     redis.close();
     throw error;
+  }
+}
+
+/** What a subscriber is told. */
+export interface SentinelListener {
+  event(heard: HeardEvent): void;
+  /** It is subscribed, also after each `lost`. */
+  opened?(): Promise<void>;
+  /** Nothing can be heard until `opened`. What is told then does not continue what was told before. */
+  lost?(reason: string): void;
+}
+
+/** A subscription to everything that one Sentinel says. A restart of the Sentinel ends it; it can be made again. */
+export class SentinelSubscription {
+  readonly sentinel: NodeId;
+  private redis: RedisConnection | null = null;
+  /** Of the process that the last look found. */
+  private runId: string | null = null;
+  private opening = false;
+  private lost = false;
+  private closed = false;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly node: SentinelNode,
+    private readonly listener: SentinelListener,
+  ) {
+    this.sentinel = node.id;
+  }
+
+  /** Subscribes, unless it is subscribed. Never throws for a Sentinel that cannot be heard: `lost` tells why. */
+  async open(): Promise<void> {
+    if (this.opening || this.redis !== null) return;
+    this.opening = true;
+    try {
+      this.keep(await listen(this.ctx, this.node, (heard) => this.listener.event(heard)));
+    } catch (error) {
+      return this.lose(explain(error));
+    } finally {
+      this.opening = false;
+    }
+    if (this.redis !== null) await this.listener.opened?.();
+  }
+
+  /** Subscribes once a look has found it to be ours: another cluster may answer at the address of one that is down. */
+  follow({ sentinels }: Snapshot): void {
+    const seen = sentinels.find(({ node, up }) => up && node === this.sentinel);
+    if (seen === undefined) return;
+    // One that ended with its machine has not closed the connection, on which nothing is said any more. The next look makes another.
+    if (seen.runId !== this.runId) this.redis?.close();
+    this.runId = seen.runId;
+    void this.open();
+  }
+
+  /** Stays subscribed until `signal` aborts: what has ended is made again after `retryMs`. Throws what `opened` throws. */
+  async run(signal: AbortSignal, retryMs: number): Promise<void> {
+    try {
+      while (!signal.aborted) {
+        await this.open();
+        await this.end(signal);
+        await this.ctx.clock.sleep(retryMs, signal);
+      }
+    } finally {
+      this.close();
+    }
+  }
+
+  close(): void {
+    this.closed = true;
+    this.redis?.close();
+  }
+
+  private keep(redis: RedisConnection): void {
+    if (this.closed) return redis.close();
+    this.redis = redis;
+    this.lost = false;
+    redis.onClose(() => {
+      this.redis = null;
+      this.lose("the connection was closed");
+    });
+  }
+
+  private lose(reason: string): void {
+    if (!this.lost && !this.closed) this.listener.lost?.(reason);
+    this.lost = true;
+  }
+
+  private end(signal: AbortSignal): Promise<void> {
+    const { redis } = this;
+    if (redis === null || signal.aborted) return Promise.resolve();
+    return new Promise((resolve) => {
+      const ended = () => {
+        signal.removeEventListener("abort", ended);
+        resolve();
+      };
+      signal.addEventListener("abort", ended);
+      redis.onClose(ended);
+    });
   }
 }

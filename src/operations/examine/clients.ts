@@ -3,7 +3,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { writeCommands } from "../../render/write-commands.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
-import { figuresOf, clientsIn } from "./replies.ts";
+import { figuresOf, clientsIn, slowOf } from "./replies.ts";
 import { HOUR_MS } from "../../topology/units.ts";
 
 /** Who writes to a replica: it keeps a connection to an old master, or asks nobody who is master. */
@@ -107,4 +107,37 @@ export function refusedBetween(
     const more = count - (before[name] ?? 0);
     return why === undefined || more <= 0 ? [] : [{ why, count: more }];
   });
+}
+
+/** How often a command was slow, by its name alone: arguments are users' data. */
+export interface SlowSum {
+  node: NodeId;
+  command: string;
+  count: number;
+  /** Together, and the longest: ms. */
+  totalMs: number;
+  longestMs: number;
+}
+
+const LAST = 128;
+
+/** What is in the slow logs of the last hour, what took longest in all first. */
+export async function slowCommands(ctx: Context): Promise<SlowSum[]> {
+  const { topology, clock } = ctx;
+  const sums = new Map<string, SlowSum>();
+  await Promise.all(
+    topology.redis.nodes.map(async (node) => {
+      const heard = await ask(node, [["SLOWLOG", "GET", LAST]], { ...ctx, deadlineMs: ASK_DEADLINE_MS });
+      for (const { time, ms, command } of "error" in heard ? [] : slowOf(heard.replies[0])) {
+        if (time < clock.now() - HOUR_MS) continue;
+        const key = `${node.id} ${command}`;
+        const sum = sums.get(key) ?? { node: node.id, command, count: 0, totalMs: 0, longestMs: 0 };
+        sums.set(key, sum);
+        sum.count += 1;
+        sum.totalMs += ms;
+        sum.longestMs = Math.max(sum.longestMs, ms);
+      }
+    }),
+  );
+  return [...sums.values()].toSorted((a, b) => b.totalMs - a.totalMs);
 }

@@ -9,11 +9,10 @@ import { installedServer } from "../inspect/installed.ts";
 import { leadsToMaster } from "../inspect/proxied.ts";
 import { examineBackups } from "./backups.ts";
 import { examineHost } from "./host.ts";
-import { beginNode, type Begun } from "./node.ts";
+import { beginNode, tailOf, type Begun } from "./node.ts";
 import { examineService } from "./service.ts";
 import { parseMaster } from "../../redis/sentinel-replies.ts";
 import { pairs } from "./replies.ts";
-import { tailOf } from "./tail.ts";
 import { explain } from "../../errors.ts";
 
 export interface ExamineOptions {

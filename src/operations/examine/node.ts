@@ -1,14 +1,14 @@
 import { lookup } from "node:dns/promises";
 import { statfs } from "node:fs/promises";
-import type { NodeExamined, NodeRatesExamined } from "../../cluster/doctor/examination.ts";
+import type { NodeExamined, NodeRatesExamined, LogLineExamined } from "../../cluster/doctor/examination.ts";
 import { connect, type RedisConnection } from "../../redis/client.ts";
 import { dial, type NodeId, type RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { bigKeys } from "./big-keys.ts";
+import { bigKeys } from "./key-sample.ts";
 import { astrayIn } from "./clients.ts";
 import { figuresOf, bufferedReplicas, refusalsOf, settingsOf, slowOf, usersOf } from "./replies.ts";
 import { fileLimit } from "./host.ts";
-import { tailOf } from "./tail.ts";
+import { openLogs } from "../logs/logs.ts";
 
 /** For everything that one node is asked: ms. */
 const DEADLINE_MS = 5_000;
@@ -158,5 +158,19 @@ async function unknownName(host: string | null): Promise<string | null> {
     return null;
   } catch {
     return host;
+  }
+}
+
+/** How many lines of each log are read: a full copy writes some twenty, a link that fails four a second. */
+const LINES = 400;
+
+/** The last lines of a node's log; none where it cannot be read. */
+export async function tailOf(ctx: Context, id: NodeId): Promise<LogLineExamined[]> {
+  try {
+    const [reader] = openLogs(ctx, [id]);
+    const lines = (await reader?.tail(LINES)) ?? [];
+    return lines.map(({ time, message }) => ({ time, message }));
+  } catch {
+    return [];
   }
 }

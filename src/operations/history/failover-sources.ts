@@ -1,6 +1,6 @@
 import type { NodeId } from "../../topology/model.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
-import type { SentinelFailover } from "./sentinel-failover-log.ts";
+import type { SentinelFailover } from "./failover-logs.ts";
 
 /** What different sources tell of one and the same failover. */
 export interface Gathered {

@@ -1,6 +1,6 @@
 import { majority, type NodeId, type Topology } from "../../topology/model.ts";
 import type { Gathered } from "./failover-sources.ts";
-import type { NodeLogEvent } from "./node-failover-log.ts";
+import type { NodeLogEvent } from "./failover-logs.ts";
 
 /** All that is known of one failover. */
 export interface Evidence {

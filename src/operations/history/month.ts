@@ -2,9 +2,8 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { Failover } from "./failovers.ts";
-import { totalMs, writeGaps } from "./gaps.ts";
+import { totalMs, writeGaps, outages, type Gap } from "./gaps.ts";
 import { lanes, stops, type Stretch, type Span } from "./lanes.ts";
-import { outages, type Gap } from "./outages.ts";
 
 /** What a month was like, as far as the history tells. */
 export interface Month {

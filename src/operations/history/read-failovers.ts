@@ -1,11 +1,10 @@
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import type { NodeId, ClusterNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { readLines } from "../logs/matching-lines.ts";
+import { readLines } from "../logs/logs.ts";
 import { failovers, type Failover } from "./failovers.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
-import { NODE_LINE } from "./node-failover-log.ts";
-import { SENTINEL_LINE } from "./sentinel-failover-log.ts";
+import { NODE_LINE, SENTINEL_LINE } from "./failover-logs.ts";
 
 /** No failover takes longer from its first sign to its last: ms. */
 const LONGEST_MS = 3_600_000;
@@ -26,7 +25,10 @@ export async function readFailovers(
     const ids = of.map(({ id }) => id);
     return readLines(ctx, ids, wanted, since - LONGEST_MS);
   };
-  const [sentinels, nodes] = await Promise.all([read(sentinel.nodes, SENTINEL_LINE), read(redis.nodes, NODE_LINE)]);
+  const [sentinels, nodes] = await Promise.all([
+    read(sentinel.nodes, SENTINEL_LINE),
+    read(redis.nodes, NODE_LINE),
+  ]);
   return failovers(ctx.topology, { events, sentinels, nodes });
 }
 

@@ -1,7 +1,11 @@
+import { freemem } from "node:os";
 import { VedetteError } from "../../errors.ts";
 import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { memoryInfo, type MemoryInfo } from "../../redis/info.ts";
 import { showBytes } from "../../topology/units.ts";
+import { freeMemoryIn, type FreeMemory, type Leaving } from "../../runtimes/free-memory.ts";
+import type { Runtime } from "../../runtimes/runtime.ts";
+import { textOrNull } from "../../runtimes/kernel-file.ts";
 
 /** Above this share of maxmemory even one small key may push a user's key out. */
 const FULL = 0.99;
@@ -32,4 +36,9 @@ export async function assertRoom(
 
 function size(bytes: number): string {
   return showBytes(Math.round(bytes));
+}
+
+/** For processes that we start; containers have groups of their own. */
+export function freeMemory({ runsHere }: Runtime, leaving: readonly Leaving[] = []): FreeMemory {
+  return freeMemoryIn((path) => (runsHere ? textOrNull(`/${path}`) : null), freemem(), leaving);
 }

@@ -1,7 +1,13 @@
 import { RedisError } from "../../redis/redis-error.ts";
 import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { serverInfo } from "../../redis/info.ts";
-import { parseLatencyHistory, parseLatencyLatest, parseSlowlog, type LatencySample, type SlowEntry } from "../../redis/slow.ts";
+import {
+  parseLatencyHistory,
+  parseLatencyLatest,
+  parseSlowlog,
+  type LatencySample,
+  type SlowEntry,
+} from "../../redis/slow.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 
@@ -41,12 +47,14 @@ export async function watchSlow(
   const watch = async (redis: RedisConnection) => {
     const before = memory;
     memory = await greet(redis, before);
-    if (lost) use({ node: node.id, kind: "back", restarted: before !== null && before.runId !== memory.runId });
+    if (lost)
+      use({ node: node.id, kind: "back", restarted: before !== null && before.runId !== memory.runId });
     if (before === null) use({ node: node.id, kind: "thresholds", ...(await thresholds(redis)) });
     lost = false;
     while (!signal.aborted) {
       for (const event of await lookForSlow(redis, memory)) use({ node: node.id, ...event });
-      for (const sample of await lookForLatency(redis, memory)) use({ node: node.id, kind: "latency", sample });
+      for (const sample of await lookForLatency(redis, memory))
+        use({ node: node.id, kind: "latency", sample });
       await ctx.clock.sleep(LOOK_EVERY_MS, signal);
     }
   };

@@ -61,7 +61,8 @@ export async function askWrites(ctx: Context, snapshot: Snapshot): Promise<Write
   if (elsewhere !== null) return notKnown(elsewhere);
   if (id === null || node === null) return notTaken(whyNoMaster(snapshot), null);
   const state = nodes.find((each) => each.node === id)?.state;
-  if (state === "down" || state === "waiting") return notTaken(`the master ${id} is down`, await downSince(ctx, id));
+  if (state === "down" || state === "waiting")
+    return notTaken(`the master ${id} is down`, await downSince(ctx, id));
   const question: Question = ["SETRANGE", `vedette:writes:${randomUUID()}`, 0, ""];
   const options = { ...(await withGuest(ctx)), deadlineMs: DEADLINE_MS };
   const { clock } = ctx;
@@ -76,7 +77,12 @@ export async function askWrites(ctx: Context, snapshot: Snapshot): Promise<Write
 }
 
 const notKnown = (reason: string): Writes => ({ ok: null, reason, since: null, tookMs: null });
-const notTaken = (reason: string, since: number | null): Writes => ({ ok: false, reason, since, tookMs: null });
+const notTaken = (reason: string, since: number | null): Writes => ({
+  ok: false,
+  reason,
+  since,
+  tookMs: null,
+});
 
 /** As the steward has noted it; without one nobody would have noted the end. */
 async function stoppedSince({ runtime }: Context, { steward }: Snapshot): Promise<number | null> {

@@ -3,8 +3,11 @@ import { OVERVIEW } from "../../render/dashboards/overview.ts";
 import type { Panel } from "../../render/dashboards/panel.ts";
 import { promDuration, windowMs } from "../../render/rule-spans.ts";
 import type { Context } from "../context.ts";
-import { prometheusOf } from "./alerts.ts";
+import { prometheusOf } from "./prometheus.ts";
 import { HOUR_MS } from "../../topology/units.ts";
+import type { RedisSeen, Snapshot } from "../../cluster/snapshot.ts";
+import type { NodeId } from "../../topology/model.ts";
+import { countersOf, difference, type Counters, type NodeRates } from "./rates.ts";
 
 /** One line of a graph. */
 export interface Line {
@@ -80,4 +83,107 @@ function joined(lines: readonly Line[]): Line[] {
 /** A legend as Grafana writes it: `{{instance}} evicted`. */
 function named(legend: string, labels: Record<string, string>): string {
   return legend.replaceAll(/\{\{(\w+)\}\}/g, (_, label: string) => labels[label] ?? "");
+}
+
+const EVERY_MS = 15_000;
+
+interface Moment {
+  /** Wall clock ms. */
+  at: number;
+  nodes: { seen: ReturnType<typeof kept>; rates: NodeRates | null }[];
+}
+
+type Values = (node: Moment["nodes"][number], isMaster: boolean) => Record<string, number | null>;
+
+/** By the last part of a line's name; "": the node's name says it. */
+const VALUES: Record<GraphTitle, Values> = {
+  "Connected clients": ({ seen }) => ({ "": seen.clients }),
+  "Commands of clients, per node": ({ rates }) => ({ "": rates?.commands ?? null }),
+  Memory: ({ seen }) => ({ "": seen.memoryBytes }),
+  "Memory of maxmemory": ({ seen: { memoryBytes, maxMemoryBytes } }) =>
+    maxMemoryBytes ? { "": (memoryBytes ?? NaN) / maxMemoryBytes } : {},
+  "Keys per database": ({ seen }, isMaster) => (isMaster ? (seen.keys ?? {}) : {}),
+  "Network in": ({ rates }) => ({ "": rates?.input ?? null }),
+  "Network out": ({ rates }) => ({ "": rates?.output ?? null }),
+  "Replication lag in bytes": ({ seen }) => (seen.role === "replica" ? { "": seen.lagBytes } : {}),
+  "Evicted and expired keys": ({ rates }) => ({
+    evicted: rates?.evicted ?? null,
+    expired: rates?.expired ?? null,
+  }),
+};
+
+/** The figures of the last hour where no Prometheus keeps them: some numbers a node, each time somebody adds a look. */
+export class LastHour {
+  private moments: Moment[] = [];
+  private counted = new Map<NodeId, { at: number; counters: Counters }>();
+
+  /** @param look one of a few seconds ago does as well */
+  constructor(
+    private readonly ctx: Context,
+    private readonly look: () => Promise<Snapshot>,
+  ) {}
+
+  /** Looks now and then until `signal` aborts, whether somebody watches or not: who comes wants to see what was. */
+  async keep(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.look().then(
+        (snapshot) => this.add(snapshot),
+        () => {}, // a hole in the lines says it, and the next look may succeed
+      );
+      await this.ctx.clock.sleep(EVERY_MS, signal);
+    }
+  }
+
+  async add({ nodes, observedAt }: Snapshot): Promise<void> {
+    const { clock, topology } = this.ctx;
+    const counted = await Promise.all(
+      topology.redis.nodes.map(async (node) => ({
+        node: node.id,
+        counters: await countersOf(this.ctx, node),
+        at: clock.monotonic(),
+      })),
+    );
+    const rates = new Map<NodeId, NodeRates>();
+    for (const { node, counters, at } of counted) {
+      const before = this.counted.get(node);
+      if (before !== undefined && counters !== null)
+        rates.set(node, difference(before.counters, counters, Math.max(0.001, (at - before.at) / 1000)));
+      if (counters === null) this.counted.delete(node);
+      else this.counted.set(node, { at, counters });
+    }
+    // A clock that was set back leaves moments behind that seem to be yet to come.
+    const last = this.moments.filter(({ at }) => at > observedAt - HOUR_MS && at < observedAt);
+    this.moments = [
+      ...last,
+      {
+        at: observedAt,
+        nodes: nodes.map((seen) => ({ seen: kept(seen), rates: rates.get(seen.node) ?? null })),
+      },
+    ];
+  }
+
+  graphs(): Graph[] {
+    return GRAPHS.map((title) => graphOf(title, this.lines(title)));
+  }
+
+  private lines(title: GraphTitle): Line[] {
+    const lines = new Map<string, Line>();
+    for (const { at, nodes } of this.moments) {
+      for (const node of nodes) {
+        const { role, node: id } = node.seen;
+        for (const [part, value] of Object.entries(VALUES[title](node, role === "master"))) {
+          const name = title === "Keys per database" ? part : part === "" ? id : `${id} ${part}`;
+          const line = lines.get(name) ?? { name, points: [] };
+          lines.set(name, line);
+          line.points.push([at, value ?? NaN]);
+        }
+      }
+    }
+    return [...lines.values()];
+  }
+}
+
+/** Of a look, what is drawn: all of it would take megabytes by the end of the hour. */
+function kept({ node, role, clients, memoryBytes, maxMemoryBytes, keys, lagBytes }: RedisSeen) {
+  return { node, role, clients, memoryBytes, maxMemoryBytes, keys, lagBytes };
 }

@@ -2,9 +2,8 @@ import { explain } from "../../errors.ts";
 import { promDuration, windowMs } from "../../render/rule-spans.ts";
 import { measureRates, type Rates } from "./rates.ts";
 import type { Context } from "../context.ts";
-import { prometheusOf } from "./alerts.ts";
+import { prometheusOf, type PrometheusApi, type Sample } from "./prometheus.ts";
 import { companions } from "../../topology/companions.ts";
-import type { PrometheusApi, Sample } from "./prometheus.ts";
 
 /** The figures that one looks at first. Null: not known. */
 export interface KeyFigures {

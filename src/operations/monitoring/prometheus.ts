@@ -2,6 +2,9 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { VedetteError } from "../../errors.ts";
 import { textWithin } from "../../runtimes/text-within.ts";
+import { SEVERITIES } from "../../topology/alerts.ts";
+import { companions, companionUrl } from "../../topology/companions.ts";
+import type { Context } from "../context.ts";
 
 import * as z from "zod";
 
@@ -32,20 +35,16 @@ const Point = z.tuple([z.number(), z.string()]);
 const Answer = z.object({ status: z.string(), error: z.string().optional(), data: z.unknown() });
 const Vector = z.object({
   resultType: z.literal("vector"),
-  result: z.array(
-    z.object({ metric: Labels, value: Point }),
-  ),
+  result: z.array(z.object({ metric: Labels, value: Point })),
 });
 const Matrix = z.object({
   resultType: z.literal("matrix"),
-  result: z.array(
-    z.object({ metric: Labels,
-      values: z.array(Point),
-    }),
-  ),
+  result: z.array(z.object({ metric: Labels, values: z.array(Point) })),
 });
 const Alerts = z.object({
-  alerts: z.array(z.object({ labels: Labels,
+  alerts: z.array(
+    z.object({
+      labels: Labels,
       annotations: Labels,
       state: z.enum(["pending", "firing"]),
       activeAt: z.string(),
@@ -139,4 +138,47 @@ function parsed(text: string): unknown {
 function numberOf(text: string): number {
   if (text === "+Inf") return Infinity;
   return text === "-Inf" ? -Infinity : Number(text);
+}
+
+/** The Prometheus of this cluster, or a refusal that says how to have one. */
+export async function prometheusOf(ctx: Context): Promise<PrometheusApi> {
+  return new PrometheusApi(await urlOfRunning(ctx, "prometheus"));
+}
+
+/**
+ * Where a companion answers. What does so while ours does not run is somebody else's, and knows nothing of this cluster, or of
+ * another one of the same name.
+ */
+export async function urlOfRunning(
+  { topology, runtime }: Context,
+  kind: "prometheus" | "alertmanager",
+): Promise<string> {
+  const name = kind === "prometheus" ? "Prometheus" : "Alertmanager";
+  const doing = `asking the ${name} of ${topology.name}`;
+  const found = companions(topology).find((each) => each.kind === kind);
+  if (found === undefined) {
+    const off = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
+    throw new VedetteError(`${doing}: it has none`, {
+      next: `${off} is off in vedette.yaml: switch it on and type vedette up`,
+    });
+  }
+  const seen = (await runtime.companions.inspect()).find(({ node }) => node === found.id);
+  if (seen?.pid != null) return companionUrl(found);
+  const why = seen?.missing ?? seen?.blocked ?? seen?.reason ?? null;
+  throw new VedetteError(`${doing}: it does not run${why === null ? "" : `: ${why}`}`, {
+    next: seen?.blocked == null ? "vedette up" : "vedette status has the keys that give it another port",
+  });
+}
+
+/** The alerts of this cluster, the gravest first and then the oldest. */
+export async function clusterAlerts(ctx: Context): Promise<FiringAlert[]> {
+  const all = await (await prometheusOf(ctx)).alerts();
+  return all
+    .filter(({ labels }) => labels["cluster"] === ctx.topology.name)
+    .toSorted((a, b) => weight(a) - weight(b) || a.activeAt - b.activeAt);
+}
+
+function weight({ labels }: FiringAlert): number {
+  const at = SEVERITIES.findIndex((each) => each === labels["severity"]);
+  return at === -1 ? SEVERITIES.length : at;
 }

@@ -48,9 +48,7 @@ export async function measureRates(ctx: Context): Promise<Rates> {
 }
 
 /** Null for one that is dead or loading: the snapshot says so. */
-export async function countersOf(ctx: Context,
-  node: RedisNode,
-): Promise<Counters | null> {
+export async function countersOf(ctx: Context, node: RedisNode): Promise<Counters | null> {
   const heard = await ask(node, [["INFO", "stats"]], { ...ctx, deadlineMs: ASK_DEADLINE_MS });
   if ("error" in heard) return null;
   const stats = parseInfo(String(heard.replies[0])).get("stats");

@@ -10,9 +10,8 @@ import { monitoringOf } from "../../topology/companions.ts";
 import { waysOf } from "../../topology/ways.ts";
 import type { Context } from "../context.ts";
 import { AlertmanagerApi } from "./alertmanager.ts";
-import { prometheusOf, urlOfRunning } from "./alerts.ts";
+import { prometheusOf, urlOfRunning, type PrometheusApi } from "./prometheus.ts";
 import { deliveriesOf, type Delivery } from "./deliveries.ts";
-import type { PrometheusApi } from "./prometheus.ts";
 
 /** Beside what Prometheus needs to ask the steward and to work its rules out: ms. Alertmanager gives up after 10 s. */
 const SLACK_MS = 20_000;

@@ -1,6 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
-import { freeMemory } from "../inspect/free-memory.ts";
+import { freeMemory } from "../inspect/memory-headroom.ts";
 import type { Context } from "../context.ts";
 import { capacityProblems, type DataSize } from "../plans/capacity-problems.ts";
 

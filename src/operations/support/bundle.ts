@@ -2,11 +2,38 @@ import { join } from "node:path";
 import type { Context } from "../context.ts";
 import { ArchiveFile } from "./archive-file.ts";
 import { knownSecrets, type KnownSecrets } from "./known-secrets.ts";
-import { bundledPart, bundleManifest, type BundledPart, type BundleManifest } from "./manifest.ts";
-import { bundleName, jsonPart, only, orLacking, type Gathered, type Missing } from "./part.ts";
-import { readmePart } from "./readme.ts";
+import {
+  bundledPart,
+  bundleManifest,
+  readmePart,
+  type BundledPart,
+  type BundleManifest,
+} from "./manifest.ts";
+import { bundleName, jsonPart, only, orLacking, joined, type Gathered, type Missing } from "./part.ts";
 import { isShort, redactor } from "./redact.ts";
-import { firstLook, sections, type BundleRequest } from "./sections.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { allNodes, type ResolvedTopology } from "../../topology/model.ts";
+import { logNames } from "../logs/logs.ts";
+import { examinedParts, pastParts, seenParts } from "./cluster-parts.ts";
+import { logPart } from "./log-parts.ts";
+import { certificatesPart, hostPart, versionsPart, stateParts } from "./machine-parts.ts";
+import { liveConfiguration, nodeParts } from "./node-parts.ts";
+import { renderedParts, resolvedPart, writtenPart } from "./topology-parts.ts";
+
+/** What a support bundle is made of, and where. */
+export interface BundleRequest {
+  resolved: ResolvedTopology;
+  /** Absolute path of the archive; null for the default name in `dir`. */
+  output: string | null;
+  dir: string;
+  /** Wall clock ms: logs and history from then on; null for the end of each log and the whole history. */
+  since: number | null;
+  /** Of Vedette. */
+  version: string;
+  /** Why the secrets with which one gets in are not known; null when they are. */
+  unread: string | null;
+  env: NodeJS.ProcessEnv;
+}
 
 export interface Bundle {
   /** Absolute. */
@@ -107,4 +134,54 @@ class BundleWriter {
   private harmless({ part, why }: Missing): Missing {
     return { part, why: this.redact(why).bytes.toString() };
   }
+}
+
+/** What nodes say. The passwords that they have and no file does are `known` afterwards. */
+async function firstLook(
+  ctx: Context,
+  known: KnownSecrets,
+  signal: AbortSignal,
+): Promise<{ told: Gathered; snapshot: Snapshot }> {
+  ctx.report("looking at the cluster");
+  const { snapshot, ...seen } = await seenParts(ctx);
+  signal.throwIfAborted();
+  ctx.report("asking nodes and Sentinels");
+  const nodes = allNodes(ctx.topology);
+  const told = await Promise.all([
+    ...nodes.map((node) => nodeParts(ctx, node, known)),
+    ...nodes.map((node) => liveConfiguration(ctx, node, known)),
+  ]);
+  signal.throwIfAborted();
+  return { told: joined([seen, ...told]), snapshot };
+}
+
+/** Some parts that are collected together; when that fails as a whole, `place` is what is missing. */
+interface Section {
+  title: string;
+  place: string;
+  gather: () => Promise<Gathered>;
+}
+
+/** Everything else, one after the other: of logs, one at a time is in memory. */
+function sections(ctx: Context, request: BundleRequest, snapshot: Snapshot): Section[] {
+  const { topology } = ctx;
+  const { resolved, version } = request;
+  const since = request.since ?? -Infinity;
+  const section = (title: string, place: string, gather: Section["gather"]) => ({ title, place, gather });
+  const rendered = async () => only(resolvedPart(resolved), ...(await renderedParts(resolved.topology)));
+  return [
+    section("looking closely", "doctor.json", () => examinedParts(ctx)),
+    section("putting the history together", "history.json", () => pastParts(ctx, since)),
+    section("rendering configurations", "topology/as-written.yaml", () => writtenPart(resolved.topology)),
+    section("rendering configurations", "topology", rendered),
+    section("looking at the machine", "host.json", () => hostPart(ctx, snapshot)),
+    section("looking at the machine", "versions.json", () => versionsPart(ctx, version)),
+    section("reading what is written down", "state", async () => stateParts(topology.stateDir)),
+    ...(topology.security.tls === null
+      ? []
+      : [section("reading certificates", "certificates.json", async () => certificatesPart(ctx))]),
+    ...logNames(topology).map((id) =>
+      section("reading logs", `logs/${id}.log`, () => logPart(ctx, id, since)),
+    ),
+  ];
 }

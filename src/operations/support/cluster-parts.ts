@@ -11,7 +11,7 @@ import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { examine } from "../examine/examine.ts";
 import { isMove } from "../history/failover-sources.ts";
-import { happenings, historyJson } from "../history/history-json.ts";
+import { happenings, historyJson } from "../history/happenings.ts";
 import { lastTried } from "../history/last-tried.ts";
 import { readFailovers } from "../history/read-failovers.ts";
 import { sentence } from "../steps.ts";

@@ -1,7 +1,7 @@
 import { open, stat } from "node:fs/promises";
 import { errorCode } from "../../errors.ts";
 import { findNode, type NodeId } from "../../topology/model.ts";
-import { clockShift } from "../logs/matching-lines.ts";
+import { clockShift } from "../logs/logs.ts";
 import type { Context } from "../context.ts";
 import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 import { lacking, only, type Gathered } from "./part.ts";

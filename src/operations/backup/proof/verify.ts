@@ -3,7 +3,7 @@ import prettyBytes from "pretty-bytes";
 import { askInfo, type RedisConnection } from "../../../redis/client.ts";
 import { keyspaceInfo, memoryInfo } from "../../../redis/info.ts";
 import { freeWords } from "../../../runtimes/free-memory.ts";
-import { freeMemory } from "../../inspect/free-memory.ts";
+import { freeMemory } from "../../inspect/memory-headroom.ts";
 import type { Context } from "../../context.ts";
 import { readSample, sampleCommand } from "./digest.ts";
 import type { Expected, SampledKey, Verification } from "../manifest.ts";

@@ -1,17 +1,17 @@
-import { NO_SECRETS } from "../../runtimes/secrets.ts";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { NO_SECRETS } from "../../runtimes/secrets.ts";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import { FakeRedis } from "../../../test/kit/fake-redis.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import type { SentinelNode } from "../../topology/model.ts";
 import { context, type Context } from "../context.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
-import { GaplessSubscription } from "./gapless-subscription.ts";
-import { SentinelSubscription } from "./sentinel-subscription.ts";
+import { GaplessSubscription } from "./event-stream.ts";
+import { SentinelSubscription } from "./sentinel-events.ts";
 
 const DOWN = "master mymaster 127.0.0.1 6379";
 

@@ -1,8 +1,7 @@
 import { expect, it } from "vitest";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { Failover } from "./failovers.ts";
-import { writeGaps } from "./gaps.ts";
-import { outages, withoutMoves } from "./outages.ts";
+import { writeGaps, outages, withoutMoves } from "./gaps.ts";
 
 const MIN = 60_000;
 const event = (time: number, kind: HistoryEvent["kind"], rest: Partial<HistoryEvent> = {}): HistoryEvent => ({

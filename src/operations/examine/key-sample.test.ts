@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { byPrefix } from "./prefixes.ts";
+import { byPrefix } from "./key-sample.ts";
 
 it("tells what takes the memory by the beginnings of names, and no name that few keys share", () => {
   const keys = (prefix: string, count: number, bytes: number) =>

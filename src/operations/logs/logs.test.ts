@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { clockShift } from "./matching-lines.ts";
+import { clockShift } from "./logs.ts";
 
 const HOUR = 3_600_000;
 const LINE = new Date(2026, 10, 23, 12).getTime();
