@@ -89,7 +89,7 @@ const shell = (text: string) => ({ language: "sh", text });
 
 // The command line is the real one; only what a command does is taken out of it.
 beforeAll(() => {
-  for (const spec of COMMANDS) vi.spyOn(spec, "load").mockResolvedValue({ run: async () => 0 });
+  for (const spec of COMMANDS) vi.spyOn(spec, "load").mockResolvedValue(async () => 0);
 });
 afterAll(() => void vi.restoreAllMocks());
 

@@ -1,14 +1,13 @@
-import { DRY_RUN, JSON_OPTION, type CommandSpec } from "./command.ts";
+import { DRY_RUN, JSON_OPTION, inGroup } from "./command.ts";
 
 const TO = ["--to <place>", "another place than the topology's: a directory, or s3://bucket/folder"] as const;
 const IDENTITY = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
 const FULL = ["--full", "read every key for the digest, instead of some"] as const;
 
 /** What keeps data, and gets it back. */
-export const BACKUPS: readonly CommandSpec[] = [
+export const BACKUPS = inGroup("Data", [
   {
     usage: "backup",
-    group: "Data",
     summary: "save all data from the most caught-up replica, and prove it by loading it",
     daily: true,
     options: [
@@ -19,67 +18,58 @@ export const BACKUPS: readonly CommandSpec[] = [
       ["--cron", "print lines for cron and units for systemd that do it by a schedule, instead"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/backup.ts"),
+    load: async () => (await import("./commands/backup.ts")).run,
   },
   {
     usage: "backup list",
-    group: "Data",
     summary: "every backup: size, age, whether it is good",
     options: [TO, JSON_OPTION],
-    load: () => import("./commands/backup-list.ts"),
+    load: async () => (await import("./commands/backup-list.ts")).run,
   },
   {
     usage: "backup archive",
-    group: "Data",
     summary: "add what is new in append-only files to the archive, as the steward does all the time",
     options: [TO, JSON_OPTION],
-    load: () => import("./commands/backup-archive.ts"),
+    load: async () => (await import("./commands/backup-archive.ts")).run,
   },
   {
     usage: "backup show <id>",
-    group: "Data",
     summary: "one backup: where it is from and what is in it; latest is the newest good one",
     options: [TO, JSON_OPTION],
-    load: () => import("./commands/backup-show.ts"),
+    load: async () => (await import("./commands/backup-show.ts")).run,
   },
   {
     usage: "backup verify [ids...]",
-    group: "Data",
     summary: "load backups into a server of their own and compare them with their source",
     options: [["--all", "every one"], FULL, IDENTITY, TO, JSON_OPTION],
-    load: () => import("./commands/backup-verify.ts"),
+    load: async () => (await import("./commands/backup-verify.ts")).run,
   },
   {
     usage: "backup prune",
-    group: "Data",
     summary: "show which backups may go and why the others stay",
     options: [["--apply", "delete those that may go"], TO, JSON_OPTION],
-    load: () => import("./commands/backup-prune.ts"),
+    load: async () => (await import("./commands/backup-prune.ts")).run,
   },
   {
     usage: "backup delete <ids...>",
-    group: "Data",
     summary: "delete backups; not the last good one",
     options: [["--force", "even the last good one"], TO, JSON_OPTION],
-    load: () => import("./commands/backup-delete.ts"),
+    load: async () => (await import("./commands/backup-delete.ts")).run,
   },
   {
     usage: "backup release <ids...>",
-    group: "Data",
     summary: "let backups go that are kept since many keys went after them: it was meant so",
     options: [TO, JSON_OPTION],
-    load: () => import("./commands/backup-release.ts"),
+    load: async () => (await import("./commands/backup-release.ts")).run,
   },
   {
     usage: "backup adopt <name>",
-    group: "Data",
     summary: "make what a lost cluster has left this cluster's own, as backup list names it",
     options: [TO, JSON_OPTION],
-    load: () => import("./commands/backup-adopt.ts"),
+    load: async () => (await import("./commands/backup-adopt.ts")).run,
   },
   {
     usage: "restore [id]",
-    group: "Data",
     summary: "put a backup (or a dump.rdb of anybody) in the place of all data, which is kept until --commit",
     options: [
       ["--commit", "delete the data that was kept: there is no way back then"],
@@ -99,6 +89,6 @@ export const BACKUPS: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/restore.ts"),
+    load: async () => (await import("./commands/restore.ts")).run,
   },
-];
+]);

@@ -4,6 +4,7 @@ import type { Verb } from "../operations/verb.ts";
 import { carryOut, type Screens } from "./carry-out.ts";
 import type { Io } from "./io.ts";
 import type { Options } from "./options.ts";
+import { PLAIN } from "./print/colours.ts";
 
 interface Done {
   gone: string[];
@@ -26,7 +27,7 @@ async function typed(options: Options, costs = true, more: Partial<Screens<objec
   const io = {
     out: (text: string) => said.push(`out ${text}`),
     note: (text: string) => said.push(`note ${text}`),
-    colour: false,
+    colours: PLAIN,
     interactive: false,
   } as unknown as Io;
   const ctx = { topology: { name: "mymaster" } } as Context;

@@ -3,12 +3,13 @@ import type { Verb } from "../operations/verb.ts";
 import type { Invocation } from "./command.ts";
 import { interruptible } from "./interrupt.ts";
 import { agreed, json } from "./io.ts";
+import { PLAIN, type Colours } from "./print/colours.ts";
 
 /** What a verb looks like in a terminal. */
 export interface Screens<Plan, Result> {
   /** Empty where there is nothing to do; left out where the question, or the command itself, says all of it. */
-  plan?: (plan: Plan, colour: boolean) => string;
-  result: (result: Result, colour: boolean) => string;
+  plan?: (plan: Plan, colours: Colours) => string;
+  result: (result: Result, colours: Colours) => string;
   /** What happens at Ctrl-C, for verbs that heed it; without it the process ends where it is, and the next call goes on. */
   atInterrupt?: (plan: Plan) => string;
   /** Of a command that could be interrupted before, in place of `atInterrupt`. */
@@ -38,23 +39,20 @@ export async function carryOut<
   const { name: cluster } = ctx.topology;
   const { plan, question } = await verb.propose(ctx, request, options.dryRun === true);
   if (options.dryRun === true) {
-    const words = (colour: boolean) => screens.plan?.(plan, colour) || question?.text || "nothing to do";
-    if (options.json === true) json(io, { schema: 1, cluster, ...plan, question, words: words(false) });
-    else io.out(words(io.colour));
+    const words = (colours: Colours) => screens.plan?.(plan, colours) || question?.text || "nothing to do";
+    if (options.json === true) json(io, { schema: 1, cluster, ...plan, question, words: words(PLAIN) });
+    else io.out(words(io.colours));
     return 0;
   }
-  const shown = options.json === true ? "" : (screens.plan?.(plan, io.colour) ?? "");
+  const shown = options.json === true ? "" : (screens.plan?.(plan, io.colours) ?? "");
   if (shown !== "") io.note(shown);
-  if (question !== null && !(await agreed(io, options.yes === true, question, cluster))) {
-    io.note("nothing was touched");
-    return 1;
-  }
+  if (question !== null && !(await agreed(io, options.yes === true, question, cluster))) return 1;
   const { atInterrupt, signal: given = new AbortController().signal } = screens;
   const doing = verb.doing(ctx.topology, request);
   const signal = atInterrupt === undefined ? given : interruptible(io, doing, atInterrupt(plan));
   const result = await verb.run(ctx, request, plan, signal);
   if (options.json === true) json(io, { schema: 1, cluster, ...(verb.answer?.(result) ?? result) });
-  else io.out(screens.result(result, io.colour));
+  else io.out(screens.result(result, io.colours));
   await screens.afterwards?.(result);
   return screens.failed?.(result) === true ? 1 : 0;
 }

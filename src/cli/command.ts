@@ -13,27 +13,24 @@ export interface Invocation {
 /** Returns the exit code. */
 export type Run = (invocation: Invocation) => Promise<number>;
 
-export const GROUPS = [
-  "Lifecycle",
-  "Watching",
-  "Connecting",
-  "Testing",
-  "Data",
-  "Security",
-  "Configuration",
-] as const;
+type Group = "Lifecycle" | "Watching" | "Connecting" | "Testing" | "Data" | "Security" | "Configuration";
 
 export interface CommandSpec {
   /** As typed, with its arguments: `start <node>`. Two words make a subcommand: `config show`. */
   usage: string;
-  group: (typeof GROUPS)[number];
+  group: Group;
   summary: string;
   /** One of the few that `--help` shows without `--all`. */
   daily?: true;
   /** `[flags, description]`. */
   options?: readonly (readonly [flags: string, description: string])[];
   /** Loaded only when the command is run: `--version` must not wait for what it does not need. */
-  load: () => Promise<{ run: Run }>;
+  load: () => Promise<Run>;
+}
+
+/** Commands that stand under one heading of the help. */
+export function inGroup(group: Group, commands: readonly Omit<CommandSpec, "group">[]): CommandSpec[] {
+  return commands.map((command) => ({ ...command, group }));
 }
 
 /** Options that many commands have, each in one wording. */

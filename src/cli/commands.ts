@@ -1,14 +1,12 @@
 import { BACKUPS } from "./backup-commands.ts";
-import { DRY_RUN, JSON_OPTION, type CommandSpec } from "./command.ts";
+import { DRY_RUN, JSON_OPTION, inGroup, type CommandSpec } from "./command.ts";
 import { SECURITY } from "./security-commands.ts";
 import { TESTING } from "./testing-commands.ts";
 import { WATCHING } from "./watching-commands.ts";
 
-/** Every command, in the order of the help. README, completion and the tests read this table. */
-export const COMMANDS: readonly CommandSpec[] = [
+const LIFECYCLE = inGroup("Lifecycle", [
   {
     usage: "up",
-    group: "Lifecycle",
     summary: "start the cluster, or what is missing of it",
     daily: true,
     options: [
@@ -19,19 +17,17 @@ export const COMMANDS: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/up.ts"),
+    load: async () => (await import("./commands/up.ts")).run,
   },
   {
     usage: "down",
-    group: "Lifecycle",
     summary: "stop everything, keep all data",
     daily: true,
     options: [["--force", "kill instead of stopping cleanly"], DRY_RUN, JSON_OPTION],
-    load: () => import("./commands/down.ts"),
+    load: async () => (await import("./commands/down.ts")).run,
   },
   {
     usage: "restart [node]",
-    group: "Lifecycle",
     summary: "restart one node after the other while clients go on, or one node",
     options: [
       ["--all-at-once", "stop everything first: nobody reads or writes for some seconds"],
@@ -42,11 +38,10 @@ export const COMMANDS: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/restart.ts"),
+    load: async () => (await import("./commands/restart.ts")).run,
   },
   {
     usage: "upgrade",
-    group: "Lifecycle",
     summary: "have the nodes run the Redis that is installed by now, while clients go on",
     options: [
       [
@@ -57,25 +52,22 @@ export const COMMANDS: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/upgrade.ts"),
+    load: async () => (await import("./commands/upgrade.ts")).run,
   },
   {
     usage: "start <node>",
-    group: "Lifecycle",
     summary: "start one node",
     options: [["--force-master", "start it as master, whatever the Sentinels say"], DRY_RUN, JSON_OPTION],
-    load: () => import("./commands/start.ts"),
+    load: async () => (await import("./commands/start.ts")).run,
   },
   {
     usage: "stop <node>",
-    group: "Lifecycle",
     summary: "stop one node and keep it stopped",
     options: [["--force", "kill it"], DRY_RUN, JSON_OPTION],
-    load: () => import("./commands/stop.ts"),
+    load: async () => (await import("./commands/stop.ts")).run,
   },
   {
     usage: "pause",
-    group: "Lifecycle",
     summary: "hold failover and the steward for a while, for maintenance",
     options: [
       ["--for <duration>", "how long, such as 30m or 2h; it ends by itself then"],
@@ -83,36 +75,32 @@ export const COMMANDS: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/pause.ts"),
+    load: async () => (await import("./commands/pause.ts")).run,
   },
   {
     usage: "resume",
-    group: "Lifecycle",
     summary: "end a pause",
     options: [["--expired", "only a pause whose time is over (its timer calls this)"], DRY_RUN, JSON_OPTION],
-    load: () => import("./commands/resume.ts"),
+    load: async () => (await import("./commands/resume.ts")).run,
   },
   {
     usage: "reinit <node>",
-    group: "Lifecycle",
     summary: "rebuild a replica from the master's data",
     options: [
       ["--no-keep", "delete its old data first, where the disk cannot hold both"],
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/reinit.ts"),
+    load: async () => (await import("./commands/reinit.ts")).run,
   },
   {
     usage: "reset",
-    group: "Lifecycle",
     summary: "have the Sentinels forget what is no longer there",
     options: [["--all", "reset every Sentinel, also those without stale entries"], DRY_RUN, JSON_OPTION],
-    load: () => import("./commands/reset.ts"),
+    load: async () => (await import("./commands/reset.ts")).run,
   },
   {
     usage: "switchover",
-    group: "Lifecycle",
     summary: "move the master to another node without losing a write",
     daily: true,
     options: [
@@ -121,11 +109,10 @@ export const COMMANDS: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/switchover.ts"),
+    load: async () => (await import("./commands/switchover.ts")).run,
   },
   {
     usage: "adopt [server]",
-    group: "Lifecycle",
     summary: "take the place of a Redis that you have, while its clients go on",
     options: [
       ["--user <name>", "as whom to log in there; its password is in REDISCLI_AUTH"],
@@ -134,57 +121,53 @@ export const COMMANDS: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/adopt.ts"),
+    load: async () => (await import("./commands/adopt.ts")).run,
   },
   {
     usage: "clean",
-    group: "Lifecycle",
     summary: "stop everything and delete all data and state",
     options: [DRY_RUN],
-    load: () => import("./commands/clean.ts"),
+    load: async () => (await import("./commands/clean.ts")).run,
   },
   {
     usage: "service install",
-    group: "Lifecycle",
     summary: "have systemd start the cluster at boot (prints the unit without root)",
     options: [
       ["--print", "print the unit, install nothing"],
       ["--user", "a unit of the user's own systemd"],
       ["-o, --out <dir>", "only write the unit there (for images and packages)"],
     ],
-    load: () => import("./commands/service.ts"),
+    load: async () => (await import("./commands/service.ts")).run,
   },
-  ...WATCHING,
+]);
+
+const CONNECTING = inGroup("Connecting", [
   {
     usage: "connect [node]",
-    group: "Connecting",
     summary: "redis-cli on a node; behind `--`, a command for it",
     options: [["--role <role>", "`master`, or `replica` for the replica that lags least"]],
-    load: () => import("./commands/connect.ts"),
+    load: async () => (await import("./commands/connect.ts")).run,
   },
   {
     usage: "connect-master",
-    group: "Connecting",
     summary: "redis-cli on the master that the Sentinels name",
     daily: true,
-    load: () => import("./commands/connect-master.ts"),
+    load: async () => (await import("./commands/connect-master.ts")).run,
   },
   {
     usage: "connect-info",
-    group: "Connecting",
     summary: "what a client needs to follow the master from here; with --client code to paste",
     options: [
       ["--client <name>", "ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli or url"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/connect-info.ts"),
+    load: async () => (await import("./commands/connect-info.ts")).run,
   },
-  ...TESTING,
-  ...BACKUPS,
-  ...SECURITY,
+]);
+
+const DATA = inGroup("Data", [
   {
     usage: "lost-writes [id]",
-    group: "Data",
     summary: "writes that a failover dropped: which they were, and put them back",
     options: [
       ["--values", "show values, too, and not only keys"],
@@ -193,18 +176,19 @@ export const COMMANDS: readonly CommandSpec[] = [
       ["--forget", "delete them for good"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/lost-writes.ts"),
+    load: async () => (await import("./commands/lost-writes.ts")).run,
   },
   {
     usage: "flush-all",
-    group: "Data",
     summary: "delete all keys",
     options: [JSON_OPTION],
-    load: () => import("./commands/flush-all.ts"),
+    load: async () => (await import("./commands/flush-all.ts")).run,
   },
+]);
+
+const CONFIGURATION = inGroup("Configuration", [
   {
     usage: "init",
-    group: "Configuration",
     summary: "write a commented vedette.yaml",
     options: [
       ["-o, --out <file>", "where to (default vedette.yaml)"],
@@ -214,18 +198,16 @@ export const COMMANDS: readonly CommandSpec[] = [
       ],
       ["--force", "replace a file that is there"],
     ],
-    load: () => import("./commands/init.ts"),
+    load: async () => (await import("./commands/init.ts")).run,
   },
   {
     usage: "validate",
-    group: "Configuration",
     summary: "check vedette.yaml, and have a real server try it",
     options: [JSON_OPTION],
-    load: () => import("./commands/validate.ts"),
+    load: async () => (await import("./commands/validate.ts")).run,
   },
   {
     usage: "render",
-    group: "Configuration",
     summary: "write the configuration files into config/, to be read",
     options: [
       ["-o, --out <dir>", "where to (default config)"],
@@ -233,26 +215,35 @@ export const COMMANDS: readonly CommandSpec[] = [
       ["--kube-version <version>", "on Kubernetes: for this version of it (default: today's)"],
       DRY_RUN,
     ],
-    load: () => import("./commands/render.ts"),
+    load: async () => (await import("./commands/render.ts")).run,
   },
   {
     usage: "config show",
-    group: "Configuration",
     summary: "every key's value and where it comes from",
     options: [JSON_OPTION],
-    load: () => import("./commands/config-show.ts"),
+    load: async () => (await import("./commands/config-show.ts")).run,
   },
   {
     usage: "version",
-    group: "Configuration",
     summary: "the versions of Vedette, Node.js and Redis",
     options: [JSON_OPTION],
-    load: () => import("./commands/version.ts"),
+    load: async () => (await import("./commands/version.ts")).run,
   },
   {
     usage: "completion [shell]",
-    group: "Configuration",
     summary: "tab completion for bash, zsh, fish or powershell",
-    load: () => import("./commands/completion.ts"),
+    load: async () => (await import("./commands/completion.ts")).run,
   },
+]);
+
+/** Every command, in the order of the help. README, completion and the tests read this table. */
+export const COMMANDS: readonly CommandSpec[] = [
+  ...LIFECYCLE,
+  ...WATCHING,
+  ...CONNECTING,
+  ...TESTING,
+  ...BACKUPS,
+  ...SECURITY,
+  ...DATA,
+  ...CONFIGURATION,
 ];

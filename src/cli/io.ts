@@ -1,8 +1,9 @@
-import { readdirSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { constants, setPriority, userInfo } from "node:os";
 import picocolors from "picocolors";
-import { errorCode, UsageError } from "../errors.ts";
+import { errorCode, UsageError, VedetteError } from "../errors.ts";
 import type { Question } from "../operations/verb.ts";
+import { coloursFor, type Colours } from "./print/colours.ts";
 
 /** Where a command reads and writes. Tests pass their own. */
 export interface Io {
@@ -10,13 +11,12 @@ export interface Io {
   out(text: string): void;
   /** Progress and errors: stderr, so that results can be piped. */
   note(text: string): void;
-  /** True when stdout is a terminal that wants colour. */
-  colour: boolean;
+  /** They paint only when stdout is a terminal that wants colour. */
+  colours: Colours;
   /** True when a person can be asked. */
   interactive: boolean;
   /** True when stdout is a terminal. */
   terminal: boolean;
-  columns: number;
   /**
    * Has this process, and what it starts from now on, let everybody else on the machine go first: above all the nodes, which
    * serve clients.
@@ -30,10 +30,9 @@ export function processIo(): Io {
   return {
     out: (text) => void process.stdout.write(text.endsWith("\n") ? text : `${text}\n`),
     note: (text) => void process.stderr.write(text.endsWith("\n") ? text : `${text}\n`),
-    colour: isTerminal(process.stdout) && picocolors.isColorSupported,
+    colours: coloursFor(isTerminal(process.stdout) && picocolors.isColorSupported),
     interactive: isTerminal(process.stdin) && isTerminal(process.stderr),
     terminal: isTerminal(process.stdout),
-    columns: process.stdout.columns || 100,
     lowerPriority,
     becomeUser,
   };
@@ -74,7 +73,7 @@ function isTerminal(stream: { isTTY?: boolean }): boolean {
   return stream.isTTY ?? false;
 }
 
-/** Asks before something is destroyed. Without a person to ask only `--yes` goes on. `name` is the cluster's. */
+/** Asks before something is destroyed, and answers a no. Without a person to ask only `--yes` goes on. `name` is the cluster's. */
 export async function agreed(
   io: Io,
   yes: boolean,
@@ -90,12 +89,24 @@ export async function agreed(
         : "add --yes (with make: YES=1) if this is what you want; nothing was touched",
     });
   const { askWord, askYes } = await import("./prompts.ts");
-  if (answer === "yes") return askYes(text);
-  return (await askWord(`${text} Type the cluster's name, ${name}, to go on:`)) === name;
+  const forName = `${text} Type the cluster's name, ${name}, to go on:`;
+  const isAgreed = answer === "yes" ? await askYes(text) : (await askWord(forName)) === name;
+  if (!isAgreed) io.note("nothing was touched");
+  return isAgreed;
 }
 
 export function json(io: Io, value: unknown): void {
   io.out(JSON.stringify(value, null, 2));
+}
+
+/** Writes a file that an option names, and says so. */
+export function writeNamed(io: Io, file: string, text: string): void {
+  try {
+    writeFileSync(file, text);
+  } catch (cause) {
+    throw new VedetteError(`writing ${file}`, { cause, next: "name a file in a directory that exists" });
+  }
+  io.note(`wrote ${file}`);
 }
 
 /** Has a command line be this process: with its arguments, its terminal and its exit code. */

@@ -28,11 +28,9 @@ function stub(usage: string, run: (invocation: Invocation) => Promise<number> = 
   const calls: Invocation[] = [];
   const spec = COMMANDS.find((each) => each.usage === usage);
   if (spec === undefined) throw new Error(`no command ${usage}`);
-  vi.spyOn(spec, "load").mockResolvedValue({
-    run: async (invocation) => {
-      calls.push(invocation);
-      return run(invocation);
-    },
+  vi.spyOn(spec, "load").mockResolvedValue(async (invocation) => {
+    calls.push(invocation);
+    return run(invocation);
   });
   return calls;
 }

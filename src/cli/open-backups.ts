@@ -7,11 +7,7 @@ import { open } from "./open.ts";
 import type { Options } from "./options.ts";
 
 /** What a command about backups needs: the cluster that they are of, and where they are. */
-interface Opened extends Shelf {
-  ctx: Context;
-}
-
-export async function openBackups(io: Io, options: Options): Promise<Opened> {
+export async function openBackups(io: Io, options: Options): Promise<Shelf & { ctx: Context }> {
   const ctx = open(io, options);
   const store = await openStore(ctx.topology, options.to ?? null, process.cwd());
   return { ctx, store, owner: await ownerOf(ctx) };

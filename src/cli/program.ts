@@ -69,7 +69,7 @@ function addCommand(program: Command, spec: CommandSpec, io: Io, rest: string[],
   const command = place(program, spec).exitOverride().helpOption("-h, --help", "show help");
   for (const [flags, description] of spec.options ?? []) command.option(flags, description);
   command.action(async () => {
-    const { run } = await spec.load();
+    const run = await spec.load();
     const args = command.processedArgs.flat().filter(isText);
     await perform(run, { io, args, options: command.optsWithGlobals<Options>(), rest });
   });

@@ -1,24 +1,21 @@
-import { DRY_RUN, JSON_OPTION, type CommandSpec } from "./command.ts";
+import { DRY_RUN, JSON_OPTION, inGroup } from "./command.ts";
 
 /** Commands about who may come in. */
-export const SECURITY: readonly CommandSpec[] = [
+export const SECURITY = inGroup("Security", [
   {
     usage: "certs show",
-    group: "Security",
     summary: "show the certificates, and until when they are valid",
     options: [JSON_OPTION],
-    load: () => import("./commands/certs.ts"),
+    load: async () => (await import("./commands/certs.ts")).run,
   },
   {
     usage: "certs renew",
-    group: "Security",
     summary: "make new certificates and bring them into force while the cluster runs",
     options: [DRY_RUN, JSON_OPTION],
-    load: () => import("./commands/certs-renew.ts"),
+    load: async () => (await import("./commands/certs-renew.ts")).run,
   },
   {
     usage: "rotate password",
-    group: "Security",
     summary: "give Vedette's own users new passwords; an application's needs `rotate finish`",
     options: [
       ["--user <names>", "whose, separated by commas"],
@@ -26,30 +23,27 @@ export const SECURITY: readonly CommandSpec[] = [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: () => import("./commands/rotate-password.ts"),
+    load: async () => (await import("./commands/rotate-password.ts")).run,
   },
   {
     usage: "rotate finish",
-    group: "Security",
     summary: "take old passwords away once nobody uses them, or go on with a rotation that was cut short",
     options: [["--force", "although somebody may still use them"], JSON_OPTION],
-    load: () => import("./commands/rotate-finish.ts"),
+    load: async () => (await import("./commands/rotate-finish.ts")).run,
   },
   {
     usage: "rotate certs",
-    group: "Security",
     summary: "as `certs renew`",
     options: [DRY_RUN, JSON_OPTION],
-    load: () => import("./commands/certs-renew.ts"),
+    load: async () => (await import("./commands/certs-renew.ts")).run,
   },
   {
     usage: "acl",
-    group: "Security",
     summary: "show who may do what at nodes and Sentinels",
     options: [
       ["--allow-scripts", "give the application its scripts back, which it lost since some did not end"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/acl.ts"),
+    load: async () => (await import("./commands/acl.ts")).run,
   },
-];
+]);

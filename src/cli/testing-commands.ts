@@ -1,24 +1,21 @@
-import { JSON_OPTION, type CommandSpec } from "./command.ts";
+import { JSON_OPTION, inGroup } from "./command.ts";
 
 /** Commands that prove what the cluster promises. */
-export const TESTING: readonly CommandSpec[] = [
+export const TESTING = inGroup("Testing", [
   {
     usage: "test-replication",
-    group: "Testing",
     summary: "write on the master, read on every replica, say how long each took",
     options: [JSON_OPTION],
-    load: () => import("./commands/test-replication.ts"),
+    load: async () => (await import("./commands/test-replication.ts")).run,
   },
   {
     usage: "test-failover",
-    group: "Testing",
     summary: "make the master fail and watch the Sentinels move it",
     options: [["--fault <fault>", "kill, stop or hang (default kill)"], JSON_OPTION],
-    load: () => import("./commands/test-failover.ts"),
+    load: async () => (await import("./commands/test-failover.ts")).run,
   },
   {
     usage: "drill [scenario]",
-    group: "Testing",
     summary: "practise a failure under load, or all of them, and judge what it cost",
     options: [
       ["--list", "what can be practised"],
@@ -28,11 +25,10 @@ export const TESTING: readonly CommandSpec[] = [
       ["--report <file>", "write a report to be looked at: one HTML file"],
       ["--json <file>", "write all figures as JSON, - for standard output (see docs/json-output.md)"],
     ],
-    load: () => import("./commands/drill.ts"),
+    load: async () => (await import("./commands/drill.ts")).run,
   },
   {
     usage: "benchmark",
-    group: "Testing",
     summary: "redis-benchmark on the master, with its own keys, cleaned up afterwards",
     options: [
       ["--replicas", "measure reads on the replicas too"],
@@ -43,6 +39,6 @@ export const TESTING: readonly CommandSpec[] = [
       ["-t, --tests <names>", "set,get,incr,lpush,rpush,hset,sadd,ping (default set,get)"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/benchmark.ts"),
+    load: async () => (await import("./commands/benchmark.ts")).run,
   },
-];
+]);

@@ -1,39 +1,35 @@
-import { JSON_OPTION, type CommandSpec } from "./command.ts";
+import { JSON_OPTION, inGroup } from "./command.ts";
 
 /** The commands that look and change nothing. */
-export const WATCHING: readonly CommandSpec[] = [
+export const WATCHING = inGroup("Watching", [
   {
     usage: "status",
-    group: "Watching",
     summary: "the whole cluster on one screen, and what to do about it",
     daily: true,
     options: [["-w, --watch [seconds]", "again every second, or as often as given"], JSON_OPTION],
-    load: () => import("./commands/status.ts"),
+    load: async () => (await import("./commands/status.ts")).run,
   },
   {
     usage: "console",
-    group: "Watching",
     summary: "the same as a page for the browser, live, and for a screen on the wall",
     options: [
       ["--port <port>", "serve one more at this port, until Ctrl-C (0: any)"],
       ["--new-password", "make a new one: who was logged in has to do it again"],
     ],
-    load: () => import("./commands/console.ts"),
+    load: async () => (await import("./commands/console.ts")).run,
   },
   {
     usage: "health",
-    group: "Watching",
     summary: "one line a check; exit code 0 or 1, for scripts",
     options: [
       ["--serving", "only what counts for clients: writes, a majority, a replica in sync"],
       ["--wait <duration>", "wait so long for it to become well, such as 60s"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/health.ts"),
+    load: async () => (await import("./commands/health.ts")).run,
   },
   {
     usage: "doctor",
-    group: "Watching",
     summary: "find out what is wrong, why, and how to fix it",
     daily: true,
     options: [
@@ -41,67 +37,59 @@ export const WATCHING: readonly CommandSpec[] = [
       ["--production", "walk the checklist for production instead"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/doctor.ts"),
+    load: async () => (await import("./commands/doctor.ts")).run,
   },
   {
     usage: "dismiss <code>",
-    group: "Watching",
     summary: "have a note of status or doctor told no more, since it is meant so",
     options: [
       ["--reason <text>", "why, for whoever comes after you"],
       ["--undo", "have it told again"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/dismiss.ts"),
+    load: async () => (await import("./commands/dismiss.ts")).run,
   },
   {
     usage: "sentinel-status",
-    group: "Watching",
     summary: "what every Sentinel thinks",
     options: [JSON_OPTION],
-    load: () => import("./commands/sentinel-status.ts"),
+    load: async () => (await import("./commands/sentinel-status.ts")).run,
   },
   {
     usage: "addresses",
-    group: "Watching",
     summary: "the addresses that Sentinels tell clients, each tried from here",
     options: [JSON_OPTION],
-    load: () => import("./commands/addresses.ts"),
+    load: async () => (await import("./commands/addresses.ts")).run,
   },
   {
     usage: "info [node]",
-    group: "Watching",
     summary: "INFO of all nodes, or of one",
     options: [["--section <name>", "one section: replication, memory, persistence, …"], JSON_OPTION],
-    load: () => import("./commands/info.ts"),
+    load: async () => (await import("./commands/info.ts")).run,
   },
   {
     usage: "ps",
-    group: "Watching",
     summary: "the processes: pid, uptime, memory, what is meant to be up",
     options: [JSON_OPTION],
-    load: () => import("./commands/ps.ts"),
+    load: async () => (await import("./commands/ps.ts")).run,
   },
   {
     usage: "metrics",
-    group: "Watching",
     summary: "key figures: throughput, hit rate, memory, lag, clients",
     options: [
       ["--prefixes", "what takes the memory, by the beginnings of keys' names in a sample"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/metrics.ts"),
+    load: async () => (await import("./commands/metrics.ts")).run,
   },
   {
     usage: "alerts",
-    group: "Watching",
     summary: "what fires now, what it means and what to do",
     options: [["--test", "send one alert to everybody who gets them, and tell whom it reached"], JSON_OPTION],
-    load: () => import("./commands/alerts.ts"),
+    load: async () => (await import("./commands/alerts.ts")).run,
   },
   {
     usage: "logs [nodes...]",
-    group: "Watching",
     summary: "the logs of all nodes, or of some, merged by time",
     daily: true,
     options: [
@@ -109,11 +97,10 @@ export const WATCHING: readonly CommandSpec[] = [
       ["-n, --lines <count>", "how many lines to begin with, or `all` (default 50)"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/logs.ts"),
+    load: async () => (await import("./commands/logs.ts")).run,
   },
   {
     usage: "history",
-    group: "Watching",
     summary: "what happened: failovers, restarts, operations, with their times and causes",
     options: [
       ["--failovers", "failovers and switchovers only, each with its timeline and why that replica"],
@@ -121,25 +108,22 @@ export const WATCHING: readonly CommandSpec[] = [
       ["-n, --lines <count>", "how many, or all (default 50)"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/history.ts"),
+    load: async () => (await import("./commands/history.ts")).run,
   },
   {
     usage: "report [month]",
-    group: "Watching",
     summary: "a month in figures, or as a page to send: availability, failovers, drills, backups",
     options: [["-o, --output <file>", "write it as a page for browsers and printers"], JSON_OPTION],
-    load: () => import("./commands/report.ts"),
+    load: async () => (await import("./commands/report.ts")).run,
   },
   {
     usage: "clusters",
-    group: "Watching",
     summary: "all clusters that run on this machine, a line each",
     options: [JSON_OPTION],
-    load: () => import("./commands/clusters.ts"),
+    load: async () => (await import("./commands/clusters.ts")).run,
   },
   {
     usage: "events",
-    group: "Watching",
     summary: "what each Sentinel says, and what happens to nodes, in the order of time",
     options: [
       ["-F, --follow", "go on as it happens"],
@@ -147,24 +131,22 @@ export const WATCHING: readonly CommandSpec[] = [
       ["-n, --lines <count>", "how many to begin with, or all (default 50)"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/events.ts"),
+    load: async () => (await import("./commands/events.ts")).run,
   },
   {
     usage: "support-bundle",
-    group: "Watching",
     summary: "one archive, without secrets and data, for somebody else to find the fault with",
     options: [
       ["-o, --output <file>", "where to (default vedette-support-CLUSTER-TIME.tar.gz)"],
       ["--since <duration>", "logs and history of the last 90m, 12h, 2d (default: the end of each log)"],
       JSON_OPTION,
     ],
-    load: () => import("./commands/support-bundle.ts"),
+    load: async () => (await import("./commands/support-bundle.ts")).run,
   },
   {
     usage: "monitor [node]",
-    group: "Watching",
     summary: "slow commands and latency events as they happen",
     options: [["--raw", "every command (MONITOR): it costs the server half of its speed"], JSON_OPTION],
-    load: () => import("./commands/monitor.ts"),
+    load: async () => (await import("./commands/monitor.ts")).run,
   },
-];
+]);

@@ -6,6 +6,7 @@ import { text as readAll } from "node:stream/consumers";
 import { until } from "../../src/clock.ts";
 import type { Io } from "../../src/cli/io.ts";
 import { main } from "../../src/cli/main.ts";
+import { PLAIN } from "../../src/cli/print/colours.ts";
 
 export interface CliResult {
   code: number | null;
@@ -136,10 +137,9 @@ export function silentIo(): Io {
   return {
     out: () => {},
     note: () => {},
-    colour: false,
+    colours: PLAIN,
     interactive: false,
     terminal: false,
-    columns: 100,
     lowerPriority: () => {},
     becomeUser: () => "",
   };

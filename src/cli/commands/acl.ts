@@ -24,6 +24,6 @@ export async function run(invocation: Invocation): Promise<number> {
     });
   const users = await userReports(ctx);
   if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, users });
-  else io.out(printUsers(users, io.colour));
+  else io.out(printUsers(users, io.colours));
   return 0;
 }

@@ -11,7 +11,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const book = await askAddresses(ctx);
   if (options.json)
     json(io, { schema: 1, cluster: ctx.topology.name, ...book, natMap: natMapFor(ctx.topology, book) });
-  else io.out(printAddresses(ctx.topology, book, io.colour));
+  else io.out(printAddresses(ctx.topology, book, io.colours));
   const reached = book.addresses.every(({ answeredMs, instead }) => answeredMs !== null || instead !== null);
   return reached && book.sentinels.every(({ error }) => error === null) && book.addresses.length > 0 ? 0 : 1;
 }

@@ -7,6 +7,7 @@ import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
 import { printSteps } from "../print/steps.ts";
+import type { Colours } from "../print/colours.ts";
 
 type Way = AdoptRequest["do"];
 
@@ -31,12 +32,12 @@ export async function run(invocation: Invocation): Promise<number> {
   });
 }
 
-function printPlan({ server, keys, bytes, steps }: AdoptPlan, colour: boolean): string {
+function printPlan({ server, keys, bytes, steps }: AdoptPlan, colours: Colours): string {
   const holds =
     keys === null
       ? ""
       : `${server} holds ${keysOf(keys)}${bytes === null ? "" : ` in ${prettyBytes(bytes)}`}\n`;
-  return holds + printSteps(`adopt ${server}`, steps, colour);
+  return holds + printSteps(`adopt ${server}`, steps, colours);
 }
 
 function tell({ server, master, keys, seconds }: Adopted, way: Way): string {

@@ -15,13 +15,13 @@ export async function run({ io, options }: Invocation): Promise<number> {
     const signal = interruptible(io, `sending a test alert of ${name}`);
     const deliveries = await testAlert(ctx, () => alertmanagerPassword(stateDir), signal);
     if (options.json) json(io, deliveriesJson(name, deliveries));
-    else io.out(printDeliveries(deliveries, io.colour));
+    else io.out(printDeliveries(deliveries, io.colours));
     return deliveries.every(({ state }) => state === "delivered") ? 0 : 1;
   }
   const alerts = await clusterAlerts(ctx);
   const now = Date.now();
   if (options.json) json(io, alertsJson(ctx.topology.name, alerts, now));
-  else io.out(printAlerts(alerts, now, io.colour));
+  else io.out(printAlerts(alerts, now, io.colours));
   const grave = alerts.some(({ state, labels }) => state === "firing" && labels["severity"] !== "info");
   return grave ? 1 : 0;
 }

@@ -9,7 +9,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const { ctx, store, owner } = await openBackups(io, options);
   const request = { store, owner, ids: args, force: options.force === true };
   return carryOut(invocation, ctx, deleteVerb, request, {
-    plan: ({ going }, colour) => printBackups(going, store.place, ctx.clock.now(), colour),
+    plan: ({ going }, colours) => printBackups(going, store.place, ctx.clock.now(), colours),
     result: ({ deleted }) => `deleted ${deleted.map(({ id }) => id).join(", ") || "nothing"}`,
     afterwards: assertDeleted,
   });

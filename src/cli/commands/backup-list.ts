@@ -24,7 +24,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   else {
     const now = ctx.clock.now();
     io.out(
-      printBackups(backups, store.place, now, io.colour, [...unread, ...more.unread]) +
+      printBackups(backups, store.place, now, io.colours, [...unread, ...more.unread]) +
         printArchive(chains) +
         printOthers(left, now),
     );

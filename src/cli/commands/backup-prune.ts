@@ -13,7 +13,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const { ctx, store, owner } = await openBackups(io, options);
   const { backups, unread } = await catalogOf(store, owner);
   const judged = judgeRetention(backups, ctx.topology.backup.keep, owner);
-  if (options.json !== true) io.out(printRetention(judged, store.place, ctx.clock.now(), io.colour, unread));
+  if (options.json !== true) io.out(printRetention(judged, store.place, ctx.clock.now(), io.colours, unread));
   const request = { store, judged };
   if (options.apply === true)
     return carryOut(invocation, ctx, pruneVerb, request, {

@@ -8,6 +8,6 @@ export async function run({ io, args: [id = ""], options }: Invocation): Promise
   const { ctx, store, owner } = await openBackups(io, options);
   const manifest = await findBackup(store, owner, id, `showing ${id}`);
   if (options.json) json(io, manifest);
-  else io.out(printManifest(manifest, store.place, ctx.clock.now(), io.colour));
+  else io.out(printManifest(manifest, store.place, ctx.clock.now(), io.colours));
   return 0;
 }

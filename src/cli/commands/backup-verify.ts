@@ -27,6 +27,6 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   const done = await verifyBackups(ctx, request, interruptible(io, "verifying backups"));
   const unread = found?.unread ?? [];
   if (options.json) json(io, { ...backupsJson(done, store.place), unreadable: unread });
-  else io.out(printBackups(done, store.place, ctx.clock.now(), io.colour, unread));
+  else io.out(printBackups(done, store.place, ctx.clock.now(), io.colours, unread));
   return done.every(isGood) && unread.length === 0 ? 0 : 1;
 }

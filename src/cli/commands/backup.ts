@@ -50,7 +50,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
     line.end();
     if (isBySteward() && isGood(manifest)) await noteMade(ctx);
     if (options.json) json(io, manifest);
-    else io.out(printBackup(manifest, shortPath(store.place, process.cwd()), io.colour));
+    else io.out(printBackup(manifest, shortPath(store.place, process.cwd()), io.colours));
     return isBad(manifest) ? 1 : 0;
   } finally {
     line.end();

@@ -11,6 +11,6 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const ctx = open(io, options);
   const result = await benchmark(ctx, settings, interruptible(io, `benchmarking ${ctx.topology.name}`));
   if (options.json) json(io, { schema: 1, ...result });
-  else io.out(printBenchmark(result, io.colour));
+  else io.out(printBenchmark(result, io.colours));
   return 0;
 }

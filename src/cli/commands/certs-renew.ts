@@ -10,7 +10,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = options.dryRun ? open(io, options) : await openToStart(io, options);
   return carryOut(invocation, ctx, renewVerb, null, {
-    plan: ({ steps }, colour) => printSteps("certs renew", steps, colour),
+    plan: ({ steps }, colours) => printSteps("certs renew", steps, colours),
     result: () => `every node shows ${shownNow(ctx.topology)}. See until when: vedette certs show`,
   });
 }

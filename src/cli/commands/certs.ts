@@ -18,7 +18,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
     shownUntil: shownUntil === null ? null : iso(shownUntil),
   }));
   if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, certificates });
-  else io.out(printCertificates(ctx.topology, all, now, io.colour));
+  else io.out(printCertificates(ctx.topology, all, now, io.colours));
   return all.every(
     ({ until, shownUntil }) => Math.min(until, shownUntil ?? until) - now > CERTIFICATE_NOTICE_MS,
   )

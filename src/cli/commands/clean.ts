@@ -12,7 +12,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const kept = existsSync(backupDir) ? `Backups in ${backupDir} are kept.\n` : "";
   const request = { wasStarted: ctx.runtime.wasStarted() };
   return carryOut(invocation, ctx, cleanVerb, request, {
-    plan: ({ steps }, colour) => (steps.length === 0 ? "" : printSteps("clean", steps, colour) + kept),
+    plan: ({ steps }, colours) => (steps.length === 0 ? "" : printSteps("clean", steps, colours) + kept),
     result: ({ deleted }) =>
       deleted.length === 0
         ? `${name} has no state and no data here: nothing to delete`

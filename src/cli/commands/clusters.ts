@@ -1,25 +1,24 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import * as z from "zod";
 import { writesWords } from "../../operations/inspect/writes.ts";
 import { clustersHere, topologyOf, type OtherCluster } from "../../runtimes/state/other-clusters.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
-import { coloursFor } from "../print/colours.ts";
 import { table } from "../print/table.ts";
 import { runtimeNamed } from "../open-runtime.ts";
 import { askVedette } from "../steward-child.ts";
+
+import * as z from "zod";
 
 export async function run({ io, options }: Invocation): Promise<number> {
   const clusters = await Promise.all(clustersHere().map(stateOf));
   if (options.json) json(io, { schema: 1, clusters });
   else if (clusters.length === 0) io.out("no cluster runs here: vedette up starts one");
   else {
-    const colours = coloursFor(io.colour);
-    const columns = [{ title: "CLUSTER" }, { title: "STATE" }, { title: "DIRECTORY" }];
+    const columns = ["CLUSTER", "STATE", "DIRECTORY"];
     const rows = clusters.map(({ cluster, ok, state, directory }) => [
       cluster,
-      ok === false ? colours.red(state) : state,
+      ok === false ? io.colours.red(state) : state,
       directory,
     ]);
     io.out(table(columns, rows).join("\n"));

@@ -8,16 +8,8 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const resolved = openTopology(options);
   const { topology } = resolved;
   const rows = explainTopology(resolved);
-  if (options.json) {
-    json(io, { schema: 1, cluster: topology.name, file: topology.file, config: rows });
-    return 0;
-  }
-  const columns = [{ title: "KEY" }, { title: "VALUE" }, { title: "FROM" }];
-  io.out(
-    table(
-      columns,
-      rows.map(({ key, value, origin }) => [key, value, origin]),
-    ).join("\n"),
-  );
+  const cells = rows.map(({ key, value, origin }) => [key, value, origin]);
+  if (options.json) json(io, { schema: 1, cluster: topology.name, file: topology.file, config: rows });
+  else io.out(table(["KEY", "VALUE", "FROM"], cells).join("\n"));
   return 0;
 }

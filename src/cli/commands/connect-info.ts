@@ -15,7 +15,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   }
   // Beside the code, which goes into a file.
   for (const note of clientNotes(info)) io.note(note);
-  io.out(wanted === null ? printConnectInfo(info, io.colour) : wanted.render(info.cluster));
+  io.out(wanted === null ? printConnectInfo(info, io.colours) : wanted.render(info.cluster));
   return 0;
 }
 

@@ -1,7 +1,7 @@
 import { productionChecklist } from "../../cluster/doctor/production.ts";
 import { UsageError } from "../../errors.ts";
 import type { Context } from "../../operations/context.ts";
-import { diagnosesJson, examined, isWell, mendVerb, type Examined } from "../../operations/doctor.ts";
+import { diagnosesJson, examined, isWell, mendVerb } from "../../operations/doctor.ts";
 import { examine } from "../../operations/examine/examine.ts";
 import { lastTried } from "../../operations/history/last-tried.ts";
 import { carryOut } from "../carry-out.ts";
@@ -22,31 +22,23 @@ export async function run(invocation: Invocation): Promise<number> {
   if (options.production === true) return production(ctx, io, options.json === true);
   if (options.fix === true)
     return carryOut(invocation, ctx, mendVerb, null, {
-      plan: ({ remedies, ...found }, colour) =>
-        remedies.length === 0 ? "" : print(found, colour) + printRemedies(remedies, colour),
-      result: print,
+      plan: ({ remedies, ...found }, colours) =>
+        remedies.length === 0 ? "" : printDiagnoses(found, colours) + printRemedies(remedies, colours),
+      result: printDiagnoses,
       failed: ({ diagnoses }) => !isWell(diagnoses),
     });
   const found = await examined(ctx);
   if (options.json === true) json(io, diagnosesJson(found));
-  else io.out(print(found, io.colour));
+  else io.out(printDiagnoses(found, io.colours));
   return isWell(found.diagnoses) ? 0 : 1;
-}
-
-function print({ cluster, diagnoses, dismissed }: Examined, colour: boolean): string {
-  return printDiagnoses(cluster, diagnoses, dismissed, colour);
 }
 
 async function production(ctx: Context, io: Io, asJson: boolean): Promise<number> {
   const { snapshot, examination } = await examine(ctx);
   const { topology } = ctx;
-  const items = productionChecklist({
-    topology,
-    snapshot,
-    examination,
-    tried: await lastTried(ctx.runtime.store),
-  });
+  const tried = await lastTried(ctx.runtime.store);
+  const items = productionChecklist({ topology, snapshot, examination, tried });
   if (asJson) json(io, checklistJson(topology.name, items));
-  else io.out(printChecklist(topology.name, items, io.colour));
+  else io.out(printChecklist(topology.name, items, io.colours));
   return isReady(items) ? 0 : 1;
 }

@@ -9,7 +9,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = openAnyway(io, options);
   const request = { force: options.force === true };
   return carryOut(invocation, ctx, downVerb, request, {
-    plan: ({ steps }, colour) => printSteps("down", steps, colour),
+    plan: ({ steps }, colours) => printSteps("down", steps, colours),
     result: ({ seconds, kept }) =>
       `${ctx.topology.name} is down after ${seconds.toFixed(1)} s; ${kept}. Start it again: vedette up`,
   });

@@ -1,5 +1,4 @@
-import { writeFileSync } from "node:fs";
-import { UsageError, VedetteError } from "../../errors.ts";
+import { UsageError } from "../../errors.ts";
 import type { Context } from "../../operations/context.ts";
 import type { Through } from "../../operations/drill/record.ts";
 import type { Scenario } from "../../operations/drill/scenario.ts";
@@ -16,7 +15,7 @@ import type { Topology } from "../../topology/model.ts";
 import { carryOut, type Screens } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { interruptible } from "../interrupt.ts";
-import { json, type Io } from "../io.ts";
+import { json, writeNamed, type Io } from "../io.ts";
 import { open } from "../open.ts";
 import type { Options } from "../options.ts";
 import { drillEventText, printDrillEvent } from "../print/drill-events.ts";
@@ -83,34 +82,26 @@ async function practise(
 function screen(io: Io, names: EventNames, runs: number, { json: target }: Options): SuiteEvents {
   const result = (text: string) => (target === "-" ? io.note(text) : io.out(text));
   return {
-    begins: (scenario, run) => io.note(printDrillTitle(scenario, run, runs, io.colour)),
+    begins: (scenario, run) => io.note(printDrillTitle(scenario, run, runs, io.colours)),
     skips: ({ id }, why) => io.note(`\ndrill ${id}: skipped: ${why}`),
-    event: (event) => io.note(printDrillEvent(names, event, io.colour)),
-    ends: (_, run) => result(printDrillRun(run, io.colour)),
+    event: (event) => io.note(printDrillEvent(names, event, io.colours)),
+    ends: (_, run) => result(printDrillRun(run, io.colours)),
     fails: ({ id }, why) => io.note(`drill ${id}: ${why}`),
   };
 }
 
 /** Writes the files that were asked for. */
 async function save(io: Io, suite: DrillSuite, names: EventNames, { json: target, report }: Options) {
-  const write = (file: string, text: string) => {
-    try {
-      writeFileSync(file, text);
-    } catch (cause) {
-      throw new VedetteError(`writing ${file}`, { cause, next: "name a file in a directory that exists" });
-    }
-    io.note(`wrote ${file}`);
-  };
   if (typeof target === "string" && target !== "-")
-    write(target, `${JSON.stringify(drillSuiteJson(suite), null, 2)}\n`);
+    writeNamed(io, target, `${JSON.stringify(drillSuiteJson(suite), null, 2)}\n`);
   if (report === undefined) return;
   const { drillReport } = await import("../../console/drill/report.ts");
-  write(report, await drillReport(suite, (event) => drillEventText(names, event), VERSION));
+  writeNamed(io, report, await drillReport(suite, (event) => drillEventText(names, event), VERSION));
 }
 
 function list(io: Io, { json: target }: Options): number {
   const scenarios = SCENARIOS.map(({ id, title, shows, alert }) => ({ id, title, shows, alert }));
-  if (target === undefined) io.out(printScenarios(SCENARIOS, io.colour));
+  if (target === undefined) io.out(printScenarios(SCENARIOS, io.colours));
   else json(io, { schema: 1, scenarios });
   return 0;
 }

@@ -16,7 +16,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const signal = follow ? untilInterrupted() : null;
   const stream = new EventStream(ctx);
   const names = { topology: ctx.topology, voters: await votersOf(ctx) };
-  const print = options.json ? eventJson : eventPrinter(names, io.colour);
+  const print = options.json ? eventJson : eventPrinter(names, io.colours);
   const worth = options.json ? () => true : isWorthReading();
   const show = (event: ClusterEvent) => io.out(print(event));
   const past = await stream.last(count, (event) => worth(event) && event.time >= since);

@@ -9,11 +9,11 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = open(io, options);
   const { name } = ctx.topology;
   return carryOut(invocation, ctx, flushVerb, null, {
-    plan: (sight, colour) => printFlushSight(name, sight, colour),
-    result: (flush, colour) =>
+    plan: (sight, colours) => printFlushSight(name, sight, colours),
+    result: (flush, colours) =>
       Object.keys(flush.deleted).length === 0
         ? `${name} holds no keys: nothing to delete`
-        : printFlush(flush, colour),
+        : printFlush(flush, colours),
     failed: ({ replicas }) => !replicas.every(({ empty }) => empty),
   });
 }

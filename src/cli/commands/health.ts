@@ -1,6 +1,6 @@
 import { findings } from "../../cluster/findings.ts";
 import { isHealthy } from "../../cluster/finding.ts";
-import { healthChecks, type HealthCheck } from "../../cluster/health.ts";
+import { healthChecks } from "../../cluster/health.ts";
 import { until } from "../../clock.ts";
 import type { Context } from "../../operations/context.ts";
 import { look } from "../../operations/look.ts";
@@ -16,31 +16,25 @@ const EVERY_MS = 500;
 export async function run({ io, options }: Invocation): Promise<number> {
   const waitMs = waitMsOf(options) ?? 0;
   const again = openAtEachLook(io, options);
-  const check = async () => (options.serving === true ? serving : whole)(await again());
+  const check = async () => healthOf(await again(), options.serving === true);
   let found = await check();
   const well = async () => found.healthy || (found = await check()).healthy;
   if (waitMs > 0) await until(well, { deadlineMs: waitMs, everyMs: EVERY_MS });
   const { cluster, healthy, checks } = found;
   if (options.json) json(io, { schema: 1, cluster, healthy, checks });
-  else io.out(printHealth(checks, io.colour));
+  else io.out(printHealth(checks, io.colours));
   return healthy ? 0 : 1;
 }
 
-interface Health {
-  cluster: string;
-  healthy: boolean;
-  checks: HealthCheck[];
-}
-
-async function whole(ctx: Context): Promise<Health> {
+/** @param serving only what counts for clients */
+async function healthOf(ctx: Context, serving: boolean) {
+  const { topology } = ctx;
   const snapshot = await look(ctx);
-  const found = findings(ctx.topology, snapshot);
-  const checks = healthChecks(ctx.topology, snapshot, found);
-  return { cluster: ctx.topology.name, healthy: isHealthy(found), checks };
-}
-
-async function serving(ctx: Context): Promise<Health> {
-  const snapshot = await look(ctx);
-  const checks = servingChecks(snapshot, await askWrites(ctx, snapshot));
-  return { cluster: ctx.topology.name, healthy: checks.every(({ ok }) => ok), checks };
+  if (serving) {
+    const checks = servingChecks(snapshot, await askWrites(ctx, snapshot));
+    return { cluster: topology.name, healthy: checks.every(({ ok }) => ok), checks };
+  }
+  const found = findings(topology, snapshot);
+  const checks = healthChecks(topology, snapshot, found);
+  return { cluster: topology.name, healthy: isHealthy(found), checks };
 }

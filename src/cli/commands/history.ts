@@ -25,8 +25,8 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const others = options.failovers ? [] : told.filter((event) => !isMove(event));
   const shown = happenings(failovers, others, span.since).slice(-span.count);
   if (options.json) io.out(historyJson(ctx.topology.name, shown));
-  else if (options.failovers) io.out(printFailovers(failoversOf(shown), io.colour));
-  else io.out(printHistory(shown, io.colour));
+  else if (options.failovers) io.out(printFailovers(failoversOf(shown), io.colours));
+  else io.out(printHistory(shown, io.colours));
   return 0;
 }
 

@@ -16,7 +16,7 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   const infos = await nodeInfos(ctx, nodes, options.section ?? null);
   refuseUnknownSection(infos, options.section ?? null);
   if (options.json) json(io, infoJson(ctx.topology.name, infos));
-  else io.out(printInfos(infos, io.colour));
+  else io.out(printInfos(infos, io.colours));
   return infos.some(({ info }) => info !== null) ? 0 : 1;
 }
 

@@ -13,7 +13,7 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   const ctx = openAnyway(io, options);
   const names = chooseLogs(ctx.topology, args);
   const readers = openLogs(ctx, names);
-  const print = options.json ? logJson : logPrinter(names, io.colour);
+  const print = options.json ? logJson : logPrinter(names, io.colours);
   const show = (lines: readonly LogLine[]) => {
     if (lines.length > 0) io.out(lines.map((line) => print(line)).join("\n"));
   };

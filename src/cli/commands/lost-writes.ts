@@ -45,7 +45,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const shown = await Promise.all(entries.map(async (entry) => read(ctx, entry, places, limit)));
   const values = options.values === true;
   if (options.json) json(io, lostWritesJson(ctx.topology.name, shown, values));
-  else io.out(printLostWrites(shown, values, io.colour));
+  else io.out(printLostWrites(shown, values, io.colours));
   return isWhole ? 0 : 1;
 }
 

@@ -10,11 +10,11 @@ export async function run({ io, options }: Invocation): Promise<number> {
   if (options.prefixes === true) {
     const found = await keyPrefixes(ctx);
     if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, ...found });
-    else io.out(printPrefixes(found, io.colour));
+    else io.out(printPrefixes(found, io.colours));
     return 0;
   }
   const figures = await keyFigures(ctx);
   if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, ...figures });
-  else io.out(printKeyFigures(figures, io.colour));
+  else io.out(printKeyFigures(figures, io.colours));
   return figures.nodes.some(({ role }) => role !== null) ? 0 : 1;
 }

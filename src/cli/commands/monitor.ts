@@ -15,11 +15,8 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   const ctx = openAnyway(io, options);
   await noteForeign(io, ctx);
   const nodes = chooseNodes(ctx.topology, args[0]);
-  const printer = slowPrinter(
-    nodes.map(({ id }) => id),
-    io.colour,
-  );
-  const print = options.json ? slowJson : printer;
+  const names = nodes.map(({ id }) => id);
+  const print = options.json ? slowJson : slowPrinter(names, io.colours);
   const show = (event: SlowEvent) => io.out(print(event, ctx.clock.now()));
   if (options.raw) return raw(io, ctx, nodes, options.json === true, show);
   const signal = untilInterrupted();

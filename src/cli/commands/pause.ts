@@ -21,8 +21,8 @@ export async function run(invocation: Invocation): Promise<number> {
   };
   const ctx = open(io, options);
   return carryOut(invocation, ctx, pauseVerb, request, {
-    plan: ({ steps }, colour) => printSteps("pause", steps, colour),
-    result: (paused, colour) => printPaused(ctx.topology, paused, colour),
+    plan: ({ steps }, colours) => printSteps("pause", steps, colours),
+    result: (paused, colours) => printPaused(ctx.topology, paused, colours),
   });
 }
 

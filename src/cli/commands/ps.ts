@@ -13,6 +13,6 @@ export async function run({ io, options }: Invocation): Promise<number> {
   ]);
   const rows = processRows(topology, [...processes, ...companions], steward, usageOf);
   if (options.json) json(io, processesJson(topology.name, rows, clock.now()));
-  else io.out(printProcesses(rows, clock.now(), io.colour));
+  else io.out(printProcesses(rows, clock.now(), io.colours));
   return 0;
 }

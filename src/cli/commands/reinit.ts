@@ -10,8 +10,8 @@ export async function run(invocation: Invocation): Promise<number> {
   const [node = ""] = args;
   const request = { node, keep: options.keep !== false };
   return carryOut(invocation, open(io, options), reinitVerb, request, {
-    plan: (plan, colour) =>
-      printReinit(node, plan, colour) + printSteps(`reinit ${node}`, plan.steps, colour),
+    plan: (plan, colours) =>
+      printReinit(node, plan, colours) + printSteps(`reinit ${node}`, plan.steps, colours),
     result: ({ seconds }) => `${node} has a fresh copy of its master's data after ${seconds.toFixed(1)} s`,
   });
 }

@@ -1,11 +1,10 @@
-import { writeFileSync } from "node:fs";
 import { monthReport } from "../../console/month-report.ts";
-import { UsageError, VedetteError } from "../../errors.ts";
+import { UsageError } from "../../errors.ts";
 import { look } from "../../operations/look.ts";
 import { judgeMonth, monthJson, monthOf, monthSpan } from "../../operations/history/month.ts";
 import { readFailovers } from "../../operations/history/read-failovers.ts";
 import type { Invocation } from "../command.ts";
-import { json } from "../io.ts";
+import { json, writeNamed } from "../io.ts";
 import { openAnyway } from "../open.ts";
 import { printMonth } from "../print/month.ts";
 
@@ -18,18 +17,7 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   const [snapshot, history] = [await look(ctx), await ctx.runtime.store.history()];
   const failovers = await readFailovers(ctx, history, span.fromMs);
   const judged = judgeMonth(snapshot, history, failovers, span);
-  if (options.output !== undefined) {
-    const page = await monthReport(judged);
-    try {
-      writeFileSync(options.output, page);
-    } catch (cause) {
-      throw new VedetteError(`writing ${options.output}`, {
-        cause,
-        next: "name a file in a directory that exists",
-      });
-    }
-    io.note(`wrote ${options.output}`);
-  }
+  if (options.output !== undefined) writeNamed(io, options.output, await monthReport(judged));
   if (options.json) json(io, monthJson(judged));
   else if (options.output === undefined) io.out(printMonth(judged));
   return 0;

@@ -9,10 +9,10 @@ export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const request = { all: options.all === true };
   return carryOut(invocation, open(io, options), resetVerb, request, {
-    plan: ({ stale, steps }, colour) =>
-      steps.length === 0 ? "" : printStale(stale, colour) + printSteps("reset", steps, colour),
-    result: ({ reset, left }, colour) =>
-      reset.length > 0 && left.length === 0 ? "no stale entries are left" : printStale(left, colour),
+    plan: ({ stale, steps }, colours) =>
+      steps.length === 0 ? "" : printStale(stale, colours) + printSteps("reset", steps, colours),
+    result: ({ reset, left }, colours) =>
+      reset.length > 0 && left.length === 0 ? "no stale entries are left" : printStale(left, colours),
     failed: ({ reset, left }) => reset.length > 0 && left.length > 0,
   });
 }

@@ -76,7 +76,7 @@ export async function run(invocation: Invocation): Promise<number> {
       restoreVerb,
       { source, ...request },
       {
-        plan: (plan, colour) => printRestorePlan(ctx.topology.name, source, plan, { colour, withSteps }),
+        plan: (plan, colours) => printRestorePlan(ctx.topology.name, source, plan, { colours, withSteps }),
         ...restored,
         signal: asked.signal,
       },

@@ -11,9 +11,9 @@ export async function run(invocation: Invocation): Promise<number> {
   const expired = options.expired === true;
   const request = { expired };
   return carryOut(invocation, ctx, resumeVerb, request, {
-    plan: ({ steps }, colour) => printSteps("resume", steps, colour),
-    result: ({ paused, left }, colour) =>
-      expired && !paused ? "no pause is over" : printResumed(ctx.topology, paused ? left : null, colour),
+    plan: ({ steps }, colours) => printSteps("resume", steps, colours),
+    result: ({ paused, left }, colours) =>
+      expired && !paused ? "no pause is over" : printResumed(ctx.topology, paused ? left : null, colours),
     failed: ({ left }) => left.length > 0,
   });
 }

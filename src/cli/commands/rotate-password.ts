@@ -17,7 +17,7 @@ export async function run(invocation: Invocation): Promise<number> {
     reopen,
   };
   return carryOut(invocation, ctx, rotateVerb, request, {
-    plan: ({ steps }, colour) => printSteps("rotate password", steps, colour),
+    plan: ({ steps }, colours) => printSteps("rotate password", steps, colours),
     result: ({ state }) => howFar(ctx.topology, state),
   });
 }

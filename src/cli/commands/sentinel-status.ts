@@ -10,6 +10,6 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const snapshot = await look(ctx);
   const { master, epoch, quorum, sentinels } = snapshot;
   if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, master, epoch, quorum, sentinels });
-  else io.out(printSentinels(ctx.topology, snapshot, findings(ctx.topology, snapshot), io.colour));
+  else io.out(printSentinels(ctx.topology, snapshot, findings(ctx.topology, snapshot), io.colours));
   return quorum.ok && master !== null ? 0 : 1;
 }

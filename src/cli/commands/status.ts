@@ -32,7 +32,7 @@ async function show(ctx: Context, io: Io, asJson: boolean, before: string): Prom
   const found = findings(ctx.topology, snapshot);
   const writes = await askWrites(ctx, snapshot);
   if (asJson) json(io, { ...statusJson(ctx.topology, snapshot, found), writes: writesJson(writes) });
-  else io.out(before + printStatus(ctx.topology, snapshot, found, writes, io.colour));
+  else io.out(before + printStatus(ctx.topology, snapshot, found, writes, io.colours));
   return isHealthy(found) ? 0 : 1;
 }
 

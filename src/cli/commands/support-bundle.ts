@@ -27,7 +27,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   };
   const bundle = await supportBundle(ctx, request, signal);
   if (options.json) json(io, bundleJson(bundle));
-  else io.out(printBundle(bundle, io.colour));
+  else io.out(printBundle(bundle, io.colours));
   return 0;
 }
 

@@ -9,7 +9,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = open(io, options);
   const request = { to: options.to ?? null, reason: options.reason ?? null };
   return carryOut(invocation, ctx, switchoverVerb, request, {
-    plan: (plan, colour) => printSwitchoverPlan(ctx.topology.name, plan, colour),
+    plan: (plan, colours) => printSwitchoverPlan(ctx.topology.name, plan, colours),
     result: printSwitchover,
     atInterrupt: () => "putting things back, a moment",
   });

@@ -15,11 +15,11 @@ export async function run(invocation: Invocation): Promise<number> {
   const { downAfterMs } = topology.sentinel;
   const verb = failoverTestVerb((event, { voters }) => {
     const names = { topology, voters: new Map(Object.entries(voters)) };
-    if (options.json !== true) io.note(printDrillEvent(names, event, io.colour));
+    if (options.json !== true) io.note(printDrillEvent(names, event, io.colours));
   });
   const request = { fault };
   return carryOut(invocation, ctx, verb, request, {
-    plan: ({ master, fast }, colour) => printFailoverPlan(master, fault, { downAfterMs, fast }, colour),
+    plan: ({ master, fast }, colours) => printFailoverPlan(master, fault, { downAfterMs, fast }, colours),
     result: printFailoverTest,
     atInterrupt: () => "putting things back, a moment",
     failed: ({ ok }) => !ok,

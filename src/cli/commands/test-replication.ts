@@ -7,6 +7,6 @@ import { printReplicationTest } from "../print/replication-test.ts";
 export async function run({ io, options }: Invocation): Promise<number> {
   const test = await testReplication(open(io, options));
   if (options.json) json(io, { schema: 1, ...test });
-  else io.out(printReplicationTest(test, io.colour));
+  else io.out(printReplicationTest(test, io.colours));
   return test.ok ? 0 : 1;
 }

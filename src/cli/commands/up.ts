@@ -22,12 +22,12 @@ export async function run(invocation: Invocation): Promise<number> {
       "the credentials with AWS_SESSION_TOKEN end within hours, and then each scheduled backup fails: give `vedette up` lasting ones, such as those of a user for backups alone, or the machine's role",
     );
   return carryOut(invocation, ctx, upVerb, request, {
-    plan: ({ steps }, colour) => printSteps("up", steps, colour),
-    result: ({ steps, ms, snapshot }, colour) =>
+    plan: ({ steps }, colours) => printSteps("up", steps, colours),
+    result: ({ steps, ms, snapshot }, colours) =>
       printUpSummary(ctx.topology, snapshot, {
         steps,
         ms,
-        colour,
+        colours,
         via: viaMake() ? "make" : "vedette",
         passwords: passwordsOf(ctx.topology),
       }),

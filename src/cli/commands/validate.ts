@@ -5,7 +5,6 @@ import { formatProblem, inOrder, type Problem } from "../../topology/problems.ts
 import type { Invocation } from "../command.ts";
 import { json, type Io } from "../io.ts";
 import { runtimeNamed } from "../open-runtime.ts";
-import { coloursFor } from "../print/colours.ts";
 import type { Options } from "../options.ts";
 import { rehearseFile } from "../rehearse-file.ts";
 
@@ -21,11 +20,8 @@ export async function run({ io, options }: Invocation): Promise<number> {
 
 async function check(options: Options): Promise<ResolvedTopology | { problems: readonly Problem[] }> {
   const { file = null, runtime } = options;
-  const { resolved, errors } = checkTopology(
-    file,
-    process.cwd(),
-    runtime === undefined ? undefined : runtimeNamed(runtime),
-  );
+  const wanted = runtime === undefined ? undefined : runtimeNamed(runtime);
+  const { resolved, errors } = checkTopology(file, process.cwd(), wanted);
   const said = resolved === null ? [] : await rehearseFile(resolved);
   if (resolved !== null && errors.length === 0 && said.every(({ level }) => level === "info"))
     return { ...resolved, advice: [...resolved.advice, ...said] };
@@ -33,11 +29,10 @@ async function check(options: Options): Promise<ResolvedTopology | { problems: r
 }
 
 function show(io: Io, { topology, advice }: ResolvedTopology): void {
-  const colours = coloursFor(io.colour);
   const { redis, sentinel, file } = topology;
   const replicas = redis.nodes.length - 1;
   const what = file === null ? "no vedette.yaml here, so the built-in defaults" : basename(file);
   const counts = `1 master, ${replicas} ${replicas === 1 ? "replica" : "replicas"}, ${sentinel.nodes.length} Sentinels, quorum ${sentinel.quorum}`;
-  io.out(`${colours.green("ok")}  ${what}: cluster ${topology.name}, ${counts}`);
-  for (const problem of advice) io.out(`${colours.dim("info")}  ${formatProblem(problem)}`);
+  io.out(`${io.colours.green("ok")}  ${what}: cluster ${topology.name}, ${counts}`);
+  for (const problem of advice) io.out(`${io.colours.dim("info")}  ${formatProblem(problem)}`);
 }

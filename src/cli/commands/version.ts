@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { findBinary } from "../../runtimes/state/binaries.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
 import { VERSION } from "../version.ts";
+import { lookUp } from "../../runtimes/state/binaries.ts";
 
 /** A program that hangs must not hold the answer back: ms. */
 const ASK_DEADLINE_MS = 2_000;
@@ -36,7 +36,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
 }
 
 async function find(program: string): Promise<Found> {
-  const path = lookUp(program);
+  const path = lookUp(program, process.env);
   if (path === null) return { version: null, path: null };
   try {
     const { stdout } = await promisify(execFile)(path, ["--version"], { timeout: ASK_DEADLINE_MS });
@@ -49,14 +49,6 @@ async function find(program: string): Promise<Found> {
 /** `Redis server v=7.0.15 sha=…`, `redis-cli 7.0.15`, and Valkey's `Valkey server v=8.0.1 …` */
 function versionIn(text: string): string | null {
   return /(?:\bv=|[a-z]-cli )(\d[\w.-]*)/.exec(text)?.[1] ?? null;
-}
-
-function lookUp(program: string): string | null {
-  try {
-    return findBinary(program, process.env);
-  } catch {
-    return null; // that it is missing is the answer
-  }
 }
 
 function text({ version, path }: Found): string {

@@ -52,10 +52,7 @@ async function restart(outside: FromOutside, typed: readonly string[]): Promise<
   if (options.dryRun === true) return inPod(outside, typed);
   const proposed = await saidInPod(topology, `restarting ${topology.name}`, ...typed, "--dry-run", "--json");
   const { question } = JSON.parse(proposed) as { question: Question | null };
-  if (question !== null && !(await agreed(io, options.yes === true, question, topology.name))) {
-    io.note("nothing was touched");
-    return 1;
-  }
+  if (question !== null && !(await agreed(io, options.yes === true, question, topology.name))) return 1;
   await replacePods(topology, nodes, (line) => io.note(`  ${line} ...`));
   return inPod(outside, [
     "health",
@@ -152,10 +149,7 @@ async function clean({ io, topology, options }: FromOutside): Promise<number> {
   const where = kubernetes.namespace === null ? "" : ` in namespace ${kubernetes.namespace}`;
   const text = `This deletes all that Kubernetes has of the cluster${where}: pods, passwords, and the disks with its data and backups.`;
   if (options.dryRun === true) return said(io, text);
-  if (!(await agreed(io, options.yes === true, { text, answer: "name" }, name))) {
-    io.note("nothing was touched");
-    return 1;
-  }
+  if (!(await agreed(io, options.yes === true, { text, answer: "name" }, name))) return 1;
   await remove(topology);
   return said(io, `${name} is gone. A new one: vedette up`);
 }

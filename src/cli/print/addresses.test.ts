@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { natMapFor, type AddressBook, type AddressSeen } from "../../operations/inspect/addresses.ts";
 import { parseTopology } from "../../topology/load.ts";
 import { printAddresses } from "./addresses.ts";
+import { PLAIN } from "./colours.ts";
 
 const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const { topology } = parseTopology(
@@ -44,7 +45,7 @@ const BOOKS: Record<string, AddressBook> = {
 
 describe("addresses", () => {
   it.each(Object.entries(BOOKS))("are printed as %s", async (name, book) => {
-    await expect(`${printAddresses(topology, book, false)}\n`).toMatchFileSnapshot(
+    await expect(`${printAddresses(topology, book, PLAIN)}\n`).toMatchFileSnapshot(
       golden(`addresses-${name}`),
     );
   });

@@ -1,15 +1,14 @@
 import { inspect } from "node:util";
 import { natMapFor, type AddressBook, type AddressSeen } from "../../operations/inspect/addresses.ts";
 import type { Topology } from "../../topology/model.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { table } from "./table.ts";
 
 /** One line an entry, as people write it. */
 const LAYOUT = { depth: 4, compact: 1, breakLength: 80 };
 
 /** `vedette addresses`: what the Sentinels tell clients, and whether a client on this machine gets there. */
-export function printAddresses(topology: Topology, book: AddressBook, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printAddresses(topology: Topology, book: AddressBook, colours: Colours): string {
   const asked = book.sentinels.map(({ node, asked: at, error }) => [
     node,
     `${at.host}:${at.port}`,
@@ -25,18 +24,9 @@ export function printAddresses(topology: Topology, book: AddressBook, colour: bo
     fromHere(each, colours),
   ]);
   return [
-    ...table([{ title: "SENTINEL" }, { title: "ASKED AT" }, { title: "FROM HERE" }], asked),
+    ...table(["SENTINEL", "ASKED AT", "FROM HERE"], asked),
     "",
-    ...table(
-      [
-        { title: "TOLD ADDRESS" },
-        { title: "NODE" },
-        { title: "AS" },
-        { title: "TOLD BY" },
-        { title: "FROM HERE" },
-      ],
-      rows,
-    ),
+    ...table(["TOLD ADDRESS", "NODE", "AS", "TOLD BY", "FROM HERE"], rows),
     "",
     ...advice(topology, book),
   ].join("\n");

@@ -1,14 +1,13 @@
 import type { Delivery } from "../../operations/monitoring/deliveries.ts";
 import type { FiringAlert } from "../../operations/monitoring/prometheus.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { age } from "./status.ts";
 import { WIDTH, wrap } from "./table.ts";
 
 const INDENT = " ".repeat(10);
 
 /** `vedette alerts`: what fires and what is about to, each with what it means and where to read on. */
-export function printAlerts(alerts: readonly FiringAlert[], now: number, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printAlerts(alerts: readonly FiringAlert[], now: number, colours: Colours): string {
   if (alerts.length === 0) return colours.green("no alert fires");
   return alerts.flatMap((alert) => lines(alert, now, colours)).join("\n");
 }
@@ -32,8 +31,7 @@ function mark({ labels }: FiringAlert, colours: Colours): string {
 }
 
 /** `vedette alerts --test`: whom it reached, and why not the others. */
-export function printDeliveries(deliveries: readonly Delivery[], colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printDeliveries(deliveries: readonly Delivery[], colours: Colours): string {
   const lines = deliveries.map(({ name, state, why }) =>
     state === "delivered"
       ? `${colours.green("delivered")}      ${name}`

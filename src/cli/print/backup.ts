@@ -1,12 +1,11 @@
 import { relative } from "node:path";
 import prettyMs from "pretty-ms";
 import { totalOf, type BackupManifest, type Verification } from "../../operations/backup/manifest.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { showBytes } from "../../topology/units.ts";
 
 /** `vedette backup`: where it is, what is in it, whether it is good. `place` as the user would type it. */
-export function printBackup(manifest: BackupManifest, place: string, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printBackup(manifest: BackupManifest, place: string, colours: Colours): string {
   const { id, file, bytes, rdb, source, durationsMs, expected, epoch } = manifest;
   const packed = bytes === rdb.bytes ? "" : ` (${showBytes(rdb.bytes)} unpacked)`;
   const keys = totalOf(expected.keys);

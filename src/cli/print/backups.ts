@@ -5,9 +5,9 @@ import { isBeforeFall } from "../../operations/backup/kept/falls.ts";
 import type { Unread } from "../../operations/backup/kept/manifests.ts";
 import type { Judged } from "../../operations/backup/kept/retention.ts";
 import { verdict } from "./backup.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { age } from "./status.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
 
 /** `vedette backup list`. */
@@ -15,13 +15,12 @@ export function printBackups(
   backups: readonly BackupManifest[],
   place: string,
   now: number,
-  colour: boolean,
+  colours: Colours,
   unread: readonly Unread[] = [],
 ): string {
-  const colours = coloursFor(colour);
   if (backups.length + unread.length === 0) return `no backups in ${place}: vedette backup makes one`;
   const rows = backups.map((backup) => [...cells(backup, now), state(backup, colours)]);
-  const columns = [...COLUMNS, { title: "STATE" }];
+  const columns = [...COLUMNS, "STATE"];
   return table(columns, [...rows, ...unreadRows(unread, columns.length, colours)]).join("\n");
 }
 
@@ -31,13 +30,7 @@ function unreadRows(unread: readonly Unread[], width: number, colours: Colours):
   return unread.map(({ id, why }) => [id, ...nothing, `${colours.red("cannot be read")}: ${why}`]);
 }
 
-const COLUMNS = [
-  { title: "ID" },
-  { title: "AGE", align: "right" as const },
-  { title: "SIZE", align: "right" as const },
-  { title: "KEYS", align: "right" as const },
-  { title: "FROM" },
-];
+const COLUMNS = ["ID", right("AGE"), right("SIZE"), right("KEYS"), "FROM"];
 
 function cells({ id, time, bytes, expected, source }: BackupManifest, now: number): string[] {
   return [
@@ -65,8 +58,12 @@ function state(backup: BackupManifest, colours: Colours): string {
 }
 
 /** `vedette backup show ID`. */
-export function printManifest(manifest: BackupManifest, place: string, now: number, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printManifest(
+  manifest: BackupManifest,
+  place: string,
+  now: number,
+  colours: Colours,
+): string {
   const { id, file, time, bytes, rdb, expected, source, durationsMs, sha256 } = manifest;
   const keys = Object.entries(expected.keys).map(
     ([db, count]) =>
@@ -97,15 +94,14 @@ export function printRetention(
   judged: readonly Judged[],
   place: string,
   now: number,
-  colour: boolean,
+  colours: Colours,
   unread: readonly Unread[] = [],
 ): string {
-  const colours = coloursFor(colour);
   if (judged.length + unread.length === 0) return `no backups in ${place}`;
   const rows = judged.map(({ backup, kept }) => [
     ...cells(backup, now).slice(0, 3),
     kept.length === 0 ? colours.red("may go") : kept.join(", "),
   ]);
-  const columns = [...COLUMNS.slice(0, 3), { title: "STAYS AS" }];
+  const columns = [...COLUMNS.slice(0, 3), "STAYS AS"];
   return table(columns, [...rows, ...unreadRows(unread, columns.length, colours)]).join("\n");
 }

@@ -1,11 +1,10 @@
 import prettyBytes from "pretty-bytes";
 import type { Benchmark } from "../../operations/benchmark/benchmark.ts";
-import { coloursFor } from "./colours.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
+import type { Colours } from "./colours.ts";
 
 /** `vedette benchmark`: one line a test and node. */
-export function printBenchmark({ results, settings, cleaned }: Benchmark, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printBenchmark({ results, settings, cleaned }: Benchmark, colours: Colours): string {
   const { requests, clients, dataSize, pipeline } = settings;
   const rows = results.map((result) => [
     result.node,
@@ -16,15 +15,7 @@ export function printBenchmark({ results, settings, cleaned }: Benchmark, colour
   ]);
   const titles = ["REQUESTS/S", "P50 MS", "P95 MS", "P99 MS", "MAX MS"];
   return [
-    ...table(
-      [
-        { title: "NODE" },
-        { title: "ROLE" },
-        { title: "TEST" },
-        ...titles.map((title) => ({ title, align: "right" as const })),
-      ],
-      rows,
-    ),
+    ...table(["NODE", "ROLE", "TEST", ...titles.map(right)], rows),
     "",
     colours.dim(
       `${requests.toLocaleString("en-US")} requests a test, ${clients} clients, ${prettyBytes(dataSize)} values, ${pipeline} a round trip; ${cleaned} keys cleaned up`,

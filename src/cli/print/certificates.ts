@@ -2,30 +2,23 @@ import { CERTIFICATE_NOTICE_MS } from "../../cluster/judge/certificates.ts";
 import type { CertificateReport } from "../../operations/security/certificates.ts";
 import type { Topology } from "../../topology/model.ts";
 import { placeOf } from "../../topology/security.ts";
-import { coloursFor } from "./colours.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
 import { DAY_MS } from "../../topology/units.ts";
+import type { Colours } from "./colours.ts";
 
 /** Who has one, until when, and whether a node shows another one than it has. */
 export function printCertificates(
   { security: { tls } }: Topology,
   all: readonly CertificateReport[],
   now: number,
-  colour: boolean,
+  colours: Colours,
 ): string {
-  const colours = coloursFor(colour);
   const rows = all.map(({ who, until, shownUntil, hosts }) => {
     const days = Math.floor((until - now) / DAY_MS);
     const left = until - now > CERTIFICATE_NOTICE_MS ? `${days} d` : colours.red(`${days} d`);
     return [who, new Date(until).toISOString().slice(0, 10), left, shown(until, shownUntil), hosts.join(" ")];
   });
-  const columns = [
-    { title: "WHOSE" },
-    { title: "VALID UNTIL" },
-    { title: "LEFT", align: "right" as const },
-    { title: "IN FORCE" },
-    { title: "FOR", optional: true },
-  ];
+  const columns = ["WHOSE", "VALID UNTIL", right("LEFT"), "IN FORCE", { title: "FOR", optional: true }];
   const [authority] = all;
   const tail =
     authority === undefined

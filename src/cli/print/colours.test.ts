@@ -46,5 +46,5 @@ it("a cell of a table is one line, whoever has written it", () => {
     ["a\nFORGED", red("b\r\nFORGED")],
     ["c", "d"],
   ];
-  expect(table([{ title: "A" }, { title: "B" }], rows)).toHaveLength(3);
+  expect(table(["A", "B"], rows)).toHaveLength(3);
 });

@@ -68,3 +68,6 @@ export function coloursFor(colour: boolean): Colours {
   };
   return Object.fromEntries(Object.entries(CODES).map(([name, codes]) => [name, paint(codes)])) as Colours;
 }
+
+/** For text that is not meant for a terminal. */
+export const PLAIN = coloursFor(false);

@@ -1,10 +1,19 @@
 import type { CompanionSeen, Snapshot } from "../../cluster/snapshot.ts";
 import type { CompanionKind } from "../../topology/companions.ts";
 import { ALERTMANAGER_USER } from "../../render/alertmanager.ts";
-import { type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 
-/** One line about what watches the cluster, none where nothing is to. */
-export function monitoringLines({ companions }: Pick<Snapshot, "companions">, colours: Colours): string[] {
+/** One line each about what leads clients, where the page for the browser is, and what watches the cluster, as far as there is such a thing. */
+export function companionLines({ companions }: Snapshot, colours: Colours): string[] {
+  const proxies = companions.filter(({ kind }) => kind === "proxy");
+  return [
+    ...proxies.map((each) => (isUp(each) ? `proxy: the master at ${each.url}` : placeOf(each, colours))),
+    ...companions.filter(({ kind }) => kind === "console").map((each) => placeOf(each, colours)),
+    ...monitoringLines(companions, colours),
+  ];
+}
+
+function monitoringLines(companions: readonly CompanionSeen[], colours: Colours): string[] {
   const watching = companions.filter(({ kind }) => kind !== "proxy" && kind !== "console");
   if (watching.length === 0) return [];
   const exporters = watching.filter(({ kind }) => kind === "exporter");
@@ -12,18 +21,6 @@ export function monitoringLines({ companions }: Pick<Snapshot, "companions">, co
   const count = `${up} of ${exporters.length} exporters`;
   const others = watching.filter(({ kind }) => kind !== "exporter").map((each) => placeOf(each, colours));
   return [`monitoring: ${[up < exporters.length ? colours.yellow(count) : count, ...others].join(", ")}`];
-}
-
-/** One line about what leads clients, none where nothing does. */
-export function proxyLines({ companions }: Pick<Snapshot, "companions">, colours: Colours): string[] {
-  return companions
-    .filter(({ kind }) => kind === "proxy")
-    .map((each) => (isUp(each) ? `proxy: the master at ${each.url}` : placeOf(each, colours)));
-}
-
-/** One line about where the page for the browser is, none without one. */
-export function consoleLines({ companions }: Pick<Snapshot, "companions">, colours: Colours): string[] {
-  return companions.filter(({ kind }) => kind === "console").map((each) => placeOf(each, colours));
 }
 
 /** Where the passwords are with which people look. */

@@ -5,6 +5,7 @@ import { CLIENTS } from "../../render/clients/catalog.ts";
 import { clientCluster, standpointOf } from "../../render/clients/cluster.ts";
 import { parseTopology } from "../../topology/load.ts";
 import { clientNotes, connectInfoJson, printConnectInfo } from "./connect-info.ts";
+import { PLAIN } from "./colours.ts";
 
 const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const { topology } = parseTopology(
@@ -21,12 +22,12 @@ const info: ConnectInfo = {
 
 describe("connect-info", () => {
   it("tells what any client needs, and for whom there is code", async () => {
-    await expect(`${printConnectInfo(info, false)}\n`).toMatchFileSnapshot(golden("connect-info"));
+    await expect(`${printConnectInfo(info, PLAIN)}\n`).toMatchFileSnapshot(golden("connect-info"));
   });
 
   it("names no master when nobody can tell who it is", () => {
     const unknown = { ...info, cluster: { ...info.cluster, master: null } };
-    expect(printConnectInfo(unknown, false)).toContain("master now          not known");
+    expect(printConnectInfo(unknown, PLAIN)).toContain("master now          not known");
     expect(CLIENTS.find(({ name }) => name === "url")?.render(unknown.cluster)).not.toContain("REDIS_URL=");
   });
 

@@ -1,13 +1,12 @@
 import type { ConnectInfo } from "../../operations/inspect/connect-info.ts";
 import { CLIENTS } from "../../render/clients/catalog.ts";
 import { authority, authorityLine, exportLine } from "../../render/clients/code.ts";
-import { coloursFor } from "./colours.ts";
 import { table } from "./table.ts";
+import type { Colours } from "./colours.ts";
 
 /** `vedette connect-info` without a client: what any client needs, and for whom there is code. */
-export function printConnectInfo({ cluster, proxy }: ConnectInfo, colour: boolean): string {
+export function printConnectInfo({ cluster, proxy }: ConnectInfo, colours: Colours): string {
   const { name, sentinels, master, nat, auth, tls } = cluster;
-  const colours = coloursFor(colour);
   const toType = exportLine(auth);
   const fetched = authorityLine(tls);
   const facts = [
@@ -37,7 +36,7 @@ export function printConnectInfo({ cluster, proxy }: ConnectInfo, colour: boolea
     ...facts.map(([what = "", value = ""]) => `${what.padEnd(20)}${value}`),
     "",
     ...table(
-      [{ title: "CLIENT" }, { title: "FOR" }],
+      ["CLIENT", "FOR"],
       CLIENTS.map((each) => [colours.cyan(each.name), each.what]),
     ),
     "",

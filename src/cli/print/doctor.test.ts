@@ -6,6 +6,7 @@ import { diagnose } from "../../cluster/doctor/diagnose.ts";
 import { productionChecklist } from "../../cluster/doctor/production.ts";
 import { diagnosesJson } from "../../operations/doctor.ts";
 import { checklistJson, printChecklist, printDiagnoses, printRemedies } from "./doctor.ts";
+import { PLAIN } from "./colours.ts";
 
 const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
@@ -51,21 +52,20 @@ function fieldsOf(value: object): string[] {
 
 describe("doctor", () => {
   it("says what is wrong, what it means and what mends it, and cannot steer the terminal", async () => {
-    await expect(printDiagnoses("mymaster", diagnoses, DISMISSED, false)).toMatchFileSnapshot(
-      golden("doctor"),
-    );
+    const examined = { cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED };
+    await expect(printDiagnoses(examined, PLAIN)).toMatchFileSnapshot(golden("doctor"));
   });
 
   it("shows what it is about to do", () => {
     const text = printRemedies(
       [{ do: "set-config", node: "redis-slave-1", settings: [["save", ""]] }],
-      false,
+      PLAIN,
     );
     expect(text).toContain('  - set save "" at redis-slave-1\n');
   });
 
   it("walks the checklist for production", async () => {
-    await expect(printChecklist("mymaster", items, false)).toMatchFileSnapshot(golden("doctor-production"));
+    await expect(printChecklist("mymaster", items, PLAIN)).toMatchFileSnapshot(golden("doctor-production"));
   });
 
   it("gives as JSON what docs/json-output.md has", () => {

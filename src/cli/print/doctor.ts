@@ -1,22 +1,16 @@
 import type { Diagnosis, Remedy } from "../../cluster/doctor/diagnosis.ts";
-import { isWell } from "../../operations/doctor.ts";
+import { isWell, type Examined } from "../../operations/doctor.ts";
 import { sentence } from "../../operations/steps.ts";
 import type { Dismissed } from "../../cluster/upkeep-seen.ts";
 import type { Severity } from "../../cluster/finding.ts";
 import type { ChecklistItem } from "../../cluster/doctor/production.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { codedLines, findingIndent } from "./findings.ts";
 import { WIDTH, wrap } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
 
 /** `vedette doctor`: each finding with what it means, what to do, and the figures behind it. */
-export function printDiagnoses(
-  cluster: string,
-  diagnoses: readonly Diagnosis[],
-  dismissed: Readonly<Record<string, Dismissed>>,
-  colour: boolean,
-): string {
-  const colours = coloursFor(colour);
+export function printDiagnoses({ cluster, diagnoses, dismissed }: Examined, colours: Colours): string {
   const blocks = diagnoses.map((each) => diagnosisLines(each, colours).join("\n"));
   return (
     [
@@ -88,8 +82,7 @@ function dismissedLines(dismissed: Readonly<Record<string, Dismissed>>, colours:
 }
 
 /** What --fix is about to do. */
-export function printRemedies(remedies: readonly Remedy[], colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printRemedies(remedies: readonly Remedy[], colours: Colours): string {
   const lines = remedies.flatMap((remedy) =>
     wrap(sentence(remedy), WIDTH - 4).map((line, at) => (at === 0 ? `  - ${line}` : `    ${line}`)),
   );
@@ -107,8 +100,7 @@ export function checklistJson(cluster: string, items: readonly ChecklistItem[]) 
 const MARKS = { pass: "pass", fail: "FAIL", unseen: "?   " } as const;
 
 /** `vedette doctor --production`. */
-export function printChecklist(cluster: string, items: readonly ChecklistItem[], colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printChecklist(cluster: string, items: readonly ChecklistItem[], colours: Colours): string {
   const paint = { pass: colours.green, fail: colours.red, unseen: colours.yellow };
   const width = Math.max(...items.map(({ title }) => title.length));
   const lines = items.flatMap(({ title, result, seen, how }) => [

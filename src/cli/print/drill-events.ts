@@ -1,6 +1,6 @@
 import type { DrillEvent, ObservedRole } from "../../operations/drill/record.ts";
 import { parseEvent } from "../../redis/events.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { eventInWords, sentence, type EventNames } from "./failover-events.ts";
 
 const STATES: Record<ObservedRole, string> = {
@@ -24,8 +24,7 @@ export function drillEventText(names: EventNames, event: DrillEvent): string {
 }
 
 /** One event on a line of its own: ms since the first fault, the node, what happened. */
-export function printDrillEvent(names: EventNames, event: DrillEvent, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printDrillEvent(names: EventNames, event: DrillEvent, colours: Colours): string {
   const { redis, sentinel } = names.topology;
   const width = Math.max(...[...redis.nodes, ...sentinel.nodes].map((node) => node.id.length));
   const text =

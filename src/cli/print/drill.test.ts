@@ -1,10 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { drillRun, drillSuite } from "../../../test/kit/drill-suite.ts";
 import { printDrillRun, printDrillSuite } from "./drill.ts";
+import { PLAIN } from "./colours.ts";
 
 describe("a drill on the terminal", () => {
   it("ends with figures and checks", () => {
-    expect(printDrillRun(drillRun({ caveat: "It was logical." }), false)).toMatchInlineSnapshot(`
+    expect(printDrillRun(drillRun({ caveat: "It was logical." }), PLAIN)).toMatchInlineSnapshot(`
       "
       WHAT                                           MEASURED
       no write was acknowledged for                    277 ms
@@ -29,7 +30,7 @@ describe("a drill on the terminal", () => {
 
   it("of several scenarios and runs ends with medians and an overview", () => {
     const slower = drillRun({ writes: { ...drillRun().writes, gapMs: 1_500 } });
-    expect(printDrillSuite(drillSuite([drillRun(), slower], "this version cannot"), false))
+    expect(printDrillSuite(drillSuite([drillRun(), slower], "this version cannot"), PLAIN))
       .toMatchInlineSnapshot(`
       "
       kill, 2 runs

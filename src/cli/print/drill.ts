@@ -2,12 +2,11 @@ import type { Check, DrillRun } from "../../operations/drill/record.ts";
 import type { Scenario } from "../../operations/drill/scenario.ts";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
 import { amount, FIGURES, figureRows, type Figure, type Range } from "../../operations/drill/figures.ts";
-import { coloursFor, type Colours } from "./colours.ts";
-import { table, WIDTH, wrap } from "./table.ts";
+import type { Colours } from "./colours.ts";
+import { right, table, WIDTH, wrap } from "./table.ts";
 
 /** `vedette drill --list`. */
-export function printScenarios(scenarios: readonly Scenario[], colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printScenarios(scenarios: readonly Scenario[], colours: Colours): string {
   const width = Math.max(...scenarios.map(({ id }) => id.length));
   const lines = scenarios.flatMap(({ id, title, shows }) => [
     `${colours.bold(id.padEnd(width))}  ${title}`,
@@ -17,18 +16,21 @@ export function printScenarios(scenarios: readonly Scenario[], colour: boolean):
 }
 
 /** What begins a run's timeline. */
-export function printDrillTitle({ id, title }: Scenario, run: number, runs: number, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printDrillTitle(
+  { id, title }: Scenario,
+  run: number,
+  runs: number,
+  colours: Colours,
+): string {
   const which = runs > 1 ? `, run ${run + 1} of ${runs}` : "";
   return `\n${colours.bold(`drill ${id}${which}`)}: ${title}`;
 }
 
 /** Verdict and figures of one run. */
-export function printDrillRun(run: DrillRun, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printDrillRun(run: DrillRun, colours: Colours): string {
   return [
     "",
-    ...table([{ title: "WHAT" }, { title: "MEASURED", align: "right" }], figureRows(run)),
+    ...table(["WHAT", right("MEASURED")], figureRows(run)),
     "",
     ...checks(run.checks, colours),
     ...(run.caveat === null ? [] : ["", ...wrap(run.caveat, WIDTH).map((line) => colours.dim(line))]),
@@ -37,8 +39,7 @@ export function printDrillRun(run: DrillRun, colour: boolean): string {
 }
 
 /** The screen that a drill ends with: medians of several runs, and an overview of several scenarios. */
-export function printDrillSuite(suite: DrillSuite, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printDrillSuite(suite: DrillSuite, colours: Colours): string {
   const several = suite.scenarios.filter((each) => each.runs.length > 1);
   const medians = several.flatMap((each) => spreads(each, colours));
   const overview = suite.scenarios.length > 1 ? ["", ...overviewOf(suite, colours)] : [];
@@ -59,8 +60,7 @@ function spreads({ id, summary, runs }: ScenarioResult, colours: Colours): strin
     const spread = summary[figure] ?? null;
     return spread === null ? [] : [[name, ...cells(figure, spread)]];
   });
-  const right = (title: string) => ({ title, align: "right" as const });
-  const columns = [{ title: "WHAT" }, right("MEDIAN"), right("LEAST"), right("MOST"), right("RUNS")];
+  const columns = ["WHAT", right("MEDIAN"), right("LEAST"), right("MOST"), right("RUNS")];
   return ["", colours.bold(`${id}, ${runs.length} runs`), ...table(columns, rows)];
 }
 
@@ -69,14 +69,7 @@ function cells(figure: Figure, { median, min, max, runs }: Range): string[] {
 }
 
 function overviewOf({ scenarios }: DrillSuite, colours: Colours): string[] {
-  const columns = [
-    { title: "SCENARIO" },
-    { title: "VERDICT" },
-    { title: "GAP", align: "right" as const },
-    { title: "LOST", align: "right" as const },
-    { title: "PROMOTED" },
-    { title: "WHOLE AFTER", align: "right" as const },
-  ];
+  const columns = ["SCENARIO", "VERDICT", right("GAP"), right("LOST"), "PROMOTED", right("WHOLE AFTER")];
   const rows = scenarios.map((each) => [
     each.id,
     word(each, colours),

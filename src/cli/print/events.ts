@@ -1,13 +1,12 @@
 import type { ClusterEvent } from "../../operations/events/cluster-event.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import { allNodes } from "../../topology/model.ts";
-import { coloursFor } from "./colours.ts";
 import { sentence, type EventNames } from "./failover-events.ts";
 import { harmless, localStamp, nodeColumn } from "./text.ts";
+import type { Colours } from "./colours.ts";
 
 /** One event on a line: when, who said it, what. */
-export function eventPrinter(names: EventNames, colour: boolean): (event: ClusterEvent) => string {
-  const colours = coloursFor(colour);
+export function eventPrinter(names: EventNames, colours: Colours): (event: ClusterEvent) => string {
   const column = nodeColumn(
     allNodes(names.topology).map(({ id }) => id),
     colours,

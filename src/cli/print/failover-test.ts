@@ -1,8 +1,8 @@
 import type { Failure } from "../../operations/drill/scenario.ts";
 import type { FailoverTest } from "../../operations/drill/test-failover.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { coloursFor, type Colours } from "./colours.ts";
-import { table } from "./table.ts";
+import type { Colours } from "./colours.ts";
+import { table, right } from "./table.ts";
 
 const FAULTS: Record<Failure, string> = {
   kill: "kill its process (SIGKILL), as a crash does",
@@ -15,12 +15,11 @@ export function printFailoverPlan(
   master: NodeId,
   fault: Failure,
   expect: { downAfterMs: number; fast: boolean },
-  colour: boolean,
+  colours: Colours,
 ): string {
   const pace = expect.fast
     ? "at once, since its process ends: the steward asks Sentinel"
     : `after about ${expect.downAfterMs / 1000} s of silence; writes fail until then`;
-  const colours = coloursFor(colour);
   const back = fault === "hang" ? "let it go on" : "start it again";
   return [
     colours.bold("test-failover would"),
@@ -33,8 +32,7 @@ export function printFailoverPlan(
 }
 
 /** The table that `vedette test-failover` ends with. */
-export function printFailoverTest(test: FailoverTest, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printFailoverTest(test: FailoverTest, colours: Colours): string {
   const { marks } = test;
   const steps: [string, number | null][] = [
     ["detected: a Sentinel holds it for down", marks.detectedMs],
@@ -49,13 +47,7 @@ export function printFailoverTest(test: FailoverTest, colour: boolean): string {
   // What a failover did not need, such as a Sentinel's own detection, is no row of its story.
   const told = steps.filter(([, ms]) => ms !== null || test.after === null);
   const rows = told.map(([what, ms]) => [what, after(ms)]);
-  return [
-    "",
-    ...table([{ title: "WHAT" }, { title: "AFTER", align: "right" }], rows),
-    "",
-    ...facts(test, colours),
-    "",
-  ].join("\n");
+  return ["", ...table(["WHAT", right("AFTER")], rows), "", ...facts(test, colours), ""].join("\n");
 }
 
 function facts(test: FailoverTest, colours: Colours): string[] {

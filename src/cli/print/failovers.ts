@@ -1,12 +1,11 @@
 import { factsOf, stepsOf, type Failover } from "../../operations/history/failovers.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { harmless, localStamp } from "./text.ts";
 import { wrap, WIDTH } from "./table.ts";
 
 /** `vedette history --failovers`: a short block each, oldest first, with what is known and nothing else. */
-export function printFailovers(failovers: readonly Failover[], colour: boolean): string {
+export function printFailovers(failovers: readonly Failover[], colours: Colours): string {
   if (failovers.length === 0) return "the master has never been moved\n";
-  const colours = coloursFor(colour);
   return `${failovers.map((each) => block(each, colours)).join("\n\n")}\n`;
 }
 

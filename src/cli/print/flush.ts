@@ -1,22 +1,20 @@
 import type { Flush, FlushSight } from "../../operations/flush-all.ts";
-import { coloursFor } from "./colours.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
+import type { Colours } from "./colours.ts";
 
 /** What `vedette flush-all` would delete. */
-export function printFlushSight(cluster: string, { master, keys }: FlushSight, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printFlushSight(cluster: string, { master, keys }: FlushSight, colours: Colours): string {
   if (Object.keys(keys).length === 0) return "";
   const rows = Object.entries(keys).map(([database, count]) => [database, count.toLocaleString("en-US")]);
   return [
     `${colours.bold(cluster)}  master ${master}`,
     "",
-    ...table([{ title: "DATABASE" }, { title: "KEYS", align: "right" }], rows),
+    ...table(["DATABASE", right("KEYS")], rows),
     "",
   ].join("\n");
 }
 
-export function printFlush({ cluster, master, deleted, replicas, ms }: Flush, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printFlush({ cluster, master, deleted, replicas, ms }: Flush, colours: Colours): string {
   const total = Object.values(deleted).reduce((sum, count) => sum + count, 0);
   const late = replicas.filter((replica) => !replica.empty).map((replica) => replica.node);
   const lines = [

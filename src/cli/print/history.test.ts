@@ -9,6 +9,7 @@ import { eventPrinter, isWorthReading } from "./events.ts";
 import { printFailovers } from "./failovers.ts";
 import { historyJson, worthReading, type Happening } from "../../operations/history/happenings.ts";
 import { printHistory } from "./history.ts";
+import { PLAIN } from "./colours.ts";
 
 const AT = new Date(2026, 10, 23, 9, 30, 0).getTime();
 
@@ -100,7 +101,7 @@ const inUtc = (text: string) =>
   );
 
 it("reads as the story of a cluster", async () => {
-  await expect(printHistory(HAPPENINGS, false)).toMatchFileSnapshot("../../../test/golden/history.txt");
+  await expect(printHistory(HAPPENINGS, PLAIN)).toMatchFileSnapshot("../../../test/golden/history.txt");
 });
 
 it("leaves out first starts and exporters, but for those that do not stay up", () => {
@@ -122,12 +123,12 @@ it("leaves out first starts and exporters, but for those that do not stay up", (
 });
 
 it("says so when there is none", () => {
-  expect(printHistory([], false)).toBe("nothing has happened yet\n");
-  expect(printFailovers([], false)).toBe("the master has never been moved\n");
+  expect(printHistory([], PLAIN)).toBe("nothing has happened yet\n");
+  expect(printFailovers([], PLAIN)).toBe("the master has never been moved\n");
 });
 
 it("tells of each failover what is known, with a timeline", async () => {
-  await expect(printFailovers([TESTED, NOTICED], false)).toMatchFileSnapshot(
+  await expect(printFailovers([TESTED, NOTICED], PLAIN)).toMatchFileSnapshot(
     "../../../test/golden/history-failovers.txt",
   );
 });
@@ -173,7 +174,7 @@ const STREAM: ClusterEvent[] = [
 
 it("has events in words, each with who said it", async () => {
   const names = { topology: seedCluster().topology, voters: new Map([["id-of-2", "redis-sentinel-2"]]) };
-  const print = eventPrinter(names, false);
+  const print = eventPrinter(names, PLAIN);
   const text = STREAM.map((event) => `${print(event)}\n`).join("");
   await expect(text).toMatchFileSnapshot("../../../test/golden/events.txt");
 });

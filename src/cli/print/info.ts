@@ -1,10 +1,9 @@
 import type { NodeInfo } from "../../operations/inspect/node-infos.ts";
-import { coloursFor } from "./colours.ts";
 import { harmless } from "./text.ts";
+import type { Colours } from "./colours.ts";
 
 /** INFO of several nodes, each below a heading with the role that it has now. */
-export function printInfos(infos: readonly NodeInfo[], colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printInfos(infos: readonly NodeInfo[], colours: Colours): string {
   return infos
     .map(({ node, role, info, error }) => {
       const now = role === null ? colours.red("no answer") : colours.bold(`${role} now`);

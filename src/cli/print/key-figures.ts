@@ -1,14 +1,13 @@
 import prettyBytes from "pretty-bytes";
 import type { Prefixes } from "../../operations/examine/key-sample.ts";
 import type { KeyFigures, NodeFigures } from "../../operations/monitoring/key-figures.ts";
-import { coloursFor, type Colours } from "./colours.ts";
-import { table } from "./table.ts";
+import type { Colours } from "./colours.ts";
+import { table, right } from "./table.ts";
 import { harmless } from "./text.ts";
 import { showBytes } from "../../topology/units.ts";
 
 /** `vedette metrics`: how much, how well, how far behind. */
-export function printKeyFigures(figures: KeyFigures, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printKeyFigures(figures: KeyFigures, colours: Colours): string {
   const rows = figures.nodes.map((node) => [
     node.node,
     node.role ?? "-",
@@ -24,28 +23,21 @@ export function printKeyFigures(figures: KeyFigures, colour: boolean): string {
   return [
     ...summary(figures, colours),
     "",
-    ...table(
-      [{ title: "NODE" }, { title: "ROLE" }, ...titles.map((title) => ({ title, align: "right" as const }))],
-      rows,
-    ),
+    ...table(["NODE", "ROLE", ...titles.map(right)], rows),
     "",
     colours.dim(origin(figures)),
   ].join("\n");
 }
 
 /** `vedette metrics --prefixes`. */
-export function printPrefixes({ node, sampled, prefixes }: Prefixes, colour: boolean): string {
-  const columns = [
-    { title: "KEYS LIKE" },
-    { title: "ABOUT", align: "right" as const },
-    { title: "MEMORY", align: "right" as const },
-  ];
+export function printPrefixes({ node, sampled, prefixes }: Prefixes, colours: Colours): string {
+  const columns = ["KEYS LIKE", right("ABOUT"), right("MEMORY")];
   const rows = prefixes.map(({ prefix, keys, bytes }) => [
     prefix === null ? "others" : `${harmless(prefix)}*`,
     String(keys),
     showBytes(bytes),
   ]);
-  const origin = coloursFor(colour).dim(`From ${sampled} keys of ${node}.`);
+  const origin = colours.dim(`From ${sampled} keys of ${node}.`);
   return [...(rows.length === 0 ? ["there are no keys"] : table(columns, rows)), "", origin].join("\n");
 }
 

@@ -1,8 +1,8 @@
 import { lostSentence } from "../../cluster/judge/lost-writes.ts";
 import type { PutBack } from "../../operations/lost-writes/put-back.ts";
 import type { LostWrites } from "../../runtimes/lost-writes.ts";
-import { coloursFor } from "./colours.ts";
 import { table } from "./table.ts";
+import type { Colours } from "./colours.ts";
 
 /** One failover, and its writes as far as they are shown. */
 export interface ShownEntry {
@@ -16,9 +16,8 @@ const WIDEST = 60;
 const MOST_KEYS = 10;
 
 /** `vedette lost-writes`. Values are shown only when they were asked for: a terminal may be seen by others. */
-export function printLostWrites(shown: readonly ShownEntry[], values: boolean, colour: boolean): string {
+export function printLostWrites(shown: readonly ShownEntry[], values: boolean, colours: Colours): string {
   if (shown.length === 0) return "no failover has dropped a write that is not put back or deleted";
-  const { bold } = coloursFor(colour);
   const blocks = shown.map(({ entry, commands }) => {
     const rows = commands.map(({ time, db, command, keys, words }) => [
       clock(time),
@@ -26,10 +25,10 @@ export function printLostWrites(shown: readonly ShownEntry[], values: boolean, c
       short(keys.join(" ") || "-"),
       ...(values ? [short(words.slice(1).join(" "))] : []),
     ]);
-    const columns = ["TIME", "COMMAND", "KEY", ...(values ? ["ARGUMENTS"] : [])].map((title) => ({ title }));
+    const columns = ["TIME", "COMMAND", "KEY", ...(values ? ["ARGUMENTS"] : [])];
     const more = (entry.commands ?? 0) - commands.length;
     return [
-      bold(entry.id),
+      colours.bold(entry.id),
       `  ${sentence(entry)}`,
       `  why: ${entry.cause}`,
       `  what helps: ${entry.advice}`,

@@ -5,7 +5,7 @@ import type { FiringAlert } from "../../operations/monitoring/prometheus.ts";
 import { alertRules } from "../../render/alert-rules.ts";
 import type { AlertName } from "../../topology/alerts.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { leaving } from "./colours.ts";
+import { leaving, coloursFor, PLAIN } from "./colours.ts";
 import { printAlerts, printDeliveries } from "./alerts.ts";
 import { printKeyFigures } from "./key-figures.ts";
 
@@ -43,17 +43,17 @@ describe("vedette alerts", () => {
   ];
 
   it("reads well, with what to do", async () => {
-    const screen = printAlerts(alerts, NOW, false);
+    const screen = printAlerts(alerts, NOW, PLAIN);
     await expect(`${screen}\n`).toMatchFileSnapshot(golden("alerts"));
-    expect(stripVTControlCharacters(printAlerts(alerts, NOW, true))).toBe(screen);
+    expect(stripVTControlCharacters(printAlerts(alerts, NOW, coloursFor(true)))).toBe(screen);
   });
 
   it("tells whom a test reached, and why not the others", () => {
     const to = (id: "webhook[0]" | "email[0]", state: "delivered" | "open", why: string | null) =>
       ({ id, kind: "webhook", name: id, state, why }) as const;
     const [there, late] = [to("webhook[0]", "delivered", null), to("email[0]", "open", null)];
-    expect(printDeliveries([there], false)).toBe("delivered      webhook[0]");
-    expect(printDeliveries([there, late, to("email[0]", "open", "refused")], false).split("\n")).toEqual([
+    expect(printDeliveries([there], PLAIN)).toBe("delivered      webhook[0]");
+    expect(printDeliveries([there, late, to("email[0]", "open", "refused")], PLAIN).split("\n")).toEqual([
       "delivered      webhook[0]",
       "not delivered  email[0]: no answer in time; vedette logs redis-alertmanager may tell more",
       "not delivered  email[0]: refused",
@@ -62,7 +62,7 @@ describe("vedette alerts", () => {
   });
 
   it("says that nothing fires", () => {
-    expect(printAlerts([], NOW, false)).toBe("no alert fires");
+    expect(printAlerts([], NOW, PLAIN)).toBe("no alert fires");
   });
 });
 
@@ -91,14 +91,14 @@ describe("vedette metrics", () => {
   };
 
   it("reads well", async () => {
-    const screen = printKeyFigures(figures, false);
+    const screen = printKeyFigures(figures, PLAIN);
     await expect(`${screen}\n`).toMatchFileSnapshot(golden("metrics"));
-    expect(stripVTControlCharacters(printKeyFigures(figures, true))).toBe(screen);
+    expect(stripVTControlCharacters(printKeyFigures(figures, coloursFor(true)))).toBe(screen);
   });
 
   it("shows two masters and a lost quorum, and says where its figures come from", () => {
     const whole = { ...figures.whole, masters: 2, quorum: false, replicas: null };
-    const screen = leaving(printKeyFigures({ ...figures, source: "nodes", whole }, true));
+    const screen = leaving(printKeyFigures({ ...figures, source: "nodes", whole }, coloursFor(true)));
     expect(screen).toContain("\u001B[31m2 of them\u001B[39m");
     expect(screen).toContain("\u001B[31mcannot agree on a failover\u001B[39m");
     expect(screen).toContain("Straight from the nodes");

@@ -1,6 +1,6 @@
 import type { Left } from "../../operations/backup/kept/owner.ts";
 import { age } from "./status.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
 
 /** What other clusters have left in the same place, under `vedette backup list`; empty without any. */
@@ -22,12 +22,6 @@ export function printLeft(left: readonly Left[], now: number): string {
     `${newest.id} (${age(now - newest.time)})`,
     origin === null ? "made before backups said whose they are" : `${origin.directory} on ${origin.host}`,
   ]);
-  const columns = [
-    { title: "OF ANOTHER CLUSTER" },
-    { title: "COUNT", align: "right" as const },
-    { title: "SIZE", align: "right" as const },
-    { title: "NEWEST" },
-    { title: "MADE IN" },
-  ];
+  const columns = ["OF ANOTHER CLUSTER", right("COUNT"), right("SIZE"), "NEWEST", "MADE IN"];
   return table(columns, rows).join("\n");
 }

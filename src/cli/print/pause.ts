@@ -1,16 +1,15 @@
 import prettyMs from "pretty-ms";
 import type { PausedAnswer } from "../../operations/pause.ts";
 import type { Topology } from "../../topology/model.ts";
-import { coloursFor } from "./colours.ts";
 import { localStamp } from "./text.ts";
+import type { Colours } from "./colours.ts";
 
 /** What `vedette pause` ends with. */
 export function printPaused(
   topology: Topology,
   { pause, notTold, byHand }: PausedAnswer,
-  colour: boolean,
+  colours: Colours,
 ): string {
-  const colours = coloursFor(colour);
   const { reason } = pause;
   const [since, until] = [Date.parse(pause.since), Date.parse(pause.until)];
   const base = prettyMs(topology.sentinel.downAfterMs);
@@ -28,8 +27,7 @@ export function printPaused(
 }
 
 /** `left` is what could not be put back; null when nothing was paused. */
-export function printResumed(topology: Topology, left: readonly string[] | null, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printResumed(topology: Topology, left: readonly string[] | null, colours: Colours): string {
   if (left === null) return `${topology.name} is not paused`;
   if (left.length === 0)
     return `${topology.name} is no longer paused: the Sentinels wait ${prettyMs(topology.sentinel.downAfterMs)} again, the steward acts`;

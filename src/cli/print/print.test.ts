@@ -8,6 +8,7 @@ import { printHealth } from "./health.ts";
 import { printSentinels } from "./sentinels.ts";
 import { printStatus } from "./status.ts";
 import { WIDTH } from "./table.ts";
+import { coloursFor, PLAIN } from "./colours.ts";
 
 type Built = ReturnType<typeof cluster>;
 
@@ -65,19 +66,19 @@ const writesOf = ({ snapshot }: Built): Writes =>
     : { ok: true, reason: null, since: null, tookMs: null };
 
 const screens = {
-  status: (built: Built, colour = false) =>
+  status: (built: Built, colours = PLAIN) =>
     printStatus(
       built.topology,
       built.snapshot,
       findings(built.topology, built.snapshot),
       writesOf(built),
-      colour,
+      colours,
     ),
-  "sentinel-status": (built: Built, colour = false) =>
-    printSentinels(built.topology, built.snapshot, findings(built.topology, built.snapshot), colour),
-  health: (built: Built, colour = false) => {
+  "sentinel-status": (built: Built, colours = PLAIN) =>
+    printSentinels(built.topology, built.snapshot, findings(built.topology, built.snapshot), colours),
+  health: (built: Built, colours = PLAIN) => {
     const { topology, snapshot } = built;
-    return printHealth(healthChecks(topology, snapshot, findings(topology, snapshot)), colour);
+    return printHealth(healthChecks(topology, snapshot, findings(topology, snapshot)), colours);
   },
 };
 
@@ -87,9 +88,9 @@ describe.each(Object.entries(SCENES))("a cluster that is %s", (scene, build) => 
   });
 
   it.each(Object.entries(screens))("says the same with and without colour in %s", (_, print) => {
-    const coloured = print(build(), true);
-    expect(coloured).not.toBe(print(build(), false));
-    expect(stripVTControlCharacters(coloured)).toBe(print(build(), false));
+    const coloured = print(build(), coloursFor(true));
+    expect(coloured).not.toBe(print(build(), PLAIN));
+    expect(stripVTControlCharacters(coloured)).toBe(print(build(), PLAIN));
   });
 
   it("fits the screen", () => {

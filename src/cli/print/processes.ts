@@ -1,9 +1,9 @@
 import type { NodeProcess, StewardSeen } from "../../cluster/snapshot.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
 import { companions, type CompanionKind } from "../../topology/companions.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { age } from "./status.ts";
-import { table, wrap, WIDTH } from "./table.ts";
+import { table, wrap, WIDTH, right } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
 
 /** One row of `vedette ps`. */
@@ -46,34 +46,23 @@ export function processRows(
   ];
 }
 
-export function printProcesses(rows: readonly ProcessRow[], now: number, colour: boolean): string {
-  const colours = coloursFor(colour);
-  const lines = table(
-    [
-      { title: "NODE" },
-      { title: "KIND" },
-      { title: "PID", align: "right" },
-      { title: "STATE" },
-      { title: "SHOULD BE" },
-      { title: "UPTIME", align: "right" },
-      { title: "RSS", align: "right" },
-      { title: "CPU", align: "right" },
-    ],
-    rows.map((row) => [
-      row.node,
-      row.kind,
-      row.pid === null ? "-" : String(row.pid),
-      stateCell(row, colours),
-      row.wanted ? "up" : "down",
-      row.startedAt === null || row.pid === null ? "-" : age(now - row.startedAt),
-      row.rssBytes === null ? "-" : showBytes(row.rssBytes),
-      row.cpuMs === null ? "-" : age(row.cpuMs),
-    ]),
-  );
+export function printProcesses(rows: readonly ProcessRow[], now: number, colours: Colours): string {
+  const figures = ["UPTIME", "RSS", "CPU"].map(right);
+  const columns = ["NODE", "KIND", right("PID"), "STATE", "SHOULD BE", ...figures];
+  const cells = rows.map((row) => [
+    row.node,
+    row.kind,
+    row.pid === null ? "-" : String(row.pid),
+    stateCell(row, colours),
+    row.wanted ? "up" : "down",
+    row.startedAt === null || row.pid === null ? "-" : age(now - row.startedAt),
+    row.rssBytes === null ? "-" : showBytes(row.rssBytes),
+    row.cpuMs === null ? "-" : age(row.cpuMs),
+  ]);
   const reasons = rows.flatMap(({ node, state, reason }) =>
     reason === null || state === "running" ? [] : wrap(`${node}: ${reason}`, WIDTH),
   );
-  return [...lines, ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
+  return [...table(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
 }
 
 function stateCell({ state, wanted, gaveUp }: ProcessRow, colours: Colours): string {

@@ -17,6 +17,7 @@ import { printFailoverPlan, printFailoverTest } from "./failover-test.ts";
 import { printFlush, printFlushSight } from "./flush.ts";
 import { printReplicationTest } from "./replication-test.ts";
 import { WIDTH } from "./table.ts";
+import { coloursFor, PLAIN, type Colours } from "./colours.ts";
 
 const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
@@ -153,9 +154,9 @@ const flushed: Flush = {
   ms: 120,
 };
 
-const screens: Record<string, (colour: boolean) => string> = {
-  "test-replication-well": (colour) => printReplicationTest(replicated, colour),
-  "test-replication-failed": (colour) =>
+const screens: Record<string, (colours: Colours) => string> = {
+  "test-replication-well": (colours) => printReplicationTest(replicated, colours),
+  "test-replication-failed": (colours) =>
     printReplicationTest(
       {
         ...replicated,
@@ -167,12 +168,12 @@ const screens: Record<string, (colour: boolean) => string> = {
           { node: "redis-slave-3", ok: false, ms: null, reason: "the value was not there after 5 s" },
         ],
       },
-      colour,
+      colours,
     ),
-  "test-failover-plan": (colour) =>
-    printFailoverPlan("redis-master", "hang", { downAfterMs: 5000, fast: false }, colour),
-  "test-failover-moved": (colour) => printFailoverTest(moved, colour),
-  "test-failover-stayed": (colour) =>
+  "test-failover-plan": (colours) =>
+    printFailoverPlan("redis-master", "hang", { downAfterMs: 5000, fast: false }, colours),
+  "test-failover-moved": (colours) => printFailoverTest(moved, colours),
+  "test-failover-stayed": (colours) =>
     printFailoverTest(
       {
         ...moved,
@@ -191,13 +192,13 @@ const screens: Record<string, (colour: boolean) => string> = {
         writes: { lastBeforeMs: -4.2, firstAfterMs: null, gapMs: null, acknowledged: 40, lost: 2 },
         missing: ["redis-slave-2 is not in sync with its master yet"],
       },
-      colour,
+      colours,
     ),
-  benchmark: (colour) => printBenchmark(measured, colour),
-  backup: (colour) => printBackup(saved, "backups", colour),
-  "backup-list": (colour) => printBackups(kept, "/srv/app/backups", noon, colour),
-  "backup-show": (colour) => printManifest(saved, "/srv/app/backups", noon, colour),
-  "backup-prune": (colour) =>
+  benchmark: (colours) => printBenchmark(measured, colours),
+  backup: (colours) => printBackup(saved, "backups", colours),
+  "backup-list": (colours) => printBackups(kept, "/srv/app/backups", noon, colours),
+  "backup-show": (colours) => printManifest(saved, "/srv/app/backups", noon, colours),
+  "backup-prune": (colours) =>
     printRetention(
       judgeRetention(
         kept,
@@ -206,23 +207,23 @@ const screens: Record<string, (colour: boolean) => string> = {
       ),
       "backups",
       noon,
-      colour,
+      colours,
     ),
-  "flush-all": (colour) =>
-    printFlushSight("mymaster", { master: "redis-slave-1", keys: { db0: 12_345, db3: 1 } }, colour) +
-    printFlush(flushed, colour),
+  "flush-all": (colours) =>
+    printFlushSight("mymaster", { master: "redis-slave-1", keys: { db0: 12_345, db3: 1 } }, colours) +
+    printFlush(flushed, colours),
 };
 
 describe.each(Object.entries(screens))("%s", (name, print) => {
   it("reads well", async () => {
-    await expect(print(false)).toMatchFileSnapshot(golden(name));
+    await expect(print(PLAIN)).toMatchFileSnapshot(golden(name));
   });
 
   it("says the same in colour, within the screen", () => {
-    expect(print(true)).not.toBe(print(false));
-    expect(stripVTControlCharacters(print(true))).toBe(print(false));
+    expect(print(coloursFor(true))).not.toBe(print(PLAIN));
+    expect(stripVTControlCharacters(print(coloursFor(true)))).toBe(print(PLAIN));
     expect(
-      print(false)
+      print(PLAIN)
         .split("\n")
         .filter((line) => line.length > WIDTH),
     ).toEqual([]);
@@ -235,7 +236,7 @@ describe("what the Sentinels say", () => {
     printDrillEvent(
       names,
       { ms: 5102.3, node: "redis-sentinel-2", kind: "sentinel", text: message, channel },
-      false,
+      PLAIN,
     );
 
   it("is told in words, with the nodes' names", async () => {

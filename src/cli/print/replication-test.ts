@@ -1,10 +1,9 @@
 import type { ReplicationTest } from "../../operations/test-replication.ts";
-import { coloursFor } from "./colours.ts";
-import { table, WIDTH, wrap } from "./table.ts";
+import { table, WIDTH, wrap, right } from "./table.ts";
+import type { Colours } from "./colours.ts";
 
 /** `vedette test-replication`: how long the write took to be everywhere, and whom it did not reach. */
-export function printReplicationTest(test: ReplicationTest, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printReplicationTest(test: ReplicationTest, colours: Colours): string {
   const { wait } = test;
   const rows = [
     [test.master, "write acknowledged", millis(test.writeMs)],
@@ -16,7 +15,7 @@ export function printReplicationTest(test: ReplicationTest, colour: boolean): st
   const reached = test.replicas.filter((read) => read.ok).length;
   const verdict = `${reached} of ${test.replicas.length} replicas have what ${test.master} was told`;
   return [
-    ...table([{ title: "NODE" }, { title: "WHAT" }, { title: "AFTER", align: "right" }], rows),
+    ...table(["NODE", "WHAT", right("AFTER")], rows),
     "",
     ...test.replicas.flatMap(({ node, reason }) =>
       reason === null ? [] : wrap(`${node}: ${reason}`, WIDTH),
@@ -30,7 +29,7 @@ export function printReplicationTest(test: ReplicationTest, colour: boolean): st
 }
 
 /** Milliseconds with the decimals that matter: replication on one machine takes parts of one. */
-export function millis(ms: number | null): string {
+function millis(ms: number | null): string {
   if (ms === null) return "-";
   return `${ms.toFixed(ms < 100 ? 2 : 0)} ms`;
 }

@@ -2,18 +2,17 @@ import prettyMs from "pretty-ms";
 import { totalOf } from "../../operations/backup/manifest.ts";
 import type { RestorePlan, RestoreResult } from "../../operations/restore/restore.ts";
 import type { RestoreSource } from "../../operations/restore/source.ts";
-import { coloursFor } from "./colours.ts";
 import { printSteps } from "./steps.ts";
 import { showBytes } from "../../topology/units.ts";
+import type { Colours } from "./colours.ts";
 
 /** What a restore takes away, what it brings, and, where somebody is to decide by it, each step. */
 export function printRestorePlan(
   cluster: string,
   { what, keys, size, expired }: RestoreSource,
   { record, steps }: RestorePlan,
-  { colour, withSteps }: { colour: boolean; withSteps: boolean },
+  { colours, withSteps }: { colours: Colours; withSteps: boolean },
 ): string {
-  const colours = coloursFor(colour);
   const all = countOf(totalOf(keys));
   const gone = `${expired} of ${all} ${expired === 1 ? "has" : "have"} run out since`;
   const lines = [
@@ -31,7 +30,7 @@ export function printRestorePlan(
     `${record.master} gets the data and is master; the other nodes copy it from there${howMany(record.parallel)}.`,
     "",
   ];
-  return lines.join("\n") + (withSteps ? printSteps(`restore ${what}`, steps, colour) : "");
+  return lines.join("\n") + (withSteps ? printSteps(`restore ${what}`, steps, colours) : "");
 }
 
 function countOf(keys: number): string {
@@ -44,10 +43,9 @@ function howMany(parallel: number | null): string {
 }
 
 /** How it went, and the two ways on from there. */
-export function printRestored(result: RestoreResult, colour: boolean): string {
+export function printRestored(result: RestoreResult, colours: Colours): string {
   const { cluster, what, master, keys, expected, problems, epoch, ms } = result;
   const [found, gone] = [totalOf(keys), totalOf(expected) - totalOf(keys)];
-  const colours = coloursFor(colour);
   const head =
     problems.length === 0
       ? colours.green(

@@ -2,19 +2,18 @@ import type { Finding, FindingCode } from "../../cluster/finding.ts";
 import type { SentinelSeen, Snapshot } from "../../cluster/snapshot.ts";
 import { nameAt } from "../../cluster/view.ts";
 import type { Topology } from "../../topology/model.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { findingLines } from "./findings.ts";
 import { age, opinion, sentinelState } from "./status.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
 
 /** `vedette sentinel-status`: each Sentinel's own picture of the cluster, and where the pictures differ. */
 export function printSentinels(
   topology: Topology,
   snapshot: Snapshot,
   findings: readonly Finding[],
-  colour: boolean,
+  colours: Colours,
 ): string {
-  const colours = coloursFor(colour);
   const { quorum, sentinels, master, epoch } = snapshot;
   const named = master === null ? colours.red("nobody") : colours.bold(nameAt(topology, master));
   const ids = new Set(sentinels.map(({ node }) => node));
@@ -54,16 +53,8 @@ function replicaTable(topology: Topology, { replicas }: SentinelSeen, colours: C
     String(replica.priority),
     replica.flags.join(","),
   ]);
-  return table(
-    [
-      { title: "REPLICA" },
-      { title: "ADDRESS" },
-      { title: "LINK" },
-      { title: "PRIORITY", align: "right" },
-      { title: "FLAGS" },
-    ],
-    [...rows].sort((one, other) => (one[0] ?? "").localeCompare(other[0] ?? "")),
-  );
+  rows.sort((one, other) => (one[0] ?? "").localeCompare(other[0] ?? ""));
+  return table(["REPLICA", "ADDRESS", "LINK", right("PRIORITY"), "FLAGS"], rows);
 }
 
 /** Findings about no single node that a Sentinel is the cause or the cure of. */

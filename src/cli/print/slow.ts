@@ -1,17 +1,16 @@
 import prettyMs from "pretty-ms";
 import type { SlowEvent } from "../../operations/inspect/slow-watch.ts";
 import type { MonitoredCommand } from "../../redis/slow.ts";
-import { coloursFor } from "./colours.ts";
 import { harmless, localStamp, nodeColumn } from "./text.ts";
+import type { Colours } from "./colours.ts";
 
 const LONGEST_COMMAND = 160;
 
 /** One line an event of `vedette monitor`. */
 export function slowPrinter(
   names: readonly string[],
-  colour: boolean,
+  colours: Colours,
 ): (event: SlowEvent, now: number) => string {
-  const colours = coloursFor(colour);
   const column = nodeColumn(names, colours);
   return (event, now) => {
     const line = (time: number, what: string, text: string) =>
@@ -46,9 +45,8 @@ export function slowPrinter(
           event.restarted ? "the server was restarted" : "connected again",
         );
       case "thresholds":
-        break;
+        return line(now, "notes  ", thresholdText(event.slowlogMicros, event.latencyMs));
     }
-    return line(now, "notes  ", thresholdText(event.slowlogMicros, event.latencyMs));
   };
 }
 
@@ -77,45 +75,35 @@ function duration(micros: number): string {
   return prettyMs(micros / 1000, { millisecondsDecimalDigits: 1, unitCount: 2 }).replace(".0ms", "ms");
 }
 
-/** One object a line. */
 export function slowJson(event: SlowEvent, now: number): string {
-  const { node, kind } = event;
-  const at = (time: number) => ({ time: new Date(time).toISOString(), node, kind });
+  const line = (time: number, fields: object) => jsonLine(time, event.node, event.kind, fields);
   switch (event.kind) {
     case "slow": {
       const { id, time, micros, command, client, clientName } = event.entry;
-      return JSON.stringify({ ...at(time), id, milliseconds: micros / 1000, command, client, clientName });
+      return line(time, { id, milliseconds: micros / 1000, command, client, clientName });
     }
     case "latency":
-      return JSON.stringify({
-        ...at(event.sample.time),
-        event: event.sample.event,
-        milliseconds: event.sample.ms,
-      });
+      return line(event.sample.time, { event: event.sample.event, milliseconds: event.sample.ms });
     case "missed":
-      return JSON.stringify({ ...at(now), count: event.count });
+      return line(now, { count: event.count });
     case "lost":
-      return JSON.stringify({ ...at(now), reason: event.reason });
+      return line(now, { reason: event.reason });
     case "back":
-      return JSON.stringify({ ...at(now), restarted: event.restarted });
+      return line(now, { restarted: event.restarted });
     case "thresholds":
-      break;
+      return line(now, {
+        slowlogLogSlowerThanMicroseconds: event.slowlogMicros,
+        latencyMonitorThresholdMilliseconds: event.latencyMs,
+      });
   }
-  return JSON.stringify({
-    ...at(now),
-    slowlogLogSlowerThanMicroseconds: event.slowlogMicros,
-    latencyMonitorThresholdMilliseconds: event.latencyMs,
-  });
 }
 
 /** One command of `vedette monitor --raw --json`. */
 export function commandJson(node: string, { time, database, client, command }: MonitoredCommand): string {
-  return JSON.stringify({
-    time: new Date(time).toISOString(),
-    node,
-    kind: "command",
-    database,
-    client,
-    command,
-  });
+  return jsonLine(time, node, "command", { database, client, command });
+}
+
+/** One object a line. */
+function jsonLine(time: number, node: string, kind: string, fields: object): string {
+  return JSON.stringify({ time: new Date(time).toISOString(), node, kind, ...fields });
 }

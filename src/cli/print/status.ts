@@ -8,11 +8,11 @@ import { percent } from "../../cluster/progress.ts";
 import { nameAt } from "../../cluster/view.ts";
 import { writesWords, type Writes } from "../../operations/inspect/writes.ts";
 import { isHiddenNode, type Topology } from "../../topology/model.ts";
-import { coloursFor, type Colours } from "./colours.ts";
-import { consoleLines, monitoringLines, proxyLines } from "./companions.ts";
+import type { Colours } from "./colours.ts";
 import { findingLines } from "./findings.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
+import { companionLines } from "./companions.ts";
 
 /** `vedette status`: who is what now, what the Sentinels think, and what to do. One screen, 100 columns. */
 export function printStatus(
@@ -20,9 +20,8 @@ export function printStatus(
   snapshot: Snapshot,
   findings: readonly Finding[],
   writes: Writes,
-  colour: boolean,
+  colours: Colours,
 ): string {
-  const colours = coloursFor(colour);
   const nothing = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
   return [
     `${colours.bold(snapshot.cluster)}  ${firstLine(snapshot, writes, colours)}`,
@@ -32,9 +31,7 @@ export function printStatus(
       : ["", ...nodeTable(topology, snapshot, colours), "", ...sentinelTable(topology, snapshot, colours)]),
     "",
     ...stewardLines(topology, snapshot, colours),
-    ...proxyLines(snapshot, colours),
-    ...consoleLines(snapshot, colours),
-    ...monitoringLines(snapshot, colours),
+    ...companionLines(snapshot, colours),
     "",
     ...(findings.length > 0 ? findingLines(findings, colours) : [colours.green("nothing to report")]),
     "",
@@ -75,28 +72,26 @@ function nodeTable(topology: Topology, { nodes, master }: Snapshot, colours: Col
     `${node.host}:${node.port}`,
     stateCell(node, colours),
     linkCell(node, colours),
-    lagCell(node),
+    or(node.lagBytes, (bytes) => prettyBytes(bytes)),
     or(node.lagSeconds, (seconds) => `${seconds} s`),
     or(node.memoryBytes, (bytes) => showBytes(bytes)),
     or(node.clients, String),
     or(node.opsPerSecond, String),
   ]);
-  const lines = table(
-    [
-      { title: "NODE" },
-      { title: "ROLE" },
-      { title: "ADDRESS" },
-      { title: "STATE" },
-      { title: "LINK" },
-      { title: "LAG", align: "right" },
-      { title: "LAST CONTACT", align: "right" },
-      { title: "MEMORY", align: "right" },
-      { title: "CLIENTS", align: "right", optional: true },
-      { title: "OPS/S", align: "right", optional: true },
-    ],
-    rows,
-  );
-  return [...lines, colours.dim("A node's name is an address. Its role is what the ROLE column says now.")];
+  const columns = [
+    "NODE",
+    "ROLE",
+    "ADDRESS",
+    "STATE",
+    "LINK",
+    right("LAG"),
+    right("LAST CONTACT"),
+    right("MEMORY"),
+    { ...right("CLIENTS"), optional: true },
+    { ...right("OPS/S"), optional: true },
+  ];
+  const note = colours.dim("A node's name is an address. Its role is what the ROLE column says now.");
+  return [...table(columns, rows), note];
 }
 
 function roleCell(
@@ -129,10 +124,6 @@ function withShare(word: string, { progress }: RedisSeen): string {
   return progress === null || progress.total === null ? word : `${word} ${percent(progress)}`;
 }
 
-function lagCell({ lagBytes }: RedisSeen): string {
-  return or(lagBytes, (bytes) => prettyBytes(bytes));
-}
-
 function sentinelTable(topology: Topology, { sentinels, master }: Snapshot, colours: Colours): string[] {
   const rows = sentinels.map((sentinel) => [
     sentinel.node,
@@ -144,19 +135,17 @@ function sentinelTable(topology: Topology, { sentinels, master }: Snapshot, colo
     sentinel.up ? String(sentinel.replicas.length) : "-",
     sentinel.flags.join(",") || "-",
   ]);
-  return table(
-    [
-      { title: "SENTINEL" },
-      { title: "ADDRESS" },
-      { title: "STATE" },
-      { title: "SAYS MASTER IS" },
-      { title: "EPOCH", align: "right" },
-      { title: "PEERS", align: "right" },
-      { title: "REPLICAS", align: "right", optional: true },
-      { title: "FLAGS" },
-    ],
-    rows,
-  );
+  const columns = [
+    "SENTINEL",
+    "ADDRESS",
+    "STATE",
+    "SAYS MASTER IS",
+    right("EPOCH"),
+    right("PEERS"),
+    { ...right("REPLICAS"), optional: true },
+    "FLAGS",
+  ];
+  return table(columns, rows);
 }
 
 export function sentinelState({ up, authError, gaveUp, tilt, pid }: SentinelSeen, colours: Colours): string {

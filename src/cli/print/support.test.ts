@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { bundledPart, bundleManifest, readmePart } from "../../operations/support/manifest.ts";
 import { bundleName } from "../../operations/support/part.ts";
 import { bundleJson, printBundle } from "./support.ts";
+import { PLAIN } from "./colours.ts";
 
 const NOW = Date.UTC(2026, 10, 23, 9, 2, 5);
 const ABOUT = { cluster: "mymaster", madeAt: new Date(NOW).toISOString(), since: null, vedette: "0.1.0" };
@@ -37,7 +38,7 @@ const bundle = {
 };
 
 it("says where it is, what is missing, once a reason, and what to look at before it is sent", async () => {
-  await expect(printBundle(bundle, false)).toMatchFileSnapshot("../../../test/golden/support-bundle.txt");
+  await expect(printBundle(bundle, PLAIN)).toMatchFileSnapshot("../../../test/golden/support-bundle.txt");
 });
 
 it("tells whoever is handed it where to look", async () => {

@@ -2,21 +2,22 @@ import prettyBytes from "pretty-bytes";
 import type { Bundle } from "../../operations/support/bundle.ts";
 import type { Missing } from "../../operations/support/part.ts";
 import { CHECK_BEFORE_SENDING } from "../../operations/support/manifest.ts";
-import { coloursFor, type Colours } from "./colours.ts";
+import type { Colours } from "./colours.ts";
 import { harmless } from "./text.ts";
+import { shellQuote } from "../../render/shell-word.ts";
 
 /** `vedette support-bundle`: where it is, what is not in it, and what to look at before it is sent. */
-export function printBundle({ path, bytes, manifest }: Bundle, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printBundle({ path, bytes, manifest }: Bundle, colours: Colours): string {
   const { cluster, parts, missing, redaction } = manifest;
   const { known, looks } = redaction.replaced;
   const files = parts.length + 1; // with MANIFEST.json
+  const unpack = colours.cyan(`tar -xzf ${shellQuote(path)}`);
   return [
     `${colours.bold(`support bundle of ${cluster}`)}  ${path}`,
     `${prettyBytes(bytes)}, ${files} files, readable by you alone; ${known + looks} places with secrets replaced`,
     ...block(colours.yellow("not in it"), reasons(missing)),
     ...block(colours.red("not known, so not looked for by value"), reasons(redaction.unread)),
-    ...block("before you send it", [...CHECK_BEFORE_SENDING, `look into it: ${unpack(path, colours)}`]),
+    ...block("before you send it", [...CHECK_BEFORE_SENDING, `look into it: ${unpack}`]),
     "",
   ].join("\n");
 }
@@ -38,8 +39,4 @@ function reasons(missing: readonly Missing[]): string[] {
     const [first = "", ...others] = parts;
     return harmless(`${first}${others.length > 0 ? ` and ${others.length} more` : ""}: ${why}`);
   });
-}
-
-function unpack(path: string, colours: Colours): string {
-  return colours.cyan(`tar -xzf '${path.replaceAll("'", String.raw`'\''`)}'`);
 }

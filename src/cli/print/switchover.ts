@@ -1,12 +1,11 @@
 import type { SwitchoverPlan } from "../../operations/plans/plan-switchover.ts";
 import { sentence } from "../../operations/steps.ts";
 import type { SwitchoverResult } from "../../operations/switchover.ts";
-import { coloursFor } from "./colours.ts";
-import { table } from "./table.ts";
+import { table, right } from "./table.ts";
+import type { Colours } from "./colours.ts";
 
 /** What a switchover is going to do, with the cluster before and after. */
-export function printSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colours: Colours): string {
   const { from, to, replicas, steps } = plan;
   const rows = [
     [colours.bold("master"), from, colours.green(to)],
@@ -16,14 +15,13 @@ export function printSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colou
     colours.bold(`switchover of ${cluster} would`),
     ...steps.map((step, i) => `  ${String(i + 1).padStart(2)}. ${sentence(step)}`),
     "",
-    ...table([{ title: "" }, { title: "NOW" }, { title: "AFTERWARDS" }], rows),
+    ...table(["", "NOW", "AFTERWARDS"], rows),
     "",
   ].join("\n");
 }
 
 /** What it did: how long writes waited, that none was lost, and who is where. */
-export function printSwitchover(result: SwitchoverResult, colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printSwitchover(result: SwitchoverResult, colours: Colours): string {
   const { from, to, promoted, epoch, epochBefore, durationsMs, pausedMs, offset, demotedAt, lost } = result;
   const rows = [
     [`${to} had every byte (offset ${offset})`, ms(durationsMs.caughtUp)],
@@ -40,7 +38,7 @@ export function printSwitchover(result: SwitchoverResult, colour: boolean): stri
         );
   return [
     "",
-    ...table([{ title: "FROM THE PAUSE ON" }, { title: "AFTER", align: "right" }], rows),
+    ...table(["FROM THE PAUSE ON", right("AFTER")], rows),
     "",
     `master ${from} → ${colours.bold(promoted)}, config epoch ${epochBefore ?? "-"} → ${epoch}`,
     `writes paused ${ms(pausedMs)}`,

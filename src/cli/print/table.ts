@@ -24,15 +24,21 @@ const BORDERLESS = {
   middle: "  ",
 };
 
-export interface Column {
+interface Column {
   title: string;
-  align?: "left" | "right";
+  align?: "right";
   /** Left out, the last one first, when the table would be wider than the screen. */
   optional?: boolean;
 }
 
-/** Lines of a table without borders or trailing blanks. Cells may hold colour codes. */
-export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string[] {
+/** A column of numbers. */
+export function right(title: string): Column {
+  return { title, align: "right" };
+}
+
+/** Lines of a table without borders or trailing blanks. A title alone is a column of words. Cells may hold colour codes. */
+export function table(heads: readonly (string | Column)[], rows: readonly (readonly string[])[]): string[] {
+  const columns = heads.map((head): Column => (typeof head === "string" ? { title: head } : head));
   const lines = draw(columns, rows);
   const surplus = columns.findLastIndex((column) => column.optional === true);
   const widest = Math.max(...lines.map((line) => stripVTControlCharacters(line).length));

@@ -2,10 +2,11 @@ import { expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import type { Step } from "../../operations/steps.ts";
 import { printUpSummary } from "./up-summary.ts";
+import { PLAIN } from "./colours.ts";
 
 const { topology, snapshot } = seedCluster();
 const summary = (steps: readonly Step[]) =>
-  printUpSummary(topology, snapshot, { steps, ms: 1_500, colour: false, via: "make" });
+  printUpSummary(topology, snapshot, { steps, ms: 1_500, colours: PLAIN, via: "make" });
 const starts = topology.redis.nodes.map(({ id }): Step => ({ do: "start", node: id, force: false }));
 
 it("a cluster that was started is shown with its addresses and what to type", () => {

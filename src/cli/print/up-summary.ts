@@ -2,8 +2,8 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Step } from "../../operations/steps.ts";
 import type { Topology } from "../../topology/model.ts";
 import { describeSource, tlsFilesOf } from "../../topology/security.ts";
-import { coloursFor } from "./colours.ts";
 import { monitoringAddresses, type PasswordFiles } from "./companions.ts";
+import type { Colours } from "./colours.ts";
 
 /**
  * What `up` ends with: who is who, under which addresses, and what to type next. Where most ran already, the lines about what
@@ -15,13 +15,12 @@ export function printUpSummary(
   options: {
     steps: readonly Step[];
     ms: number;
-    colour: boolean;
+    colours: Colours;
     via: "make" | "vedette";
     passwords?: PasswordFiles;
   },
 ): string {
-  const { steps, ms, colour, via } = options;
-  const colours = coloursFor(colour);
+  const { steps, ms, colours, via } = options;
   const headline = `${colours.bold(topology.name)} is up after ${(ms / 1000).toFixed(1)} s`;
   if (!isNew(topology, steps))
     return `${headline}${steps.some(isChange) ? "" : ": no node had to be started or changed"}\n`;

@@ -1,7 +1,7 @@
 import type { UserReport } from "../../operations/security/acl.ts";
 import type { User } from "../../topology/users.ts";
-import { coloursFor } from "./colours.ts";
 import { table, WIDTH, wrap } from "./table.ts";
+import type { Colours } from "./colours.ts";
 
 const WHO: Record<User, string> = {
   operator: "Vedette itself: commands and the steward",
@@ -13,10 +13,9 @@ const WHO: Record<User, string> = {
 };
 
 /** Who there is, what the nodes let each of them do, and the rules behind it. */
-export function printUsers(users: readonly UserReport[], colour: boolean): string {
-  const colours = coloursFor(colour);
+export function printUsers(users: readonly UserReport[], colours: Colours): string {
   const who = table(
-    [{ title: "USER" }, { title: "WHO" }],
+    ["USER", "WHO"],
     users.map(({ user, name }) => [colours.bold(name), WHO[user]]),
   );
   const rules = users.flatMap(({ name, rules, sentinelRules }) => [
@@ -44,7 +43,7 @@ function wrapped(line: string): string[] {
 function matrix(users: readonly UserReport[]): string[] {
   const [first] = users;
   if (first?.permissions == null) return ["What they may do is told by a node of Redis 7 that is up."];
-  const columns = [{ title: "MAY" }, ...users.map(({ name }) => ({ title: name }))];
+  const columns = ["MAY", ...users.map(({ name }) => name)];
   const rows = first.permissions.map(({ command }, at) => [
     command,
     ...users.map(({ permissions }) => (permissions?.[at]?.allowed === true ? "yes" : "-")),

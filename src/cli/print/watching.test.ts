@@ -12,6 +12,7 @@ import { infoJson, printInfos } from "./info.ts";
 import { logJson, logPrinter } from "./logs.ts";
 import { printProcesses, processesJson, processRows } from "./processes.ts";
 import { commandJson, slowJson, slowPrinter } from "./slow.ts";
+import { coloursFor, PLAIN, type Colours } from "./colours.ts";
 
 const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
@@ -50,15 +51,15 @@ const logLines = () => {
 
 describe("logs", () => {
   const names = ["redis-master", "redis-slave-1", "redis-sentinel-1"];
-  const screen = (colour: boolean) => logLines().map(logPrinter(names, colour)).join("\n");
+  const screen = (colours: Colours) => logLines().map(logPrinter(names, colours)).join("\n");
 
   it("read well, merged, and cannot steer the terminal", async () => {
-    await expect(`${screen(false)}\n`).toMatchFileSnapshot(golden("logs"));
-    expect(stripVTControlCharacters(screen(true))).toBe(screen(false));
+    await expect(`${screen(PLAIN)}\n`).toMatchFileSnapshot(golden("logs"));
+    expect(stripVTControlCharacters(screen(coloursFor(true)))).toBe(screen(PLAIN));
   });
 
   it("give each node a colour of its own", () => {
-    const begins = screen(true)
+    const begins = screen(coloursFor(true))
       .split("\n")
       .map((line) => line.slice(0, line.indexOf("redis-")));
     expect(new Set(begins).size).toBe(names.length);
@@ -118,9 +119,9 @@ describe("ps", () => {
   };
 
   it("reads well", async () => {
-    const screen = printProcesses(scene(), NOW, false);
+    const screen = printProcesses(scene(), NOW, PLAIN);
     await expect(screen).toMatchFileSnapshot(golden("ps"));
-    expect(stripVTControlCharacters(printProcesses(scene(), NOW, true))).toBe(screen);
+    expect(stripVTControlCharacters(printProcesses(scene(), NOW, coloursFor(true)))).toBe(screen);
   });
 
   it("has the same as JSON, in seconds and bytes", () => {
@@ -173,9 +174,9 @@ describe("info", () => {
   ];
 
   it("reads well, with the role that each node has now", async () => {
-    const screen = printInfos(infos, false);
+    const screen = printInfos(infos, PLAIN);
     await expect(screen).toMatchFileSnapshot(golden("info"));
-    expect(stripVTControlCharacters(printInfos(infos, true))).toBe(screen);
+    expect(stripVTControlCharacters(printInfos(infos, coloursFor(true)))).toBe(screen);
   });
 
   it("is parsed into sections as JSON", () => {
@@ -217,14 +218,14 @@ describe("monitor", () => {
     { node: "redis-slave-1", kind: "lost", reason: "SLOWLOG GET 127.0.0.1:6380: the connection was closed" },
     { node: "redis-slave-1", kind: "back", restarted: true },
   ];
-  const screen = (colour: boolean) => {
-    const print = slowPrinter(["redis-master", "redis-slave-1"], colour);
+  const screen = (colours: Colours) => {
+    const print = slowPrinter(["redis-master", "redis-slave-1"], colours);
     return `${events.map((event) => print(event, at(9))).join("\n")}\n`;
   };
 
   it("reads well, and cannot steer the terminal", async () => {
-    await expect(screen(false)).toMatchFileSnapshot(golden("monitor"));
-    expect(stripVTControlCharacters(screen(true))).toBe(screen(false));
+    await expect(screen(PLAIN)).toMatchFileSnapshot(golden("monitor"));
+    expect(stripVTControlCharacters(screen(coloursFor(true)))).toBe(screen(PLAIN));
   });
 
   it("is one object a line as JSON", () => {
