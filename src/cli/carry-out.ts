@@ -1,8 +1,7 @@
 import type { Context } from "../operations/context.ts";
 import type { Verb } from "../operations/verb.ts";
 import type { Invocation } from "./command.ts";
-import { interruptible } from "./interrupt.ts";
-import { agreed, json } from "./io.ts";
+import { interruptible, agreed, json } from "./io.ts";
 import { PLAIN, type Colours } from "./print/colours.ts";
 
 /** What a verb looks like in a terminal. */

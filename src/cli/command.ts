@@ -1,3 +1,4 @@
+import type { Topology } from "../topology/model.ts";
 import type { Io } from "./io.ts";
 import type { Options } from "./options.ts";
 
@@ -36,3 +37,10 @@ export function inGroup(group: Group, commands: readonly Omit<CommandSpec, "grou
 /** Options that many commands have, each in one wording. */
 export const JSON_OPTION = ["--json", "print JSON (see docs/json-output.md)"] as const;
 export const DRY_RUN = ["--dry-run", "show the steps and touch nothing"] as const;
+
+/** Thrown by whatever opens a cluster whose nodes cannot be reached from here: `main` has the command carried out there. */
+export class RunsElsewhere extends Error {
+  constructor(readonly topology: Topology) {
+    super(`cluster ${topology.name} is on Kubernetes`);
+  }
+}

@@ -24,7 +24,7 @@ const LIFECYCLE = inGroup("Lifecycle", [
     summary: "stop everything, keep all data",
     daily: true,
     options: [["--force", "kill instead of stopping cleanly"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/down.ts")).run,
+    load: async () => (await import("./commands/down.ts")).down,
   },
   {
     usage: "restart [node]",
@@ -58,13 +58,13 @@ const LIFECYCLE = inGroup("Lifecycle", [
     usage: "start <node>",
     summary: "start one node",
     options: [["--force-master", "start it as master, whatever the Sentinels say"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/start.ts")).run,
+    load: async () => (await import("./commands/one-node.ts")).start,
   },
   {
     usage: "stop <node>",
     summary: "stop one node and keep it stopped",
     options: [["--force", "kill it"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/stop.ts")).run,
+    load: async () => (await import("./commands/one-node.ts")).stop,
   },
   {
     usage: "pause",
@@ -75,13 +75,13 @@ const LIFECYCLE = inGroup("Lifecycle", [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/pause.ts")).run,
+    load: async () => (await import("./commands/pause.ts")).pause,
   },
   {
     usage: "resume",
     summary: "end a pause",
     options: [["--expired", "only a pause whose time is over (its timer calls this)"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/resume.ts")).run,
+    load: async () => (await import("./commands/pause.ts")).resume,
   },
   {
     usage: "reinit <node>",
@@ -127,7 +127,7 @@ const LIFECYCLE = inGroup("Lifecycle", [
     usage: "clean",
     summary: "stop everything and delete all data and state",
     options: [DRY_RUN],
-    load: async () => (await import("./commands/clean.ts")).run,
+    load: async () => (await import("./commands/down.ts")).clean,
   },
   {
     usage: "service install",
@@ -146,13 +146,13 @@ const CONNECTING = inGroup("Connecting", [
     usage: "connect [node]",
     summary: "redis-cli on a node; behind `--`, a command for it",
     options: [["--role <role>", "`master`, or `replica` for the replica that lags least"]],
-    load: async () => (await import("./commands/connect.ts")).run,
+    load: async () => (await import("./commands/connect.ts")).connect,
   },
   {
     usage: "connect-master",
     summary: "redis-cli on the master that the Sentinels name",
     daily: true,
-    load: async () => (await import("./commands/connect-master.ts")).run,
+    load: async () => (await import("./commands/connect.ts")).connectMaster,
   },
   {
     usage: "connect-info",

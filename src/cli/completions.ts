@@ -1,9 +1,11 @@
+import { readdirSync } from "node:fs";
 import { RootCommand, type Command } from "@bomb.sh/tab";
 import { SCENARIOS } from "../operations/drill/scenarios.ts";
 import { CLIENTS } from "../render/clients/catalog.ts";
+import { loadTopology } from "../topology/load.ts";
 import { RUNTIMES } from "../topology/settings.ts";
+import type { CommandSpec, Invocation } from "./command.ts";
 import { COMMANDS } from "./commands.ts";
-import type { CommandSpec } from "./command.ts";
 
 /** What can stand in place of a word that only the topology, or the directory, knows. */
 export interface Known {
@@ -104,4 +106,42 @@ function offer(values: readonly string[]): Offer {
   return (give) => {
     for (const value of values) if (TAKEN_AS_IT_IS.test(value)) give(value, "");
   };
+}
+
+/**
+ * The names that may stand in a command line whose last word is not finished. Never fails: with a broken topology file there
+ * is simply less to offer.
+ */
+export function whatIsKnown(words: readonly string[]): Known {
+  const files = attempt(() => readdirSync(".").filter((name) => /\.ya?ml$/.test(name)), []);
+  return attempt(
+    () => {
+      const { redis, sentinel } = loadTopology(fileIn(words), process.cwd()).topology;
+      return { redis: redis.nodes.map(({ id }) => id), sentinels: sentinel.nodes.map(({ id }) => id), files };
+    },
+    { redis: [], sentinels: [], files },
+  );
+}
+
+/** The topology file that the unfinished command line names. */
+function fileIn(words: readonly string[]): string | null {
+  const at = words.findIndex((word) => word === "-f" || word === "--file");
+  if (at >= 0 && at + 1 < words.length - 1) return words[at + 1] ?? null;
+  return words.find((word) => word.startsWith("--file="))?.slice("--file=".length) ?? null;
+}
+
+function attempt<T>(work: () => T, otherwise: T): T {
+  try {
+    return work();
+  } catch {
+    return otherwise;
+  }
+}
+
+/** `vedette complete -- WORDS`: what the shell's completion script calls at every press of the Tab key. */
+export async function complete({ rest }: Invocation): Promise<number> {
+  // Behind a second `--` stands redis-cli's business.
+  if (rest.slice(0, -1).includes("--")) return 0;
+  completions(whatIsKnown(rest)).parse([...rest]);
+  return 0;
 }

@@ -112,7 +112,7 @@ export function writeNamed(io: Io, file: string, text: string): void {
 /** Has a command line be this process: with its arguments, its terminal and its exit code. */
 export async function asProcess(command: (typed: string[], io: Io) => Promise<number>): Promise<void> {
   // `vedette restart | head`, or a connection to this machine that breaks, must not leave a cluster half restarted: whatever ends
-  // by itself goes on unread. What does not end by itself listens for this, too (interrupt.ts).
+  // by itself goes on unread. What does not end by itself listens for this, too (`untilInterrupted`).
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error) => {
       if (!["EPIPE", "EIO"].includes(errorCode(error) ?? "")) throw error;
@@ -120,4 +120,31 @@ export async function asProcess(command: (typed: string[], io: Io) => Promise<nu
   }
   process.on("SIGHUP", () => {});
   process.exitCode = await command(process.argv.slice(2), processIo());
+}
+
+/**
+ * A signal that aborts at Ctrl-C, SIGTERM or a closed terminal, for commands that have something to put back
+ * before they end. Its reason is the error to end with. Pressing Ctrl-C again changes nothing: all clean-up has
+ * deadlines, and a master left frozen is worse than a second of waiting. `first` says what happens before the end.
+ */
+export function interruptible(io: Io, doing: string, first = "putting things back, a moment"): AbortSignal {
+  const end = new AbortController();
+  const interrupt = () => {
+    if (end.signal.aborted) return;
+    io.note(`interrupted: ${first}`);
+    end.abort(new VedetteError(`${doing}: interrupted`));
+  };
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, interrupt);
+  return end.signal;
+}
+
+/**
+ * Aborts at the first Ctrl-C or SIGTERM, with the terminal, and when nobody reads any more (`vedette logs --follow | head`):
+ * for commands that go on until then and end well.
+ */
+export function untilInterrupted(): AbortSignal {
+  const end = new AbortController();
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(name, () => end.abort());
+  process.stdout.once("error", () => end.abort());
+  return end.signal;
 }

@@ -1,8 +1,7 @@
 import { CommanderError } from "commander";
 import { errorCode, explain, UsageError, VedetteError } from "../errors.ts";
-import type { Invocation, Run } from "./command.ts";
+import { RunsElsewhere, type Invocation, type Run } from "./command.ts";
 import type { Io } from "./io.ts";
-import { RunsElsewhere } from "./runs-elsewhere.ts";
 import { leaving } from "./print/colours.ts";
 import { viaMake, withNpx } from "./with-make.ts";
 import { buildProgram, splitArguments, usageError } from "./program.ts";

@@ -13,7 +13,7 @@ import type { ResolvedTopology, Topology } from "../topology/model.ts";
 import type { Io } from "./io.ts";
 import { chooseRuntime, isInPod, openRuntime, runtimeNamed, type OwnRuntime } from "./open-runtime.ts";
 import type { Options } from "./options.ts";
-import { RunsElsewhere } from "./runs-elsewhere.ts";
+import { RunsElsewhere } from "./command.ts";
 
 /** Loads the topology that the command line points at. Throws with every problem of the file at once. */
 export function openTopology(options: Options): ResolvedTopology {

@@ -53,7 +53,6 @@ export interface Options {
   /** The flag of `service`, or `--user NAMES` of `rotate password`. */
   user?: boolean | string;
   raw?: boolean;
-  deadline?: string;
   list?: boolean;
   /** Of `console`. */
   port?: string;

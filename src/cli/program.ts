@@ -39,8 +39,8 @@ export function buildProgram(io: Io, rest: string[], perform: Perform, all: bool
   }
   for (const spec of COMMANDS) addCommand(program, spec, io, rest, perform);
   program.command("complete", { hidden: true }).action(async () => {
-    const { run } = await import("./commands/complete.ts");
-    await perform(run, { io, args: [], options: {}, rest });
+    const { complete } = await import("./completions.ts");
+    await perform(complete, { io, args: [], options: {}, rest });
   });
   if (all)
     program.addHelpText(
@@ -113,7 +113,7 @@ export async function usageError(error: CommanderError, args: readonly string[])
 }
 
 async function whichNode(args: readonly string[]): Promise<UsageError> {
-  const { whatIsKnown } = await import("./known.ts");
+  const { whatIsKnown } = await import("./completions.ts");
   const { redis, sentinels } = whatIsKnown([...args, ""]);
   return new UsageError(`Which node? ${[...redis, ...sentinels].join(", ")}`.trim(), {
     next: `type its name behind the command, or \`vedette --help\``,

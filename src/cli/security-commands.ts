@@ -6,13 +6,13 @@ export const SECURITY = inGroup("Security", [
     usage: "certs show",
     summary: "show the certificates, and until when they are valid",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/certs.ts")).run,
+    load: async () => (await import("./commands/certs.ts")).show,
   },
   {
     usage: "certs renew",
     summary: "make new certificates and bring them into force while the cluster runs",
     options: [DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/certs-renew.ts")).run,
+    load: async () => (await import("./commands/certs.ts")).renew,
   },
   {
     usage: "rotate password",
@@ -23,19 +23,19 @@ export const SECURITY = inGroup("Security", [
       DRY_RUN,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/rotate-password.ts")).run,
+    load: async () => (await import("./commands/rotate.ts")).password,
   },
   {
     usage: "rotate finish",
     summary: "take old passwords away once nobody uses them, or go on with a rotation that was cut short",
     options: [["--force", "although somebody may still use them"], JSON_OPTION],
-    load: async () => (await import("./commands/rotate-finish.ts")).run,
+    load: async () => (await import("./commands/rotate.ts")).finish,
   },
   {
     usage: "rotate certs",
     summary: "as `certs renew`",
     options: [DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/certs-renew.ts")).run,
+    load: async () => (await import("./commands/certs.ts")).renew,
   },
   {
     usage: "acl",

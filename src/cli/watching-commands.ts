@@ -7,7 +7,7 @@ export const WATCHING = inGroup("Watching", [
     summary: "the whole cluster on one screen, and what to do about it",
     daily: true,
     options: [["-w, --watch [seconds]", "again every second, or as often as given"], JSON_OPTION],
-    load: async () => (await import("./commands/status.ts")).run,
+    load: async () => (await import("./commands/status.ts")).status,
   },
   {
     usage: "console",
@@ -53,7 +53,7 @@ export const WATCHING = inGroup("Watching", [
     usage: "sentinel-status",
     summary: "what every Sentinel thinks",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/sentinel-status.ts")).run,
+    load: async () => (await import("./commands/status.ts")).sentinelStatus,
   },
   {
     usage: "addresses",

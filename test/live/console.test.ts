@@ -1,7 +1,7 @@
 import { request } from "node:http";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { OrderDesk } from "../../src/cli/order-desk.ts";
+import { OrderDesk } from "../../src/cli/console-house.ts";
 import { until } from "../../src/clock.ts";
 import { consolePassword, renewConsolePassword } from "../../src/runtimes/state/companion-files.ts";
 import { ORDERS } from "../../src/console/orders.ts";

@@ -2,8 +2,7 @@ import { clusterAlerts } from "../../operations/monitoring/prometheus.ts";
 import { testAlert } from "../../operations/monitoring/test-alert.ts";
 import { alertmanagerPassword } from "../../runtimes/state/companion-files.ts";
 import type { Invocation } from "../command.ts";
-import { interruptible } from "../interrupt.ts";
-import { json } from "../io.ts";
+import { interruptible, json } from "../io.ts";
 import { openAnyway } from "../open.ts";
 import { alertsJson, deliveriesJson, printAlerts, printDeliveries } from "../print/alerts.ts";
 

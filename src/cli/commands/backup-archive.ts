@@ -1,7 +1,6 @@
 import { archive } from "../../operations/backup/archive/archive.ts";
 import type { Invocation } from "../command.ts";
-import { interruptible } from "../interrupt.ts";
-import { json } from "../io.ts";
+import { interruptible, json } from "../io.ts";
 import { openBackups } from "../open-backups.ts";
 import { printArchived } from "../print/archive.ts";
 

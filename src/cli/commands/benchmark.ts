@@ -1,8 +1,7 @@
 import { benchmark } from "../../operations/benchmark/benchmark.ts";
 import { readSettings } from "../../operations/benchmark/benchmark-plan.ts";
 import type { Invocation } from "../command.ts";
-import { interruptible } from "../interrupt.ts";
-import { json } from "../io.ts";
+import { interruptible, json } from "../io.ts";
 import { open } from "../open.ts";
 import { printBenchmark } from "../print/benchmark.ts";
 

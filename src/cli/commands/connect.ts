@@ -7,12 +7,16 @@ import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
 import { handOver, redisCli } from "../redis-cli.ts";
 
-export async function run(invocation: Invocation): Promise<number> {
+export async function connect(invocation: Invocation): Promise<number> {
   return connectTo(invocation, (topology) => wishOf(topology, invocation.args[0], invocation.options.role));
 }
 
+export async function connectMaster(invocation: Invocation): Promise<number> {
+  return connectTo(invocation, () => ({ role: "master" }));
+}
+
 /** Says whom it connects to and what that node is now, and hands over to redis-cli. */
-export async function connectTo(
+async function connectTo(
   { io, options, rest }: Invocation,
   wishIn: (topology: Topology) => NodeRequest,
 ): Promise<number> {

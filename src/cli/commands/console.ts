@@ -7,10 +7,9 @@ import { CONSOLE, consoleUrl, isPrivate, type ConsoleSettings } from "../../topo
 import { isWildcard } from "../../topology/names.ts";
 import type { Invocation } from "../command.ts";
 import { houseOf } from "../console-house.ts";
-import type { Io } from "../io.ts";
+import { untilInterrupted, type Io } from "../io.ts";
 import { openAnyway } from "../open.ts";
 import { openInBrowser } from "../open-in-browser.ts";
-import { untilInterrupted } from "../interrupt.ts";
 
 /** Where there is none beside the cluster. */
 const HERE: ConsoleSettings = { bind: "127.0.0.1", port: 6500 };

@@ -14,13 +14,18 @@ import {
 import type { Topology } from "../../topology/model.ts";
 import { carryOut, type Screens } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { interruptible } from "../interrupt.ts";
-import { json, writeNamed, type Io } from "../io.ts";
+import { interruptible, json, writeNamed, type Io } from "../io.ts";
 import { open } from "../open.ts";
 import type { Options } from "../options.ts";
-import { drillEventText, printDrillEvent } from "../print/drill-events.ts";
-import { printDrillRun, printDrillSuite, printDrillTitle, printScenarios } from "../print/drill.ts";
-import type { EventNames } from "../print/failover-events.ts";
+import {
+  drillEventText,
+  printDrillEvent,
+  printDrillRun,
+  printDrillSuite,
+  printDrillTitle,
+  printScenarios,
+} from "../print/drill.ts";
+import type { EventNames } from "../print/events.ts";
 import { startSandbox } from "../sandbox.ts";
 import { VERSION } from "../version.ts";
 

@@ -6,7 +6,7 @@ import { noteForeign } from "../foreign-note.ts";
 import { openAnyway } from "../open.ts";
 import { eventPrinter, isWorthReading } from "../print/events.ts";
 import { readSpan } from "../span.ts";
-import { untilInterrupted } from "../interrupt.ts";
+import { untilInterrupted } from "../io.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
   const follow = options.follow === true;

@@ -3,14 +3,13 @@ import { readFailovers, unreadableLogs } from "../../operations/history/read-fai
 import { isMove } from "../../operations/history/failover-sources.ts";
 import type { Invocation } from "../command.ts";
 import { openAnyway } from "../open.ts";
-import { printFailovers } from "../print/failovers.ts";
+import { printFailovers, printHistory } from "../print/history.ts";
 import {
   happenings,
   historyJson,
   worthReading,
   type Happening,
 } from "../../operations/history/happenings.ts";
-import { printHistory } from "../print/history.ts";
 import { readSpan } from "../span.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {

@@ -4,7 +4,7 @@ import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 import type { Invocation } from "../command.ts";
 import { openAnyway } from "../open.ts";
 import { logJson, logPrinter } from "../print/logs.ts";
-import { untilInterrupted } from "../interrupt.ts";
+import { untilInterrupted } from "../io.ts";
 
 const DEFAULT_LINES = 50;
 

@@ -1,12 +1,20 @@
 import { monthReport } from "../../console/month-report.ts";
 import { UsageError } from "../../errors.ts";
-import { look } from "../../operations/look.ts";
-import { judgeMonth, monthJson, monthOf, monthSpan } from "../../operations/history/month.ts";
+import { gapsInWords } from "../../operations/history/gaps.ts";
+import {
+  judgeMonth,
+  monthJson,
+  monthOf,
+  monthSpan,
+  percentOf,
+  type Month,
+} from "../../operations/history/month.ts";
 import { readFailovers } from "../../operations/history/read-failovers.ts";
+import { look } from "../../operations/look.ts";
 import type { Invocation } from "../command.ts";
 import { json, writeNamed } from "../io.ts";
 import { openAnyway } from "../open.ts";
-import { printMonth } from "../print/month.ts";
+import { localStamp } from "../print/text.ts";
 
 export async function run({ io, args, options }: Invocation): Promise<number> {
   const month = args[0] ?? monthOf(Date.now());
@@ -21,4 +29,22 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   if (options.json) json(io, monthJson(judged));
   else if (options.output === undefined) io.out(printMonth(judged));
   return 0;
+}
+
+/** `vedette report`. */
+function printMonth(month: Month): string {
+  const { cluster, availability, gaps, failovers, drills, backups, lostWrites, known } = month;
+  if (availability === null) return `nothing is known of ${cluster} in ${month.month}`;
+  const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
+  const day = (time: number) => localStamp(time).slice(0, 16);
+  return [
+    `${cluster} in ${month.month}, from ${day(known.fromMs)} to ${day(known.toMs)}`,
+    "",
+    `available    ${percentOf(availability)}`,
+    `writes       ${gapsInWords(gaps)}`,
+    `moves        ${unplanned} failovers, ${failovers.length - unplanned} planned`,
+    `dropped      ${lostWrites === 0 ? "no writes" : `writes, ${lostWrites} times: vedette lost-writes`}`,
+    `drills       ${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`,
+    `backups      ${backups.good} of ${backups.made} loaded and found whole`,
+  ].join("\n");
 }

@@ -1,8 +1,9 @@
+import type { Stale } from "../../operations/plans/plan-reset.ts";
 import { resetVerb } from "../../operations/reset.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
-import { printStale } from "../print/stale.ts";
+import type { Colours } from "../print/colours.ts";
 import { printSteps } from "../print/steps.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
@@ -15,4 +16,12 @@ export async function run(invocation: Invocation): Promise<number> {
       reset.length > 0 && left.length === 0 ? "no stale entries are left" : printStale(left, colours),
     failed: ({ reset, left }) => reset.length > 0 && left.length > 0,
   });
+}
+
+/** What each Sentinel remembers and the topology does not have. */
+function printStale(stale: readonly Stale[], colours: Colours): string {
+  const some = stale.filter(({ entries }) => entries.length > 0);
+  if (some.length === 0) return "no Sentinel has stale entries\n";
+  const lines = some.map(({ node, entries }) => `${node} remembers ${colours.yellow(entries.join(", "))}`);
+  return `${lines.join("\n")}\n`;
 }

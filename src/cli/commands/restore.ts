@@ -1,9 +1,13 @@
+import { dirname } from "node:path";
 import { UsageError } from "../../errors.ts";
 import { moment } from "../../operations/backup/archive/chain.ts";
 import type { Shelf } from "../../operations/backup/kept/catalog.ts";
 import { readIdentities } from "../../operations/backup/packing/identities.ts";
+import { withScratch } from "../../operations/backup/proof/scratch-server.ts";
 import { withWorkDir } from "../../operations/backup/work-dir.ts";
 import type { Context } from "../../operations/context.ts";
+import { bringHere } from "../../operations/restore/bring-here.ts";
+import { latestBackup } from "../../operations/restore/latest.ts";
 import {
   assertNoRestore,
   assertRedis,
@@ -13,20 +17,17 @@ import {
   resumeRestoreVerb,
   type RestoreResult,
 } from "../../operations/restore/restore.ts";
-import { bringHere } from "../../operations/restore/bring-here.ts";
-import { latestBackup } from "../../operations/restore/latest.ts";
 import type { RestoreSource } from "../../operations/restore/source.ts";
 import { commitVerb, requireRestore, rollBackVerb } from "../../operations/restore/undo.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { interruptible } from "../interrupt.ts";
-import type { Io } from "../io.ts";
-import { lookAt } from "../look-at.ts";
-import { open, openToStart } from "../open.ts";
+import { interruptible, type Io } from "../io.ts";
 import { openBackups } from "../open-backups.ts";
+import { open, openToStart } from "../open.ts";
 import type { Options } from "../options.ts";
 import { printRestorePlan, printRestored } from "../print/restore.ts";
 import { ProgressLine } from "../progress.ts";
+import { handOver } from "../redis-cli.ts";
 import { readTime } from "../span.ts";
 
 /** What a restore is typed with: the cluster that gets the data, and where the data is. */
@@ -185,4 +186,24 @@ async function resume(invocation: Invocation, ctx: Context): Promise<number> {
   if (!needsSource(record)) return goOn(null);
   const from = { ...options, keepExpired, ...(place !== null && options.to === undefined && { to: place }) };
   return withSource(io, { ctx, what, options: from, signal }, goOn);
+}
+
+/** As many as any file may have. */
+const DATABASES = 1024;
+
+/** redis-cli on a server that has loaded a backup; behind `--`, a command for it. No cluster is touched. */
+async function lookAt(
+  io: Io,
+  ctx: Context,
+  { rdb, what }: RestoreSource,
+  { command, signal }: { command: readonly string[]; signal: AbortSignal },
+): Promise<number> {
+  const use = { rdb, databases: DATABASES, doing: `looking into ${what}`, signal };
+  return withScratch(ctx, use, async (_, socket) => {
+    if (command.length === 0) io.note(`a server of its own has loaded ${what}; it ends with redis-cli`);
+    const terminal = io.terminal && io.interactive;
+    const { path, args } = await ctx.runtime.program("redis-cli", { dir: dirname(rdb), terminal });
+    const { REDISCLI_AUTH: _others, ...env } = process.env; // a cluster's, and this server has none
+    return handOver({ program: path, args: [...args, "-s", socket, ...command], env });
+  });
 }

@@ -1,18 +1,18 @@
-import { findings } from "../../cluster/findings.ts";
 import { isHealthy } from "../../cluster/finding.ts";
+import { findings } from "../../cluster/findings.ts";
 import { statusJson } from "../../cluster/status-json.ts";
-import type { Context } from "../../operations/context.ts";
-import { look } from "../../operations/look.ts";
-import { askWrites, writesJson } from "../../operations/inspect/writes.ts";
 import { UsageError } from "../../errors.ts";
+import type { Context } from "../../operations/context.ts";
+import { askWrites, writesJson } from "../../operations/inspect/writes.ts";
+import { look } from "../../operations/look.ts";
 import type { Invocation } from "../command.ts";
-import { json, type Io } from "../io.ts";
-import { openAtEachLook } from "../open.ts";
+import { json, untilInterrupted, type Io } from "../io.ts";
+import { openAtEachLook, openToLook } from "../open.ts";
 import { CLEAR_SCREEN } from "../print/colours.ts";
+import { printSentinels } from "../print/sentinels.ts";
 import { printStatus } from "../print/status.ts";
-import { untilInterrupted } from "../interrupt.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
+export async function status({ io, options }: Invocation): Promise<number> {
   const again = openAtEachLook(io, options);
   if (options.watch === undefined || options.watch === false)
     return show(await again(), io, options.json === true, "");
@@ -25,6 +25,15 @@ export async function run({ io, options }: Invocation): Promise<number> {
     await ctx.clock.sleep(everyMs, signal);
   }
   return code;
+}
+
+export async function sentinelStatus({ io, options }: Invocation): Promise<number> {
+  const ctx = await openToLook(io, options);
+  const snapshot = await look(ctx);
+  const { master, epoch, quorum, sentinels } = snapshot;
+  if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, master, epoch, quorum, sentinels });
+  else io.out(printSentinels(ctx.topology, snapshot, findings(ctx.topology, snapshot), io.colours));
+  return quorum.ok && master !== null ? 0 : 1;
 }
 
 async function show(ctx: Context, io: Io, asJson: boolean, before: string): Promise<number> {

@@ -4,7 +4,7 @@ import { failoverTestVerb } from "../../operations/drill/test-failover.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
-import { printDrillEvent } from "../print/drill-events.ts";
+import { printDrillEvent } from "../print/drill.ts";
 import { printFailoverPlan, printFailoverTest } from "../print/failover-test.ts";
 
 export async function run(invocation: Invocation): Promise<number> {

@@ -1,7 +1,7 @@
 import type { Delivery } from "../../operations/monitoring/deliveries.ts";
 import type { FiringAlert } from "../../operations/monitoring/prometheus.ts";
 import type { Colours } from "./colours.ts";
-import { age } from "./status.ts";
+import { age } from "./text.ts";
 import { WIDTH, wrap } from "./table.ts";
 
 const INDENT = " ".repeat(10);

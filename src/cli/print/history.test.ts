@@ -6,9 +6,8 @@ import type { HistoryEvent } from "../../runtimes/history.ts";
 import { parseTopology } from "../../topology/load.ts";
 import { parseEvent } from "../../redis/events.ts";
 import { eventPrinter, isWorthReading } from "./events.ts";
-import { printFailovers } from "./failovers.ts";
 import { historyJson, worthReading, type Happening } from "../../operations/history/happenings.ts";
-import { printHistory } from "./history.ts";
+import { printFailovers, printHistory } from "./history.ts";
 import { PLAIN } from "./colours.ts";
 
 const AT = new Date(2026, 10, 23, 9, 30, 0).getTime();

@@ -2,7 +2,7 @@ import type { NodeProcess, StewardSeen } from "../../cluster/snapshot.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
 import { companions, type CompanionKind } from "../../topology/companions.ts";
 import type { Colours } from "./colours.ts";
-import { age } from "./status.ts";
+import { age } from "./text.ts";
 import { table, wrap, WIDTH, right } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
 

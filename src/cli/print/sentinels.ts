@@ -4,7 +4,8 @@ import { nameAt } from "../../cluster/view.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Colours } from "./colours.ts";
 import { findingLines } from "./findings.ts";
-import { age, opinion, sentinelState } from "./status.ts";
+import { age } from "./text.ts";
+import { opinion, sentinelState } from "./status.ts";
 import { table, right } from "./table.ts";
 
 /** `vedette sentinel-status`: each Sentinel's own picture of the cluster, and where the pictures differ. */

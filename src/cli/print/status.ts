@@ -1,5 +1,4 @@
 import prettyBytes from "pretty-bytes";
-import prettyMs from "pretty-ms";
 import type { Finding } from "../../cluster/finding.ts";
 import { isGuest } from "../../cluster/guest.ts";
 import type { RedisSeen, SentinelSeen, Snapshot } from "../../cluster/snapshot.ts";
@@ -13,6 +12,7 @@ import { findingLines } from "./findings.ts";
 import { table, right } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
 import { companionLines } from "./companions.ts";
+import { age } from "./text.ts";
 
 /** `vedette status`: who is what now, what the Sentinels think, and what to do. One screen, 100 columns. */
 export function printStatus(
@@ -182,11 +182,6 @@ function stewardLines(topology: Topology, snapshot: Snapshot, colours: Colours):
   if (operation === null) return lines;
   const since = age(observedAt - operation.since);
   return [...lines, `${colours.cyan(operation.name)} under way for ${since} (process ${operation.pid})`];
-}
-
-/** A duration of ms, to the second and at most two units. */
-export function age(ms: number): string {
-  return prettyMs(Math.max(0, ms), { secondsDecimalDigits: 0, unitCount: 2 });
 }
 
 function or<T>(value: T | null, print: (value: T) => string): string {

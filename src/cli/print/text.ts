@@ -1,3 +1,4 @@
+import prettyMs from "pretty-ms";
 import { inLetters, type Colours } from "./colours.ts";
 
 /**
@@ -17,6 +18,11 @@ export function localStamp(time: number): string {
   const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
   const clock = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
   return `${day} ${clock}.${String(at.getMilliseconds()).padStart(3, "0")}`;
+}
+
+/** A duration of ms, to the second and at most two units. */
+export function age(ms: number): string {
+  return prettyMs(Math.max(0, ms), { secondsDecimalDigits: 0, unitCount: 2 });
 }
 
 /** A column of node names, each in a colour of its own. */

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { rotateVerb } from "../../operations/security/rotate.ts";
+import { rotateVerb, finishRotationVerb } from "../../operations/security/rotate.ts";
 import { describeSource } from "../../topology/security.ts";
 import type { Topology } from "../../topology/model.ts";
 import { carryOut } from "../carry-out.ts";
@@ -7,7 +7,7 @@ import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
 import { printSteps } from "../print/steps.ts";
 
-export async function run(invocation: Invocation): Promise<number> {
+export async function password(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const reopen = () => open(io, options);
   const ctx = reopen();
@@ -22,8 +22,18 @@ export async function run(invocation: Invocation): Promise<number> {
   });
 }
 
+export async function finish(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const reopen = () => open(io, options);
+  const ctx = reopen();
+  const request = { reopen, force: options.force === true };
+  return carryOut(invocation, ctx, finishRotationVerb, request, {
+    result: ({ state }) => howFar(ctx.topology, state),
+  });
+}
+
 /** How far it is, and what a person has to do now. */
-export function howFar({ security }: Topology, state: "finished" | "waits-for-clients"): string {
+function howFar({ security }: Topology, state: "finished" | "waits-for-clients"): string {
   return state === "finished"
     ? "the new passwords are in force everywhere, and the old ones are gone"
     : `both passwords are valid now. Give the new one (${describeSource(security.password)}) to every client, then: vedette rotate finish`;
