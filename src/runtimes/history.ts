@@ -1,7 +1,8 @@
-import { appendFileSync, closeSync, mkdirSync, openSync, readFileSync, readSync, statSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorCode } from "../errors.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
+import { jsonOrNull, withFile, bytesAt } from "./file-reads.ts";
 
 /** A replica that Sentinel could choose, as it was last seen before it chose. Null is what nobody knew. */
 export interface Candidate {
@@ -77,15 +78,7 @@ export function appendHistory(file: string, event: HistoryEvent): void {
 
 function endsMidLine(file: string): boolean {
   const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-  if (size === 0) return false;
-  const descriptor = openSync(file, "r");
-  try {
-    const last = Buffer.alloc(1);
-    readSync(descriptor, last, 0, 1, size - 1);
-    return last.toString() !== "\n";
-  } finally {
-    closeSync(descriptor);
-  }
+  return size > 0 && withFile(file, (fd) => bytesAt(fd, size - 1, 1)).toString() !== "\n";
 }
 
 /** The files that hold a history, oldest first: the steward moves a full one aside. */
@@ -102,7 +95,7 @@ export function readHistory(file: string): HistoryEvent[] {
 
 /** Null for what is no event. */
 export function parseHistoryLine(line: string): HistoryEvent | null {
-  const event = line === "" ? null : parse(line);
+  const event = line === "" ? null : jsonOrNull(line);
   return isEvent(event) ? event : null;
 }
 
@@ -112,14 +105,6 @@ function textOf(file: string): string {
   } catch (error) {
     if (errorCode(error) === "ENOENT") return "";
     throw error;
-  }
-}
-
-function parse(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return null;
   }
 }
 

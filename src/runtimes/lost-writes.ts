@@ -1,8 +1,9 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { join, basename } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import * as z from "zod";
 import type { Topology } from "../topology/model.ts";
+import { textOrNull, jsonOrNull } from "./file-reads.ts";
 
 /** Two looks at a master, with a place in its replication stream between them: how far its append-only files went at the first. */
 const Around = z.object({
@@ -91,15 +92,13 @@ export type KeyStates = z.infer<typeof KeyStates>;
 const PARTINGS = 50;
 
 const dirOf = ({ stateDir }: Topology) => join(stateDir, "lost-writes");
-const partingsFile = (topology: Topology) => join(dirOf(topology), "partings.json");
 
 export function readPartings(topology: Topology): Parting[] {
-  const read = z.array(Parting).safeParse(json(partingsFile(topology)));
-  return read.success ? read.data : [];
+  return read(topology, "partings", z.array(Parting)) ?? [];
 }
 
 export function notePartings(topology: Topology, partings: readonly Parting[]): void {
-  write(topology, partingsFile(topology), partings.slice(-PARTINGS));
+  write(topology, "partings", partings.slice(-PARTINGS));
 }
 
 /** Everything kept, oldest first. */
@@ -108,25 +107,21 @@ export function readLostWrites(topology: Topology): LostWrites[] {
   const names = existsSync(dir) ? readdirSync(dir) : [];
   return names
     .filter((name) => /^\d{8}-.*(?<!\.keys)\.json$/.test(name))
-    .flatMap((name) => {
-      const read = LostWrites.safeParse(json(join(dir, name)));
-      return read.success ? [read.data] : [];
-    })
+    .flatMap((name) => read(topology, basename(name, ".json"), LostWrites) ?? [])
     .toSorted((a, b) => a.at - b.at);
 }
 
 export function noteLostWrites(topology: Topology, entry: LostWrites): void {
-  write(topology, join(dirOf(topology), `${entry.id}.json`), entry);
+  write(topology, entry.id, entry);
 }
 
 export function noteKeyStates(topology: Topology, { id }: Pick<LostWrites, "id">, states: KeyStates): void {
-  write(topology, join(dirOf(topology), `${id}.keys.json`), states);
+  write(topology, `${id}.keys`, states);
 }
 
 /** None where nobody knows what has become of them. */
 export function readKeyStates(topology: Topology, { id }: Pick<LostWrites, "id">): KeyStates {
-  const read = KeyStates.safeParse(json(join(dirOf(topology), `${id}.keys.json`)));
-  return read.success ? read.data : {};
+  return read(topology, `${id}.keys`, KeyStates) ?? {};
 }
 
 export function forgetLostWrites(topology: Topology, { id }: Pick<LostWrites, "id">): void {
@@ -136,42 +131,40 @@ export function forgetLostWrites(topology: Topology, { id }: Pick<LostWrites, "i
 
 /** The commands themselves, in the form of an append-only file, which `redis-cli --pipe` takes. */
 export function commandsFile(topology: Topology, { id }: Pick<LostWrites, "id">): string {
-  mkdirSync(dirOf(topology), { recursive: true, mode: 0o700 });
-  return join(dirOf(topology), `${id}.aof`);
+  return join(madeDir(topology), `${id}.aof`);
 }
 
-const toldFile = (topology: Topology) => join(dirOf(topology), "told.json");
+const readTold = (topology: Topology) => read(topology, "told", z.array(z.string())) ?? [];
 const keyOf = ({ epoch, from }: Parting) => `${epoch} ${from}`;
 
 /** Whether all was done about what this master has left. */
 export function isTold(topology: Topology, parting: Parting): boolean {
-  const read = z.array(z.string()).safeParse(json(toldFile(topology)));
-  return read.success && read.data.includes(keyOf(parting));
+  return readTold(topology).includes(keyOf(parting));
 }
 
 /** In a file of its own: the steward writes to the partings at any time. */
 export function noteTold(topology: Topology, parting: Parting): void {
   rmSync(streamFile(topology, parting), { force: true });
-  const read = z.array(z.string()).safeParse(json(toldFile(topology)));
-  const told = new Set(read.success ? read.data : []).add(keyOf(parting));
-  write(topology, toldFile(topology), [...told].slice(-PARTINGS));
+  const told = new Set(readTold(topology)).add(keyOf(parting));
+  write(topology, "told", [...told].slice(-PARTINGS));
 }
 
 /** What a master without an append-only file had in memory alone, until it is read. */
 export function streamFile(topology: Topology, { epoch, from }: Pick<Parting, "epoch" | "from">): string {
-  mkdirSync(dirOf(topology), { recursive: true, mode: 0o700 });
-  return join(dirOf(topology), `${epoch}.${from}.stream`);
+  return join(madeDir(topology), `${epoch}.${from}.stream`);
 }
 
-function write(topology: Topology, file: string, value: unknown): void {
+function madeDir(topology: Topology): string {
   mkdirSync(dirOf(topology), { recursive: true, mode: 0o700 });
+  return dirOf(topology);
+}
+
+function write(topology: Topology, name: string, value: unknown): void {
+  const file = join(madeDir(topology), `${name}.json`);
   writeFileAtomic.sync(file, `${JSON.stringify(value)}\n`, { mode: 0o600 });
 }
 
-function json(file: string): unknown {
-  try {
-    return JSON.parse(readFileSync(file, "utf8"));
-  } catch {
-    return null; // not there yet, or damaged: what else is kept counts all the same
-  }
+/** Nothing of one that is not there yet, or damaged: what else is kept counts all the same. */
+function read<T>(topology: Topology, name: string, shape: z.ZodType<T>): T | undefined {
+  return shape.safeParse(jsonOrNull(textOrNull(join(dirOf(topology), `${name}.json`)))).data;
 }

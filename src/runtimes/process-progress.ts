@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Progress } from "../cluster/snapshot.ts";
 import type { Usage } from "./node-host.ts";
+import { textOrNull, linkOrNull, namesIn } from "./file-reads.ts";
 
 /** O_ACCMODE and O_RDONLY of open(2). */
 const ACCESS = 3;
@@ -40,13 +41,10 @@ export function serverIn(pid: number): number | null {
 
 /** Null where nobody may know: on another system, or in another container. */
 export function processUsage(pid: number): Usage | null {
-  try {
-    const status = readFileSync(`/proc/${pid}/status`, "latin1");
-    const kilobytes = Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
-    return { computes: /^State:\s*R/m.test(status), memoryBytes: kilobytes * 1024 };
-  } catch {
-    return null;
-  }
+  const status = textOrNull(`/proc/${pid}/status`);
+  if (status === null) return null;
+  const kilobytes = Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
+  return { computes: /^State:\s*R/m.test(status), memoryBytes: kilobytes * 1024 };
 }
 
 /**
@@ -54,19 +52,14 @@ export function processUsage(pid: number): Usage | null {
  * and for a file that was deleted.
  */
 export function isAppending(pid: number, name: string): boolean {
-  const isIt = (fd: string) => {
-    try {
-      const file = basename(readlinkSync(`/proc/${pid}/fd/${fd}`));
-      return file.startsWith(name) && !file.endsWith(" (deleted)");
-    } catch {
-      return false; // closed since it was listed
-    }
-  };
-  try {
-    return readdirSync(`/proc/${pid}/fd`).some(isIt);
-  } catch {
-    return false;
-  }
+  return openFiles(pid)
+    .map((path) => basename(path))
+    .some((file) => file.startsWith(name) && !file.endsWith(" (deleted)"));
+}
+
+/** What a process has open, as the kernel names it, but for what was closed since it was listed; nothing of another user's, or of one that has ended. */
+export function openFiles(pid: number | string): string[] {
+  return namesIn(`/proc/${pid}/fd`).flatMap((fd) => linkOrNull(`/proc/${pid}/fd/${fd}`) ?? []);
 }
 
 function progressOf(pid: number, fd: string): Progress | null {

@@ -30,25 +30,18 @@ export interface Places {
 }
 
 /** What Redis finds its data by, and what it must have room for. */
-interface Settings {
-  dir: string;
-  appendonly: string;
-  appenddirname: string;
-  appendfilename: string;
-  dbfilename: string;
-  databases: string;
-}
-
-const DEFAULTS: Omit<Settings, "dir"> = {
+const DEFAULTS = {
+  dir: "/",
   appendonly: "no",
   appenddirname: "appendonlydir",
   appendfilename: "appendonly.aof",
   dbfilename: "dump.rdb",
   databases: "16",
 };
+type Settings = typeof DEFAULTS;
 
 /** Changes of these decide what a node finds at its start. Nobody makes them but on request. */
-const OF_DATA = new Set([...Object.keys(DEFAULTS), "dir", "rename-command"]);
+const OF_DATA = new Set([...Object.keys(DEFAULTS), "rename-command"]);
 
 export function concernsData(changes: readonly ConfChange[]): boolean {
   return changes.some(({ name }) => OF_DATA.has(name));
@@ -136,7 +129,7 @@ function placeOf(settings: Settings): string {
 }
 
 function settingsIn(lines: readonly ConfLine[]): Settings {
-  const found: Settings = { ...DEFAULTS, dir: "/" };
+  const found: Settings = { ...DEFAULTS };
   for (const { name, args } of lines) if (name in found) found[name as keyof Settings] = args[0] ?? "";
   return found;
 }

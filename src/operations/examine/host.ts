@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { HostExamined } from "../../cluster/doctor/examination.ts";
-import { textOrNull } from "../../runtimes/kernel-file.ts";
+import { textOrNull } from "../../runtimes/file-reads.ts";
 
 /** What Linux says of itself; elsewhere, and where it may not be read, nothing. */
 export function examineHost(root: string): HostExamined {

@@ -5,7 +5,7 @@ import { memoryInfo, type MemoryInfo } from "../../redis/info.ts";
 import { showBytes } from "../../topology/units.ts";
 import { freeMemoryIn, type FreeMemory, type Leaving } from "../../runtimes/free-memory.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
-import { textOrNull } from "../../runtimes/kernel-file.ts";
+import { textOrNull } from "../../runtimes/file-reads.ts";
 
 /** Above this share of maxmemory even one small key may push a user's key out. */
 const FULL = 0.99;

@@ -7,7 +7,7 @@ import { explain } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import { jsonPart, only, type Gathered, type Missing, type Part } from "./part.ts";
-import { textOrNull } from "../../runtimes/kernel-file.ts";
+import { textOrNull } from "../../runtimes/file-reads.ts";
 
 /** Files of Linux that tell what Redis lives with. Absent elsewhere: then their value is null. */
 const KERNEL_FILES = {

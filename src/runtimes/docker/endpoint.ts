@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import * as z from "zod";
 import { UsageError } from "../../errors.ts";
+import { textOrNull, jsonOrNull } from "../file-reads.ts";
 
 const DEFAULT_SOCKET = "/var/run/docker.sock";
 
@@ -23,34 +24,20 @@ export function engineSocket(env: NodeJS.ProcessEnv): string {
   );
 }
 
+const ClientConfig = z.object({ currentContext: z.string() });
+const Context = z.object({ Endpoints: z.object({ docker: z.object({ Host: z.string() }) }) });
+
 /** The address that the current context has; null for the default one, which has none. */
 function contextHost(env: NodeJS.ProcessEnv): string | null {
   const dir = env["DOCKER_CONFIG"] || join(homedir(), ".docker");
-  const name = env["DOCKER_CONTEXT"] || text(read(join(dir, "config.json"))["currentContext"]);
-  if (name === null || name === "" || name === "default") return null;
+  // A client that was never configured has no such files.
+  const read = (...path: string[]) => jsonOrNull(textOrNull(join(dir, ...path)));
+  const name = env["DOCKER_CONTEXT"] || ClientConfig.safeParse(read("config.json")).data?.currentContext;
+  if (!name || name === "default") return null;
   const id = createHash("sha256").update(name).digest("hex");
-  const endpoints = read(join(dir, "contexts", "meta", id, "meta.json"))["Endpoints"];
-  const docker = isRecord(endpoints) ? endpoints["docker"] : undefined;
-  const host = isRecord(docker) ? text(docker["Host"]) : null;
-  if (host !== null) return host;
+  const context = Context.safeParse(read("contexts", "meta", id, "meta.json"));
+  if (context.success) return context.data.Endpoints.docker.Host;
   throw new UsageError(`looking for Docker: its context ${name} has no address`, {
     next: "choose another with `docker context use default`",
   });
-}
-
-function read(file: string): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(readFileSync(file, "utf8"));
-    return isRecord(value) ? value : {};
-  } catch {
-    return {}; // a client that was never configured
-  }
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function text(value: unknown): string | null {
-  return typeof value === "string" ? value : null;
 }

@@ -6,6 +6,7 @@ import { text } from "node:stream/consumers";
 import { VedetteError } from "../../errors.ts";
 import type { Shell } from "../shell-data.ts";
 import type { Input } from "./exec.ts";
+import { jsonOrNull } from "../file-reads.ts";
 
 /** What Kubernetes gives a container that may ask it: kubernetes.io/docs, "Accessing the Kubernetes API from a Pod". */
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -134,9 +135,5 @@ export class KubernetesApi {
 export type PodShell = (...asked: [...Parameters<Shell>, input?: Input]) => ReturnType<Shell>;
 
 function messageOf(said: string): string {
-  try {
-    return (JSON.parse(said) as { message?: string }).message ?? said;
-  } catch {
-    return said;
-  }
+  return (jsonOrNull(said) as { message?: string } | null)?.message ?? said;
 }

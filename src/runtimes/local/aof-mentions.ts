@@ -1,5 +1,6 @@
-import { closeSync, existsSync, openSync, readdirSync, readSync } from "node:fs";
+import { existsSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
+import { withFile } from "../file-reads.ts";
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
@@ -7,22 +8,18 @@ const CHUNK_BYTES = 4 * 1024 * 1024;
 export function aofMentions(dir: string, command: string): boolean {
   if (!existsSync(dir)) return false;
   const files = readdirSync(dir).filter((name) => name.endsWith(".aof"));
-  return files.some((name) => mentions(join(dir, name), `\r\n${command.toLowerCase()}\r\n`));
+  const wanted = `\r\n${command.toLowerCase()}\r\n`;
+  return files.some((name) => withFile(join(dir, name), (fd) => mentions(fd, wanted)));
 }
 
-function mentions(path: string, wanted: string): boolean {
-  const file = openSync(path, "r");
+function mentions(fd: number, wanted: string): boolean {
   const chunk = Buffer.alloc(CHUNK_BYTES);
-  try {
-    let before = "";
-    for (;;) {
-      const bytes = readSync(file, chunk);
-      if (bytes === 0) return false;
-      const text = before + chunk.toString("latin1", 0, bytes).toLowerCase();
-      if (text.includes(wanted)) return true;
-      before = text.slice(-wanted.length); // it may lie across two chunks
-    }
-  } finally {
-    closeSync(file);
+  let before = "";
+  for (;;) {
+    const bytes = readSync(fd, chunk);
+    if (bytes === 0) return false;
+    const text = before + chunk.toString("latin1", 0, bytes).toLowerCase();
+    if (text.includes(wanted)) return true;
+    before = text.slice(-wanted.length); // it may lie across two chunks
   }
 }

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import type { Contained } from "../../topology/companions.ts";
 import { lookUp } from "../state/binaries.ts";
+import { orNull } from "../file-reads.ts";
 
 /** Older exporters have other names for what the rules ask. */
 const OLDEST_EXPORTER = [1, 44] as const;
@@ -60,15 +61,9 @@ function exporterVersion(path: string): string | null {
 }
 
 function versionText(path: string): string {
-  try {
-    // It writes to stderr.
-    return execFileSync("sh", ["-c", 'exec "$1" -version 2>&1', "sh", path], {
-      encoding: "utf8",
-      timeout: 5_000,
-    });
-  } catch {
-    return "";
-  }
+  // It writes to stderr.
+  const args = ["-c", 'exec "$1" -version 2>&1', "sh", path];
+  return orNull(() => execFileSync("sh", args, { encoding: "utf8", timeout: 5_000 })) ?? "";
 }
 
 function exporterTooOld(path: string): string | null {

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { existsSync } from "node:fs";
+import * as z from "zod";
 import type { RedisNode, Topology } from "../../topology/model.ts";
 import { readJson, replaceJson } from "../state/files.ts";
 import { clusterAround, ofCluster } from "../state/other-clusters.ts";
@@ -9,6 +10,8 @@ import { isBelow, readMarker, realPath } from "../state/state-dir.ts";
 
 /** Beside the data: whose it is. Two topology files may name the same directory. */
 const FILE = "vedette-owner";
+
+const Owner = z.object({ id: z.string(), root: z.string() });
 
 /** Marks a node's data as this cluster's, where it does not lie in the cluster's own state. */
 export function ownData({ dataDir }: RedisNode, paths: StatePaths): void {
@@ -26,8 +29,8 @@ export function ownData({ dataDir }: RedisNode, paths: StatePaths): void {
  */
 export function otherOwner(dataDir: string, paths: StatePaths): string | null {
   const file = join(dataDir, FILE);
-  const owner = readJson(file);
-  if (!isOwner(owner) || owner.root === realPath(paths.root)) return null;
+  const owner = Owner.safeParse(readJson(file)).data;
+  if (owner === undefined || owner.root === realPath(paths.root)) return null;
   const cluster = clusterAround(owner.root);
   const copy = owner.id === readMarker(paths)?.id ? ` (if this is a copy of it, delete ${file})` : "";
   if (cluster?.marker.id === owner.id) return `${ofCluster(cluster)}${copy}`;
@@ -41,16 +44,6 @@ export function takenData({ redis }: Topology, paths: StatePaths): string[] {
     const owner = otherOwner(dataDir, paths);
     return owner === null ? [] : [`${id} would use ${dataDir}, the data${owner}: set another redis.dataDir`];
   });
-}
-
-function isOwner(value: unknown): value is { id: string; root: string } {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "id" in value &&
-    "root" in value &&
-    typeof value.root === "string"
-  );
 }
 
 /** Everything of a cluster on this machine, as absolute paths that exist; none inside another, and nobody else's data. */

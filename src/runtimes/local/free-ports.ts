@@ -1,10 +1,10 @@
 import { lstatSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VedetteError } from "../../errors.ts";
 import { claim, isClaim, type Claim } from "../state/claims.ts";
 import { makeDir } from "../state/files.ts";
+import { listenError } from "../state/ports.ts";
 
 /** Consecutive ports of 127.0.0.1. */
 export interface PortBlock {
@@ -73,10 +73,6 @@ function assertOurs(dir: string): void {
   });
 }
 
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false));
-    server.listen({ host: "127.0.0.1", port, exclusive: true }, () => server.close(() => resolve(true)));
-  });
+async function isFree(port: number): Promise<boolean> {
+  return (await listenError({ host: "127.0.0.1", port, exclusive: true })) === null;
 }

@@ -3,12 +3,7 @@ import { dirname, join } from "node:path";
 import type { CompanionSeen } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import { renderAlertmanagerWeb } from "../../render/alertmanager.ts";
-import {
-  companionArgs,
-  EXPORTER_ADDRESS,
-  exporterAddress,
-  exporterUser,
-} from "../../render/companion-command.ts";
+import { companionArgs, EXPORTER_ADDRESS, exporterAddress, exporterUser } from "../../render/companion-command.ts";
 import { companionFiles, type CompanionFile } from "../../render/companion-files.ts";
 import type { GrafanaPlace } from "../../render/grafana.ts";
 import { ON_THIS_MACHINE } from "../../render/prometheus.ts";
@@ -17,30 +12,12 @@ import { proxyArgs, PROXY_AUTH, PROXY_CONFIG } from "../../render/proxy-files.ts
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { secretFiles } from "../../topology/monitoring.ts";
 import { PROXY } from "../../topology/proxy.ts";
-import {
-  companions,
-  companionUrl,
-  COMPANION_HOST,
-  isWatcher,
-  monitoringOf,
-  requireCompanion,
-  urlOf,
-  type Companion,
-} from "../../topology/companions.ts";
+import { companions, companionUrl, COMPANION_HOST, isWatcher, monitoringOf, requireCompanion, urlOf, type Companion } from "../../topology/companions.ts";
 import { NO_COMPANIONS, type CompanionChange, type CompanionHost } from "../companion-host.ts";
-import {
-  alertmanagerPassword,
-  assertReadable,
-  consolePassword,
-  secretIn,
-  grafanaPassword,
-  grafanaPasswordFile,
-  writeCompanionFiles,
-} from "../state/companion-files.ts";
+import { alertmanagerPassword, assertReadable, consolePassword, secretIn, grafanaPassword, grafanaPasswordFile, writeCompanionFiles } from "../state/companion-files.ts";
 import type { Secrets } from "../secrets.ts";
 import { changeOf, markOf, noteMark, urlNow, type CompanionMark } from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";
-import { helperEnvironment, outwardEnvironment, passwordEnvironment } from "../state/environment.ts";
 import { makeDir, readText } from "../state/files.ts";
 import { packageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
@@ -52,6 +29,7 @@ import { disown, livingProcess, processOf } from "./process-table.ts";
 import { proxyFilesHere } from "./proxy-place.ts";
 import { signal } from "./signals.ts";
 import { logTail, spawnClaimed } from "./spawn-claimed.ts";
+import { stewardEnvironment } from "../state/environment.ts";
 
 /** What stands beside a cluster, as plain processes. */
 export function localCompanions(
@@ -223,7 +201,8 @@ class LocalCompanions implements CompanionHost {
 
   /** Which nobody else on this machine may read, unlike arguments. */
   private env({ of, kind }: Companion): Record<string, string> {
-    if (kind === "console") return consoleEnvironment(this.topology);
+    // The commands that the console starts may need all of it.
+    if (kind === "console") return stewardEnvironment(this.topology);
     const { passwords, tls } = this.secrets;
     if (of === null || this.topology.security.auth === "off") return {};
     const login = passwords && `${exporterUser(this.topology)}:${encodeURIComponent(passwords.exporter)}`;
@@ -281,14 +260,5 @@ function consoleProgram({ file, baseDir }: Topology): { path: string; args: stri
   return {
     path: process.execPath,
     args: [...NODE_FLAGS, packageFile("dist/console.js"), "--dir", baseDir, ...where],
-  };
-}
-
-/** As the steward's, since the commands that it starts may need all of it. */
-function consoleEnvironment(topology: Topology): Record<string, string> {
-  return {
-    ...helperEnvironment(),
-    ...outwardEnvironment(topology),
-    ...passwordEnvironment(topology.security.password),
   };
 }

@@ -1,4 +1,4 @@
-import { closeSync, openSync, readdirSync, readSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorCode } from "../../errors.ts";
 import type { NodeId, RedisNode, SentinelNode, Topology } from "../../topology/model.ts";
@@ -12,6 +12,7 @@ import { readPositions } from "../state/positions.ts";
 import { movedFrom, readMarker, realPath } from "../state/state-dir.ts";
 import { aofMentions } from "./aof-mentions.ts";
 import { nextConf, readMemory } from "./working-copy.ts";
+import { withFile, bytesAt } from "../file-reads.ts";
 
 /** Reads what every node and Sentinel of this machine has written down of itself. */
 export function readRecords(topology: Topology, paths: StatePaths, placed: readonly Placed[]): Records {
@@ -87,17 +88,10 @@ function sizeOf(path: string): number {
 }
 
 function headOf(path: string): string {
-  let file: number;
   try {
-    file = openSync(path, "r");
+    return withFile(path, (fd) => bytesAt(fd, 0, HEAD_BYTES)).toString("latin1");
   } catch (error) {
     if (["ENOENT", "ENOTDIR"].includes(errorCode(error) ?? "")) return "";
     throw error;
-  }
-  try {
-    const bytes = Buffer.alloc(HEAD_BYTES);
-    return bytes.toString("latin1", 0, readSync(file, bytes));
-  } finally {
-    closeSync(file);
   }
 }

@@ -1,14 +1,14 @@
-import { closeSync, copyFileSync, openSync, readFileSync, renameSync } from "node:fs";
+import { copyFileSync, readFileSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { until } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { serverEnvironment } from "../state/environment.ts";
 import { makeDir, readText } from "../state/files.ts";
-import { spawnDetached } from "../state/detached-process.ts";
 import { packageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { dropCopiedClaim, livingProcess } from "./process-table.ts";
+import { spawnLogged, exitWords } from "../state/detached-process.ts";
 
 /** How long a process may take to claim its pid file; a loaded machine needs tens of milliseconds. */
 const CLAIM_DEADLINE_MS = 10_000;
@@ -34,22 +34,14 @@ export async function spawnClaimed(
   onEnd: (end: string) => void,
 ): Promise<number | null> {
   dropCopiedClaim(id, paths);
-  makeDir(paths.logs);
-  const log = openSync(paths.log(id), "a", 0o600);
-  const child = spawnDetached("sh", [...script], {
-    cwd: dir,
-    stdio: ["ignore", log, log],
-    env: { ...serverEnvironment(), ...env },
-  });
-  closeSync(log);
+  const child = spawnLogged("sh", script, { cwd: dir, log: paths.log(id), env: { ...serverEnvironment(), ...env } });
   let failed: Error | null = null;
   let ended = false;
   child.once("error", (error) => (failed = error));
   child.once("exit", (code, signal) => {
     ended = true;
-    onEnd(signal === null ? `exit code ${code}` : `ended by ${signal}`);
+    onEnd(exitWords(code, signal));
   });
-  child.unref();
   const claimed = async () => livingProcess(id, paths)?.pid ?? (ended || failed !== null ? -1 : null);
   const pid = await until(claimed, { deadlineMs: CLAIM_DEADLINE_MS, everyMs: 5 });
   if (pid !== null && pid !== -1) return pid;
@@ -72,8 +64,8 @@ export function installScript(paths: StatePaths): void {
 }
 
 /** The last lines of a node's log, to be appended to an error. */
-export function logTail(id: NodeId, paths: StatePaths, lines = 6): string {
-  const tail = (readText(paths.log(id)) ?? "").trimEnd().split("\n").slice(-lines);
+export function logTail(id: NodeId, paths: StatePaths): string {
+  const tail = (readText(paths.log(id)) ?? "").trimEnd().split("\n").slice(-6);
   return tail.join("").trim() === ""
     ? ""
     : `\n  its log ends:\n${tail.map((line) => `    ${line}`).join("\n")}`;

@@ -1,7 +1,8 @@
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { fstatSync } from "node:fs";
 import type { NodeId } from "../../topology/model.ts";
 import { errorCode } from "../../errors.ts";
 import { parseLogLine, type LogLine } from "./log-lines.ts";
+import { withFile, bytesAt } from "../file-reads.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 const NEWLINE = 10;
@@ -29,7 +30,7 @@ export class LogReader {
   async tail(count: number): Promise<LogLine[]> {
     const texts: string[] = [];
     for (const file of (await this.files()).toReversed()) {
-      this.withFile(file, (fd, key, size) => {
+      this.withLog(file, (fd, key, size) => {
         const { lines, end } = lastLines(fd, size, count - texts.length);
         texts.unshift(...lines);
         this.offsets.set(key, { at: end, look: 0 });
@@ -43,7 +44,7 @@ export class LogReader {
     const texts: string[] = [];
     const look = (this.looks += 1);
     for (const file of await this.files()) {
-      this.withFile(file, (fd, key, size) => {
+      this.withLog(file, (fd, key, size) => {
         const known = this.offsets.get(key)?.at ?? 0;
         const from = known > size ? 0 : known; // somebody emptied it
         const { lines, end } = linesFrom(fd, from, size);
@@ -65,27 +66,23 @@ export class LogReader {
     });
   }
 
-  private withFile(file: string, use: (fd: number, key: string, size: number) => void): void {
-    let fd: number;
+  private withLog(file: string, use: (fd: number, key: string, size: number) => void): void {
     try {
-      fd = openSync(file, "r");
+      withFile(file, (fd) => {
+        const { dev, ino, birthtimeMs, size } = fstatSync(fd);
+        // With the birth time, since the inode of a deleted log may be the next one's.
+        use(fd, `${dev}:${ino}:${birthtimeMs}`, size);
+      });
     } catch (error) {
       if (errorCode(error) === "ENOENT") return; // rotated away since it was listed: found under its new name next time
       throw error;
-    }
-    try {
-      const { dev, ino, birthtimeMs, size } = fstatSync(fd);
-      // With the birth time, since the inode of a deleted log may be the next one's.
-      use(fd, `${dev}:${ino}:${birthtimeMs}`, size);
-    } finally {
-      closeSync(fd);
     }
   }
 }
 
 /** Whole lines from `from` on. `end` is behind the last newline: the rest is still being written. */
 function linesFrom(fd: number, from: number, size: number): { lines: string[]; end: number } {
-  const bytes = read(fd, from, size - from);
+  const bytes = bytesAt(fd, from, size - from);
   const end = bytes.lastIndexOf(NEWLINE) + 1;
   return { lines: split(bytes.subarray(0, end)), end: from + end };
 }
@@ -98,22 +95,11 @@ function lastLines(fd: number, size: number, count: number): { lines: string[]; 
   while (from > 0 && newlines(bytes) <= Math.max(count, 1)) {
     const length = Math.min(CHUNK_BYTES, from);
     from -= length;
-    bytes = Buffer.concat([read(fd, from, length), bytes]);
+    bytes = Buffer.concat([bytesAt(fd, from, length), bytes]);
   }
   const end = bytes.lastIndexOf(NEWLINE) + 1;
   const lines = split(bytes.subarray(0, end));
   return { lines: count > 0 ? lines.slice(-count) : [], end: from + end };
-}
-
-function read(fd: number, from: number, length: number): Buffer {
-  const bytes = Buffer.alloc(Math.max(0, length));
-  let filled = 0;
-  while (filled < bytes.length) {
-    const count = readSync(fd, bytes, filled, bytes.length - filled, from + filled);
-    if (count === 0) break;
-    filled += count;
-  }
-  return bytes.subarray(0, filled);
 }
 
 function newlines(bytes: Buffer): number {

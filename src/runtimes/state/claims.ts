@@ -1,8 +1,10 @@
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import * as z from "zod";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { createExclusive, makeDir, readJson, replaceJson } from "./files.ts";
-import { isAlive, ownIdentity } from "./identity.ts";
+import { isAlive, ownIdentity, type ProcessIdentity } from "./identity.ts";
+import { namesIn } from "../file-reads.ts";
 
 /**
  * Exclusive claims: one steward per cluster, one operation at a time.
@@ -11,14 +13,11 @@ import { isAlive, ownIdentity } from "./identity.ts";
  * token and only grows. A claim ends when its holder says so or is no longer alive (pid, start time and boot
  * compared), so a `kill -9` frees it at once. See docs/decisions/one-claim-mechanism.md for what was rejected.
  */
-export interface ClaimRecord {
+export interface ClaimRecord extends ProcessIdentity {
   token: number;
   name: string;
   /** Of an operation. */
   kind?: OperationKind;
-  pid: number;
-  start: string;
-  boot: string;
   /** Wall clock ms. */
   since: number;
   released: boolean;
@@ -94,14 +93,10 @@ function lastClaim(dir: string): ClaimRecord | null {
 }
 
 function tokensIn(dir: string): number[] {
-  try {
-    return readdirSync(dir)
-      .filter((name) => /^\d+\.json$/.test(name))
-      .map((name) => Number.parseInt(name, 10))
-      .sort((a, b) => a - b);
-  } catch {
-    return [];
-  }
+  return namesIn(dir)
+    .filter((name) => /^\d+\.json$/.test(name))
+    .map((name) => Number.parseInt(name, 10))
+    .sort((a, b) => a - b);
 }
 
 function forgetBefore(dir: string, token: number): void {
@@ -112,16 +107,9 @@ function fileOf(dir: string, token: number): string {
   return join(dir, `${String(token).padStart(8, "0")}.json`);
 }
 
+/** No more than tells whether it holds: another version of Vedette may have made it. */
+const Held = z.object({ token: z.number(), pid: z.number(), start: z.string(), boot: z.string(), released: z.boolean() });
+
 function isRecord(value: unknown): value is ClaimRecord {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "token" in value &&
-    typeof value.token === "number" &&
-    "pid" in value &&
-    typeof value.pid === "number" &&
-    "start" in value &&
-    "boot" in value &&
-    "released" in value
-  );
+  return Held.safeParse(value).success;
 }

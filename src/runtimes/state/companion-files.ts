@@ -6,6 +6,7 @@ import type { CompanionFile } from "../../render/companion-files.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { GrafanaSettings } from "../../topology/monitoring.ts";
 import { readText, replaceFile } from "./files.ts";
+import { textOrNull } from "../file-reads.ts";
 
 /** Writes what is new or differs. */
 export function writeCompanionFiles(dir: string, files: readonly CompanionFile[]): void {
@@ -31,11 +32,7 @@ export function assertReadable(id: NodeId, files: readonly string[]): void {
 
 /** What such a file holds; "" where it cannot be read, which `assertReadable` tells of. */
 export function secretIn(file: string): string {
-  try {
-    return readFileSync(file, "utf8").trim();
-  } catch {
-    return "";
-  }
+  return textOrNull(file)?.trim() ?? "";
 }
 
 /** The administrator's password: the topology's own file, else one that is made once and kept. */

@@ -1,11 +1,12 @@
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { until } from "../../clock.ts";
 import { errorCode } from "../../errors.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { listensAt, type Companion } from "../../topology/companions.ts";
 import { nameAndPlace } from "./other-clusters.ts";
-import { LEAVING_MS, portHolder, type Holder } from "./ports.ts";
+import { LEAVING_MS, portHolder, listenError, type Holder } from "./ports.ts";
 import { realPath } from "./state-dir.ts";
+import type { Address } from "../../cluster/snapshot.ts";
 
 /** Finding the owner of a port takes a look at every process of the machine: ms. */
 const LOOK_EVERY_MS = 10_000;
@@ -54,11 +55,6 @@ export class CompanionPorts {
   }
 }
 
-interface Address {
-  host: string;
-  port: number;
-}
-
 /**
  * Who has a port that answers; null once it does not. A companion that was killed is gone a moment before its sockets are,
  * which belong to no process then.
@@ -76,12 +72,8 @@ async function holderOf(address: Address): Promise<Pick<Holder, "process" | "clu
 const SOMEBODY = { process: "somebody", cluster: null };
 
 /** Whether one could listen there, on some port. */
-function isHere(host: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", (error) => resolve(errorCode(error) !== "EADDRNOTAVAIL"));
-    server.listen({ host, port: 0 }, () => server.close(() => resolve(true)));
-  });
+async function isHere(host: string): Promise<boolean> {
+  return errorCode(await listenError({ host, port: 0 })) !== "EADDRNOTAVAIL";
 }
 
 function answers(address: Address): Promise<boolean> {

@@ -1,14 +1,8 @@
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../clock.ts";
 import type { NodeProcess, OperationKind, StewardSeen } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import {
-  findNode,
-  type ClusterNode,
-  type NodeId,
-  type RedisNode,
-  type Topology,
-} from "../../topology/model.ts";
+import { findNode, type ClusterNode, type NodeId, type RedisNode, type Topology } from "../../topology/model.ts";
 import { HALF_WAY, wayOut } from "../../topology/apply-way.ts";
 import { BETWEEN_WAYS } from "../old-way.ts";
 import type { NodeData } from "../node-data.ts";
@@ -23,30 +17,16 @@ import { writtenBy } from "../unread-data.ts";
 import type { InForce } from "../way-in.ts";
 import { makeCertificates, readCertificates } from "./certificates.ts";
 import { adoptNext, forgetPrevious, makeNext } from "./rotation-files.ts";
-import { makeDir } from "./files.ts";
 import { FileStore, readNote } from "./file-store.ts";
 import { readInForce } from "./in-force.ts";
 import { statePaths, type StatePaths } from "./paths.ts";
-import {
-  assertOwnState,
-  leftBehind,
-  movedNodes,
-  otherSecurity,
-  ownOrigin,
-  readMarker,
-  writeMarker,
-} from "./state-dir.ts";
-import {
-  killStewardProcess,
-  startStewardProcess,
-  stewardClaim,
-  stopStewardProcess,
-} from "./steward-process.ts";
+import { assertOwnState, leftBehind, movedNodes, otherSecurity, ownOrigin, readMarker, writeMarker } from "./state-dir.ts";
+import { killStewardProcess, startStewardProcess, stewardClaim, stopStewardProcess } from "./steward-process.ts";
 import { noteWishes, readSupervision, STEWARD } from "./supervision.ts";
 import { PAUSE } from "../notes.ts";
 import { helperEnvironment } from "./environment.ts";
-import { spawnDetached } from "./detached-process.ts";
 import { packageFile } from "./package-root.ts";
+import { spawnLogged } from "./detached-process.ts";
 
 /**
  * What every runtime keeps on the machine where its commands are typed, wherever the nodes themselves run: who holds
@@ -228,17 +208,13 @@ export abstract class ControlPlane {
 function startPauseTimer(topology: Topology, paths: StatePaths): void {
   const record = readNote(paths.root, PAUSE);
   if (record === null) return;
-  makeDir(paths.logs);
-  const log = openSync(`${paths.logs}/pause.log`, "a", 0o600);
   const where = topology.file === null ? [] : ["-f", topology.file];
   const resume = [process.execPath, packageFile("dist/vedette.js"), "resume", "--expired", ...where];
   const script = readFileSync(packageFile("assets/pause-timer.sh"), "utf8");
-  const child = spawnDetached("sh", ["-c", script, "pause-timer", paths.pause, record.id, ...resume], {
+  const child = spawnLogged("sh", ["-c", script, "pause-timer", paths.pause, record.id, ...resume], {
     cwd: topology.baseDir,
-    stdio: ["ignore", log, log],
+    log: paths.log("pause"),
     env: helperEnvironment(),
   });
-  closeSync(log);
   child.on("error", () => {}); // there is no sh: the steward and every command put things back as well
-  child.unref();
 }

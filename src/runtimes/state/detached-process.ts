@@ -1,6 +1,9 @@
 import { spawn, type ChildProcess, type SpawnOptions } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
-import { findBinary } from "./binaries.ts";
+import { readdirSync, openSync, closeSync } from "node:fs";
+import { dirname } from "node:path";
+import { textOrNull } from "../file-reads.ts";
+import { lookUp } from "./binaries.ts";
+import { makeDir } from "./files.ts";
 
 /** O_CLOEXEC as /proc/PID/fdinfo shows it. */
 const CLOSED_ON_EXEC = 0o2000000;
@@ -15,10 +18,32 @@ const CLOSED_ON_EXEC = 0o2000000;
 export function spawnDetached(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
   const detached = { ...options, detached: true };
   const files = inheritable();
-  const bash = files.length === 0 ? null : findBash();
+  const bash = files.length === 0 ? null : lookUp("bash", process.env);
   if (bash === null) return spawn(command, args, detached);
   const closing = files.map((file) => `${file}>&-`).join(" ");
   return spawn(bash, ["-c", `exec "$0" "$@" ${closing}`, command, ...args], detached);
+}
+
+/** Where a process writes, and what else it is started with. */
+interface Logged extends Pick<SpawnOptions, "cwd" | "env"> {
+  /** What it says is appended to this file. */
+  log: string;
+  stdin?: "ignore" | "pipe";
+}
+
+/** The same for one that has a log, and that we do not wait for at our own end. */
+export function spawnLogged(command: string, args: readonly string[], { log, stdin = "ignore", ...options }: Logged): ChildProcess {
+  makeDir(dirname(log));
+  const fd = openSync(log, "a", 0o600);
+  const child = spawnDetached(command, args, { ...options, stdio: [stdin, fd, fd] });
+  closeSync(fd);
+  child.unref();
+  return child;
+}
+
+/** How a child has ended, by what its `exit` event tells. */
+export function exitWords(code: number | null, signal: NodeJS.Signals | null): string {
+  return signal === null ? `exit code ${code}` : `ended by ${signal}`;
 }
 
 /** Files of ours that a child would get, beside 0, 1 and 2. Where the system does not tell, all that are open. */
@@ -29,18 +54,7 @@ function inheritable(): number[] {
 }
 
 function isHandedOn(file: number): boolean {
-  try {
-    const flags = /^flags:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${file}`, "utf8"))?.[1];
-    return flags !== undefined && (Number.parseInt(flags, 8) & CLOSED_ON_EXEC) === 0;
-  } catch {
-    return false; // the directory that was just read
-  }
-}
-
-function findBash(): string | null {
-  try {
-    return findBinary("bash", process.env);
-  } catch {
-    return null;
-  }
+  // There is nothing of the directory that was just read.
+  const flags = /^flags:\s*(\d+)/m.exec(textOrNull(`/proc/self/fdinfo/${file}`) ?? "")?.[1];
+  return flags !== undefined && (Number.parseInt(flags, 8) & CLOSED_ON_EXEC) === 0;
 }

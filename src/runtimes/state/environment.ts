@@ -1,5 +1,4 @@
 import type { Topology } from "../../topology/model.ts";
-import type { SecretSource } from "../../topology/security.ts";
 
 /**
  * Variables that servers may see. Nothing else of the caller's environment reaches them, secrets least of all. Without `OPENSSL_CONF` a
@@ -36,24 +35,17 @@ export function outwardEnvironment({ backup, monitoring }: Topology): Record<str
   );
 }
 
-/** All that the steward has, and a command that may start one. */
+/** All that the steward has, and a command that may start one: with the variable that holds the password, where the topology names one. */
 export function stewardEnvironment(topology: Topology): Record<string, string> {
-  return {
-    ...helperEnvironment(),
-    ...outwardEnvironment(topology),
-    ...passwordEnvironment(topology.security.password),
-  };
+  const { password } = topology.security;
+  const named = password?.from === "environment" ? [password.name] : [];
+  return { ...helperEnvironment(), ...outwardEnvironment(topology), ...only(named) };
 }
 
 /** Whether the steward gets credentials that end within hours, and would make backups with them for as long as it runs. */
 export function hasPassingCredentials({ backup }: Topology, environment: NodeJS.ProcessEnv): boolean {
   const byItself = backup.schedule !== null || backup.pointInTime;
   return backup.s3 !== null && byItself && Boolean(environment["AWS_SESSION_TOKEN"]);
-}
-
-/** The variable that holds the password, where the topology names one. */
-export function passwordEnvironment(source: SecretSource | null): Record<string, string> {
-  return source?.from === "environment" ? only([source.name]) : {};
 }
 
 function only(names: readonly string[]): Record<string, string> {

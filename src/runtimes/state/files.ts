@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import { errorCode, VedetteError } from "../../errors.ts";
+import { jsonOrNull } from "../file-reads.ts";
 
 /** Nobody but the owner reads what Vedette keeps: configurations may hold passwords. */
 const PRIVATE_FILE = 0o600;
@@ -75,13 +76,7 @@ export function readText(path: string): string | null {
 
 /** The file's JSON, or null if there is none or it is damaged: such files hold hints, never the only truth. */
 export function readJson(path: string): unknown {
-  const text = readText(path);
-  if (text === null) return null;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
+  return jsonOrNull(readText(path));
 }
 
 /** Makes `path` with `content` unless it exists already; false if it does. Of two callers one wins. */

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { textOrNull } from "../kernel-file.ts";
+import { textOrNull } from "../file-reads.ts";
 
 /**
  * What tells one process from a later one that got the same pid: its start time (clock ticks since boot on

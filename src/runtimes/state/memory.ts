@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import type { Stage } from "../stage.ts";
 import { replaceFile } from "./files.ts";
+import { orNull } from "../file-reads.ts";
 
 /** A memory that has grown beyond this many marks is begun anew. */
 const MOST_MARKS = 1_000;
@@ -12,13 +13,7 @@ const MOST_MARKS = 1_000;
  * specification has caches. It may be deleted at any time.
  */
 export const memory: Pick<Stage, "recall" | "remember"> = {
-  recall(mark) {
-    try {
-      return readFileSync(join(place(), mark), "utf8");
-    } catch {
-      return null;
-    }
-  },
+  recall: (mark) => orNull(() => readFileSync(join(place(), mark), "utf8")),
   remember(mark, what) {
     const dir = place();
     try {

@@ -1,11 +1,9 @@
-import { closeSync, openSync } from "node:fs";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { NewWay, StandIn, ToTake } from "../runtime.ts";
-import { spawnDetached } from "./detached-process.ts";
 import { stewardEnvironment } from "./environment.ts";
-import { makeDir } from "./files.ts";
 import { packageFile } from "./package-root.ts";
 import type { StatePaths } from "./paths.ts";
+import { spawnLogged } from "./detached-process.ts";
 
 // What all runtimes have in common of a `NewWay`.
 
@@ -30,9 +28,7 @@ export function startStandIn(
   paths: StatePaths,
   { steward, finish = false }: Parameters<NewWay["standIn"]>[0],
 ): StandIn {
-  makeDir(paths.logs);
-  const file = `${paths.logs}/stand-in.log`;
-  const log = openSync(file, "a", 0o600);
+  const log = paths.log("stand-in");
   const where = [...(topology.file === null ? [] : ["-f", topology.file]), "--runtime", topology.runtime];
   const up = [
     "up",
@@ -42,20 +38,19 @@ export function startStandIn(
     ...(finish ? ["--finish"] : []),
   ];
   const command = [process.execPath, packageFile("dist/vedette.js"), ...up, ...where];
-  const child = spawnDetached("sh", ["-c", UNLESS_DISMISSED, "stand-in", ...command], {
+  const child = spawnLogged("sh", ["-c", UNLESS_DISMISSED, "stand-in", ...command], {
     cwd: topology.baseDir,
-    stdio: ["pipe", log, log],
+    log,
+    stdin: "pipe",
     env: stewardEnvironment(topology),
   });
-  closeSync(log);
   // Without it the change goes on all the same, and one that is cut short with the next `up`.
   child.on("error", () => {});
   child.stdin?.on("error", () => {});
-  child.unref();
   const end = (line: string) => {
     const waits = child.pid !== undefined && child.stdin?.writable === true;
     if (waits) child.stdin?.end(line);
     return waits;
   };
-  return { dismiss: () => void end("done\n"), call: () => (end("") ? file : null) };
+  return { dismiss: () => void end("done\n"), call: () => (end("") ? log : null) };
 }

@@ -1,7 +1,8 @@
-import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { constants, fstatSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { logsIn } from "./paths.ts";
 import { isMarker, realPath, type StateMarker } from "./state-dir.ts";
+import { linkOrNull, jsonOrNull, orNull, withFile } from "../file-reads.ts";
 
 /** A cluster of Vedette's on this machine. */
 export interface OtherCluster {
@@ -26,16 +27,11 @@ export function clusterAround(path: string): OtherCluster | null {
  * would hold the steward for good.
  */
 function markerIn(file: string): unknown {
-  let opened: number | null = null;
-  try {
-    opened = openSync(file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
-    const found = fstatSync(opened);
-    return found.isFile() && found.size <= LARGEST_MARKER ? JSON.parse(readFileSync(opened, "utf8")) : null;
-  } catch {
-    return null; // none, or none that can be read
-  } finally {
-    if (opened !== null) closeSync(opened);
-  }
+  const read = (fd: number) => {
+    const found = fstatSync(fd);
+    return found.isFile() && found.size <= LARGEST_MARKER ? readFileSync(fd, "utf8") : null;
+  };
+  return jsonOrNull(orNull(() => withFile(file, read, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)));
 }
 
 /** Its topology file, which need not be there: then it has the built-in defaults. */
@@ -62,12 +58,9 @@ export function clusterOf(pid: number): OtherCluster | null {
   return log === null ? null : clusterAround(dirname(log));
 }
 
+/** Null for another user's process, and one that is gone. */
 function logOf(pid: number): string | null {
-  try {
-    return readlinkSync(`/proc/${pid}/fd/1`);
-  } catch {
-    return null; // another user's, or gone
-  }
+  return linkOrNull(`/proc/${pid}/fd/1`);
 }
 
 /** Every cluster of which a process runs on this machine, as far as we may look, by its directory. */

@@ -1,11 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
-import { dirname } from "node:path";
 import { errorCode, UsageError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { SecretSource } from "../../topology/security.ts";
-import { makeDir, readText, replaceFile } from "./files.ts";
+import { readText, replaceFile } from "./files.ts";
 
 /** Time for a person who has to type something to get it: ms. */
 const COMMAND_MS = 30_000;
@@ -26,7 +25,6 @@ export function readPassword({ security, baseDir }: Topology): string | null {
 export function makePassword({ security }: Topology): void {
   const source = security.password;
   if (source?.from !== "generated" || readText(source.path) !== null) return;
-  makeDir(dirname(source.path));
   replaceFile(source.path, `${newPassword()}\n`);
 }
 

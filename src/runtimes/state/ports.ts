@@ -1,10 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { readdirSync, readlinkSync } from "node:fs";
-import { createServer } from "node:net";
+import { readdirSync } from "node:fs";
+import { createServer, type ListenOptions } from "node:net";
 import { until } from "../../clock.ts";
 import { errorCode } from "../../errors.ts";
 import { clusterOf, ofCluster, type OtherCluster } from "./other-clusters.ts";
-import { textOrNull } from "../kernel-file.ts";
+import { textOrNull, orNull } from "../file-reads.ts";
+import { openFiles } from "../process-progress.ts";
 
 /** Listening processes and their ports. */
 export interface Listener {
@@ -41,22 +42,23 @@ export async function takenPorts(nodes: readonly Listener[]): Promise<TakenPort[
   return taken.map((each) => ({ ...each, owner: each.inUse ? portOwner(each.node.port) : null }));
 }
 
-function tryListen(node: Listener, bind: string): Promise<Omit<TakenPort, "owner"> | null> {
+async function tryListen(node: Listener, bind: string): Promise<Omit<TakenPort, "owner"> | null> {
   // `-::1` is an address that need not exist; `*` and `::*` are Redis' wildcards.
   const optional = bind.startsWith("-");
   const bare = bind.replace(/^-/, "");
   const host = bare === "*" ? "0.0.0.0" : bare === "::*" ? "::" : bare;
+  // As Redis does: its IPv6 sockets leave IPv4 alone.
+  const error = await listenError({ host, port: node.port, exclusive: true, ipv6Only: true });
+  const inUse = errorCode(error) === "EADDRINUSE";
+  return error === null || (optional && !inUse) ? null : { node, host, inUse, error: error.message };
+}
+
+/** Listens there for a moment; null when that has worked. */
+export function listenError(where: ListenOptions): Promise<Error | null> {
   return new Promise((resolve) => {
     const server = createServer();
-    server.once("error", (error) => {
-      const inUse = errorCode(error) === "EADDRINUSE";
-      if (optional && !inUse) return resolve(null);
-      return resolve({ node, host, inUse, error: error.message });
-    });
-    // As Redis does: its IPv6 sockets leave IPv4 alone.
-    server.listen({ host, port: node.port, exclusive: true, ipv6Only: true }, () =>
-      server.close(() => resolve(null)),
-    );
+    server.once("error", resolve);
+    server.listen(where, () => server.close(() => resolve(null)));
   });
 }
 
@@ -117,14 +119,7 @@ function listening(table: string, port: number): { uid: string; inode: string }[
 }
 
 function openSockets(pid: string): string[] {
-  try {
-    return readdirSync(`/proc/${pid}/fd`).flatMap((fd) => {
-      const target = readLink(`/proc/${pid}/fd/${fd}`);
-      return target.startsWith("socket:[") ? [target.slice(8, -1)] : [];
-    });
-  } catch {
-    return []; // another user's process, or one that has just ended
-  }
+  return openFiles(pid).flatMap((file) => (file.startsWith("socket:[") ? [file.slice(8, -1)] : []));
 }
 
 /**
@@ -139,28 +134,13 @@ function commandOf(pid: string): string {
 }
 
 function holderByLsof(port: number): Holder | null {
-  try {
-    const out = execFileSync("lsof", ["-nP", `-iTCP:${port}`, "-sTCP:LISTEN", "-Fpc"], { encoding: "utf8" });
-    const pid = /^p(\d+)$/m.exec(out)?.[1];
-    if (pid === undefined) return null;
-    return {
-      process: `${/^c(.+)$/m.exec(out)?.[1] ?? "a process"} (pid ${pid})`,
-      found: true,
-      cluster: null,
-    };
-  } catch {
-    return null;
-  }
+  const args = ["-nP", `-iTCP:${port}`, "-sTCP:LISTEN", "-Fpc"];
+  const out = orNull(() => execFileSync("lsof", args, { encoding: "utf8" })) ?? "";
+  const pid = /^p(\d+)$/m.exec(out)?.[1];
+  if (pid === undefined) return null;
+  return { process: `${/^c(.+)$/m.exec(out)?.[1] ?? "a process"} (pid ${pid})`, found: true, cluster: null };
 }
 
 function read(path: string): string {
   return textOrNull(path) ?? "";
-}
-
-function readLink(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return "";
-  }
 }

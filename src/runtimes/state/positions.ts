@@ -1,3 +1,4 @@
+import * as z from "zod";
 import type { Positions } from "../records.ts";
 import { readJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
@@ -8,15 +9,8 @@ export function readPositions(paths: StatePaths): Positions | null {
   return isPositions(value) ? value : null;
 }
 
+const Noted = z.object({ nodes: z.object({}), epoch: z.number(), master: z.string().nullable() });
+
 function isPositions(value: unknown): value is Positions {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "nodes" in value &&
-    typeof value.nodes === "object" &&
-    value.nodes !== null &&
-    "epoch" in value &&
-    typeof value.epoch === "number" &&
-    "master" in value
-  );
+  return Noted.safeParse(value).success;
 }

@@ -1,10 +1,10 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, join } from "node:path";
 import { UsageError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import { describeSource, secretFile } from "../../topology/security.ts";
 import { USERS, type Passwords, type User } from "../../topology/users.ts";
-import { makeDir, readText, replaceFile } from "./files.ts";
+import { readText, replaceFile } from "./files.ts";
 import { statePaths } from "./paths.ts";
 import { newPassword, passwordFrom } from "./password.ts";
 
@@ -39,9 +39,7 @@ export function makeNext(topology: Topology, users: readonly User[], given: stri
   const text = given === null ? null : passwordFrom(given, `reading the new password from ${given}`);
   for (const user of users) {
     const file = beside(topology, user, "next");
-    if (existsSync(file)) continue;
-    makeDir(dirname(file));
-    replaceFile(file, `${text ?? newPassword()}\n`);
+    if (!existsSync(file)) replaceFile(file, `${text ?? newPassword()}\n`);
   }
 }
 

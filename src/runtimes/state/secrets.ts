@@ -1,6 +1,5 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
-import { dirname } from "node:path";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { isSameOwners, parsed, whyNotFor } from "../../certificates/pem.ts";
 import { explain, UsageError, VedetteError } from "../../errors.ts";
@@ -8,7 +7,7 @@ import type { Topology } from "../../topology/model.ts";
 import { tlsFilesOf, type TlsFiles } from "../../topology/security.ts";
 import { USERS, type Passwords, type User } from "../../topology/users.ts";
 import type { Secrets } from "../secrets.ts";
-import { makeDir, readText, replaceFile } from "./files.ts";
+import { readText, replaceFile } from "./files.ts";
 import { checked, makePassword, newPassword, readPassword } from "./password.ts";
 import { statePaths } from "./paths.ts";
 import { ownFile, readAlso } from "./rotation-files.ts";
@@ -16,13 +15,12 @@ import { serverOwners } from "./server-owners.ts";
 
 /** Reads what there is; nothing is made. */
 export function readSecrets(topology: Topology): Secrets {
+  return secretsWith(topology, readPasswords(topology), readAlso(topology));
+}
+
+function secretsWith(topology: Topology, passwords: Passwords | null, also: Secrets["also"]): Secrets {
   const { tls } = topology.security;
-  return {
-    passwords: readPasswords(topology),
-    also: readAlso(topology),
-    tls: tls === null ? null : tlsFrom(tlsFilesOf(tls, "client")),
-    owners: serverOwners(topology),
-  };
+  return { passwords, also, tls: tls && tlsFrom(tlsFilesOf(tls, "client")), owners: serverOwners(topology) };
 }
 
 /**
@@ -35,15 +33,9 @@ export function secretsAtHand(topology: Topology, note: (line: string) => void):
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     note(`${explain(error)}: goes on without it${error.next === null ? "" : `; to fix it, ${error.next}`}`);
-    const { auth, tls } = topology.security;
     const own = (user: User) =>
       user === "application" ? "" : (readText(ownFile(topology, user))?.trim() ?? "");
-    return {
-      passwords: auth === "acl" ? every(own) : null,
-      also: {},
-      tls: tls === null ? null : tlsFrom(tlsFilesOf(tls, "client")),
-      owners: serverOwners(topology),
-    };
+    return secretsWith(topology, topology.security.auth === "acl" ? every(own) : null, {});
   }
 }
 
@@ -105,9 +97,7 @@ export function makePasswords(topology: Topology): void {
   if (topology.security.auth !== "acl") return;
   for (const user of USERS) {
     const file = ownFile(topology, user);
-    if (user === "application" || readText(file) !== null) continue;
-    makeDir(dirname(file));
-    replaceFile(file, `${newPassword()}\n`);
+    if (user !== "application" && readText(file) === null) replaceFile(file, `${newPassword()}\n`);
   }
 }
 

@@ -2,9 +2,9 @@ import { randomUUID } from "node:crypto";
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
+import * as z from "zod";
 import { UsageError } from "../../errors.ts";
-import type { Topology } from "../../topology/model.ts";
-import { allNodes, isBridged } from "../../topology/model.ts";
+import { allNodes, isBridged, type Topology } from "../../topology/model.ts";
 import type { OwnOrigin } from "../origin.ts";
 import { makeDir, readJson, replaceJson } from "./files.ts";
 import { tlsFilesOf, type TlsFiles } from "../../topology/security.ts";
@@ -206,13 +206,9 @@ function topologyKey(topology: Topology, paths: StatePaths): string {
   return relative(realPath(paths.root), usualName(realPath(topologyFile(topology))));
 }
 
+/** What the markers of all versions have. */
+const Marked = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
+
 export function isMarker(value: unknown): value is StateMarker {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "topology" in value &&
-    typeof value.topology === "string" &&
-    "nodes" in value &&
-    Array.isArray(value.nodes)
-  );
+  return Marked.safeParse(value).success;
 }

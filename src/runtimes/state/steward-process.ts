@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { closeSync, openSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { until } from "../../clock.ts";
 import { VedetteError, errorCode } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
@@ -7,11 +7,11 @@ import type { Secrets } from "../secrets.ts";
 import { currentClaim, endClaim, type ClaimRecord } from "./claims.ts";
 import { lookUp, withPrograms } from "./binaries.ts";
 import { lastingEnvironment, outwardEnvironment, stewardEnvironment } from "./environment.ts";
-import { makeDir, readText } from "./files.ts";
+import { readText } from "./files.ts";
 import { isOfOriginal } from "./other-clusters.ts";
-import { spawnDetached } from "./detached-process.ts";
 import { packageFile } from "./package-root.ts";
 import type { StatePaths } from "./paths.ts";
+import { spawnLogged, exitWords } from "./detached-process.ts";
 
 const START_DEADLINE_MS = 10_000;
 
@@ -93,23 +93,16 @@ export async function killStewardProcess(paths: StatePaths): Promise<void> {
 }
 
 function launch(topology: Topology, paths: StatePaths): { text: string | null } {
-  makeDir(paths.logs);
-  const log = openSync(`${paths.logs}/steward.log`, "a", 0o600);
   const file = topology.file === null ? [] : ["-f", topology.file];
   const where = [...file, "--runtime", topology.runtime];
-  const child = spawnDetached(process.execPath, [...NODE_FLAGS, packageFile(PROGRAM), ...where], {
+  const child = spawnLogged(process.execPath, [...NODE_FLAGS, packageFile(PROGRAM), ...where], {
     cwd: topology.baseDir,
-    stdio: ["ignore", log, log],
+    log: paths.log("steward"),
     env: stewardEnvironment(topology),
   });
-  closeSync(log);
   const end: { text: string | null } = { text: null };
   child.once("error", (error) => (end.text = error.message));
-  child.once(
-    "exit",
-    (code, signal) => (end.text = signal === null ? `exit code ${code}` : `ended by ${signal}`),
-  );
-  child.unref();
+  child.once("exit", (code, signal) => (end.text = exitWords(code, signal)));
   return end;
 }
 

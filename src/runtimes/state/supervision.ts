@@ -1,3 +1,4 @@
+import * as z from "zod";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { Wish } from "../runtime.ts";
@@ -9,10 +10,12 @@ import type { StatePaths } from "./paths.ts";
 export const STEWARD = "steward";
 
 /** What the steward has written down of nodes it restarts: read by whoever looks at the cluster. */
-export interface Supervision {
-  /** `gaveUp`: it ends again and again; it is tried again at `nextTryAt` (wall clock ms), null while it runs. */
-  [node: NodeId]: { gaveUp: boolean; reason: string | null; nextTryAt?: number | null };
-}
+const Supervision = z.record(
+  z.string(),
+  // `gaveUp`: it ends again and again; it is tried again at `nextTryAt` (wall clock ms), null while it runs.
+  z.looseObject({ gaveUp: z.boolean(), reason: z.string().nullable(), nextTryAt: z.number().nullish() }),
+);
+export type Supervision = z.infer<typeof Supervision>;
 
 /** What a look at a process tells of that. */
 export function failingIn(
@@ -41,30 +44,18 @@ export function noteWishes(paths: StatePaths, wishes: Partial<Record<NodeId, Wis
 }
 
 /** A number is the token of the operation's lease for whose time the node is meant to be down. */
-function readWishes(paths: StatePaths): Record<NodeId, boolean | number> {
-  const value = readJson(paths.wanted);
-  const isWish = (each: unknown): each is boolean | number =>
-    typeof each === "boolean" || typeof each === "number";
-  return isRecordOf(value, isWish) ? value : {};
+const Wishes = z.record(z.string(), z.union([z.boolean(), z.number()]));
+
+function readWishes(paths: StatePaths): z.infer<typeof Wishes> {
+  return Wishes.safeParse(readJson(paths.wanted)).data ?? {};
 }
 
 export function readSupervision(paths: StatePaths): Supervision {
-  const value = readJson(paths.supervision);
-  return isRecordOf(value, isNote) ? value : {};
+  return Supervision.safeParse(readJson(paths.supervision)).data ?? {};
 }
 
 /** Drops what the steward noted of a node: whoever starts it begins anew. */
 export function forgetNote(node: NodeId, paths: StatePaths): void {
   const { [node]: dropped, ...rest } = readSupervision(paths);
   if (dropped !== undefined) replaceJson(paths.supervision, rest);
-}
-
-function isNote(value: unknown): value is Supervision[string] {
-  return typeof value === "object" && value !== null && "gaveUp" in value && "reason" in value;
-}
-
-function isRecordOf<T>(value: unknown, guard: (each: unknown) => each is T): value is Record<string, T> {
-  return (
-    typeof value === "object" && value !== null && !Array.isArray(value) && Object.values(value).every(guard)
-  );
 }
