@@ -2,20 +2,13 @@ import type { LetIn } from "./secrets.ts";
 import { renderInside } from "../render/docker-bundle.ts";
 import { applyChanges, type ConfChange } from "../render/merge-conf.ts";
 import { containerView, INSIDE_DATA, INSIDE_NODE } from "../topology/container-view.ts";
-import type { ClusterNode, NodeId, RedisNode, SentinelNode, Topology } from "../topology/model.ts";
-import { redisRecord, sentinelRecord } from "./read-records.ts";
+import { findNode, type ClusterNode, type RedisNode, type SentinelNode, type Topology } from "../topology/model.ts";
+import { redisRecord, sentinelRecord, unknownRedis, unknownSentinel } from "./read-records.ts";
 import { readdressed, type Memory, type Placed } from "./readdress.ts";
-import type { RedisRecord, SentinelRecord } from "./records.ts";
+import type { RedisRecord, SentinelRecord, Records } from "./records.ts";
 import { asOfNow, type ForNow } from "./for-now.ts";
 import type { InitialMaster } from "./node-host.ts";
-import {
-  appointed,
-  broughtUpToDate,
-  nextText,
-  pendingIn,
-  workingTemplate,
-  type WorkingCopy,
-} from "./working-text.ts";
+import { appointed, broughtUpToDate, nextText, pendingIn, workingTemplate, type WorkingCopy } from "./working-text.ts";
 
 /** Small files of one directory, by name. */
 export type Files = Map<string, string>;
@@ -32,6 +25,9 @@ export interface NodeDisk {
   beginningOf(path: string): Promise<string>;
 }
 
+/** Does some work on the disk of a node; null where that is out of reach. */
+type Within = <T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>) => Promise<T | null>;
+
 const DATA_ID = `${INSIDE_DATA}/vedette-data-id`;
 
 /** A volume has its data in one place, and files in it are not read through: they may have gigabytes. */
@@ -39,25 +35,28 @@ const UNSEEN = { real: (path: string) => path, mentions: () => false };
 
 /** What nodes in containers keep on their disks beside their data. */
 export class NodeFiles {
-  /** The nodes as they are inside. */
-  private readonly nodes: Map<NodeId, ClusterNode>;
-
   constructor(
     private readonly topology: Topology,
     private readonly secrets: LetIn,
-  ) {
-    const { redis, sentinel } = containerView(topology);
-    this.nodes = new Map([...redis.nodes, ...sentinel.nodes].map((node) => [node.id, node]));
+  ) {}
+
+  /** What all nodes have written down of their own roles. */
+  async records(within: Within, placed: readonly Placed[]): Promise<Omit<Records, "positions">> {
+    const ofRedis = async (node: RedisNode) =>
+      (await within(node, (disk) => this.redisRecord(disk, node, placed))) ?? unknownRedis(node.id);
+    const ofSentinel = async (node: SentinelNode) =>
+      (await within(node, (disk) => this.sentinelRecord(disk, node, placed))) ?? unknownSentinel(node.id);
+    const [redis, sentinels] = await Promise.all([
+      Promise.all(this.topology.redis.nodes.map(ofRedis)),
+      Promise.all(this.topology.sentinel.nodes.map(ofSentinel)),
+    ]);
+    return { redis, sentinels };
   }
 
-  async redisRecord(disk: NodeDisk, node: RedisNode, placed: readonly Placed[]): Promise<RedisRecord> {
+  private async redisRecord(disk: NodeDisk, node: RedisNode, placed: readonly Placed[]): Promise<RedisRecord> {
     const [files, dataId] = await Promise.all([this.read(disk, node, ["started"]), this.dataId(disk)]);
-    const copy = {
-      live: text(files.get(confName(node))),
-      installed: text(files.get(`${confName(node)}.rendered`)),
-    };
     const inside = { ...node, dataDir: INSIDE_DATA };
-    const next = nextText(copy, this.template(node));
+    const next = nextText(copyIn(node, files), this.template(node));
     const known = { ...readdressed(this.topology, memoryIn(node, files), placed), next, dataId };
     const [sizes, heads] = [new Map<string, number>(), new Map<string, string>()];
     const look = {
@@ -76,7 +75,7 @@ export class NodeFiles {
     }
   }
 
-  async sentinelRecord(
+  private async sentinelRecord(
     disk: NodeDisk,
     node: SentinelNode,
     placed: readonly Placed[],
@@ -105,9 +104,7 @@ export class NodeFiles {
   }
 
   async copy(disk: Pick<NodeDisk, "files">, node: ClusterNode): Promise<WorkingCopy> {
-    const files = await this.read(disk, node, []);
-    const name = confName(node);
-    return { live: text(files.get(name)), installed: text(files.get(`${name}.rendered`)) };
+    return copyIn(node, await this.read(disk, node, []));
   }
 
   pending(copy: WorkingCopy, node: ClusterNode): ConfChange[] {
@@ -161,14 +158,9 @@ export class NodeFiles {
   }
 
   private template(node: ClusterNode): string {
-    const within = this.nodes.get(node.id) ?? node;
-    return workingTemplate(
-      this.topology,
-      node,
-      renderInside(containerView(this.topology), within),
-      [],
-      this.secrets,
-    );
+    const view = containerView(this.topology);
+    const rendered = renderInside(view, findNode(view, node.id) ?? node);
+    return workingTemplate(this.topology, node, rendered, [], this.secrets);
   }
 
   private read(disk: Pick<NodeDisk, "files">, node: ClusterNode, more: readonly string[]): Promise<Files> {
@@ -178,6 +170,11 @@ export class NodeFiles {
   private write(disk: Pick<NodeDisk, "write">, files: [name: string, content: string][]): Promise<void> {
     return disk.write(INSIDE_NODE, new Map(files));
   }
+}
+
+function copyIn(node: ClusterNode, files: Files): WorkingCopy {
+  const name = confName(node);
+  return { live: text(files.get(name)), installed: text(files.get(`${name}.rendered`)) };
 }
 
 function memoryIn(node: ClusterNode, files: Files): Memory {

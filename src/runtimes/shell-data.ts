@@ -132,24 +132,16 @@ du -sk /data/* /data/.[!.]* 2>/dev/null | awk '$2 !~ "^/data/(aside-[0-9]+|vedet
 for dir in /data/aside-*; do [ ! -d "$dir" ] || echo "$dir"; done
 `;
 
-const SET_ASIDE = `
-mkdir -p "/data/aside-$1" && for file in /data/* /data/.[!.]*; do
+/** A loop that does this with each `$file` that is the node's data. */
+const forData = (command: string) => `for file in /data/* /data/.[!.]*; do
   [ -e "$file" ] || continue
-  case $file in
-    /data/aside-* | /data/vedette) ;;
-    *) mv "$file" "/data/aside-$1/" || exit 1 ;;
-  esac
-done
-`;
+  case $file in /data/aside-* | /data/vedette) ;; *) ${command} ;; esac
+done`;
+
+const SET_ASIDE = `mkdir -p "/data/aside-$1" && ${forData('mv "$file" "/data/aside-$1/" || exit 1')}`;
 
 const KEEP_ASIDE = `
-for file in /data/* /data/.[!.]*; do
-  [ -e "$file" ] || continue
-  case $file in
-    /data/aside-* | /data/vedette) ;;
-    *) mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" || exit 1 ;;
-  esac
-done
+${forData('mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" || exit 1')}
 [ ! -d "/data/aside-$1" ] || echo kept
 `;
 
@@ -158,13 +150,7 @@ const TAKE_BACK = `
 from="/data/aside-$1"
 [ -d "$from" ] || exit 0
 if [ "$2" = false ] && [ ! -e "$from/.returning" ]; then
-  for file in /data/* /data/.[!.]*; do
-    [ -e "$file" ] || continue
-    case $file in
-      /data/aside-* | /data/vedette) ;;
-      *) rm -rf "$file" || exit 1 ;;
-    esac
-  done
+  ${forData('rm -rf "$file" || exit 1')}
   : >"$from/.returning" || exit 1
 fi
 for file in "$from"/* "$from"/.[!.]*; do
@@ -180,12 +166,7 @@ for dir in /data/aside-*; do
 done
 `;
 
-const HELD = `
-for file in /data/* /data/.[!.]*; do
-  [ -e "$file" ] || continue
-  case $file in /data/aside-* | /data/vedette) ;; *) echo "$file" ;; esac
-done
-`;
+const HELD = forData('echo "$file"');
 
 /**
  * The manifest last, for whoever finds it takes the others for whole. One that was written anew meanwhile names files that were not

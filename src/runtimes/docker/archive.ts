@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { extract, pack } from "tar-stream";
 import { HEAD_BYTES } from "../data-format.ts";
 import type { Files, NodeDisk } from "../node-files.ts";
-import { EngineError, type Engine } from "./engine.ts";
+import { unlessMissing, type Engine } from "./engine.ts";
 
 /** The owner of files that we put into a volume: the server's user in the official images. */
 export const SERVER = { uid: 999, gid: 999 };
@@ -12,7 +12,7 @@ export const SERVER = { uid: 999, gid: 999 };
 /** The disk of a node whose container this is, running or not. */
 export function diskOf(engine: Engine, container: string): NodeDisk {
   return {
-    files: (dir, names) => readFiles(engine, container, dir, (name) => names.includes(name)),
+    files: (dir, names) => readFiles(engine, container, dir, names),
     write: (dir, files) => writeFiles(engine, container, dir, files),
     holdsSomething: (path) => holdsSomething(engine, container, path),
     beginningOf: (path) => beginningOf(engine, container, path),
@@ -20,15 +20,15 @@ export function diskOf(engine: Engine, container: string): NodeDisk {
 }
 
 /** Of the files of a directory in a container, running or not: those in `names`, with what they hold. */
-export async function readFiles(
+async function readFiles(
   engine: Engine,
   container: string,
   dir: string,
-  wanted: (name: string) => boolean,
+  names: readonly string[],
 ): Promise<Files> {
   const files: Files = new Map();
   for await (const { name, entry } of filesOf(engine, container, dir)) {
-    if (wanted(name)) files.set(name, (await buffer(entry as AsyncIterable<Buffer>)).toString("utf8"));
+    if (names.includes(name)) files.set(name, (await buffer(entry as AsyncIterable<Buffer>)).toString("utf8"));
   }
   return files;
 }
@@ -69,13 +69,9 @@ async function* filesOf(
   dir: string,
 ): AsyncGenerator<{ name: string; entry: Entry }> {
   const doing = `reading ${dir} of ${container}`;
-  let tar;
-  try {
-    tar = await engine.stream("GET", `/containers/${container}/archive`, { doing, query: { path: dir } });
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return;
-    throw error;
-  }
+  const ask = { doing, query: { path: dir } };
+  const tar = await unlessMissing(engine.stream("GET", `/containers/${container}/archive`, ask));
+  if (tar === null) return;
   const entries = extract();
   tar.pipe(entries);
   tar.once("error", (error) => entries.destroy(error));

@@ -1,10 +1,9 @@
 import { VedetteError } from "../../errors.ts";
 import { networkName } from "../../topology/docker.ts";
 import { isBridged, type Topology } from "../../topology/model.ts";
-import type { Container } from "./containers.ts";
+import { removeContainer, type Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import { inspectNetwork, removeNetwork } from "./network.ts";
-import { deleteResource } from "./owned-resources.ts";
 
 /** Containers of others in a network that has to be made anew, since the topology has another subnet by now: as sentences. */
 export async function guestsInTheWay(
@@ -41,7 +40,7 @@ export async function clearNetwork(
   const lost = containers.filter(
     ({ pid, networks }) => pid === null && (current === null || (networks[name] || current) !== current),
   );
-  for (const container of lost) await deleteResource(engine, { kind: "container", name: container.name });
+  for (const container of lost) await removeContainer(engine, container.name);
   if (network === null || fits) return;
   if (network.containers.length > 0)
     throw new VedetteError(

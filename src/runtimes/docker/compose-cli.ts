@@ -34,32 +34,12 @@ export interface Project {
 }
 
 /** Creates the containers of these services, and network and volumes they need; starts none. */
-export async function createServices(
-  socket: string,
-  project: Project,
-  services: readonly string[],
-): Promise<void> {
-  const args = ["up", "--no-start", "--no-deps", ...services];
-  await compose(socket, project, args, `creating the containers of ${services.join(", ")}`);
-}
-
-async function compose(
-  socket: string,
-  { name, dir, files }: Project,
-  args: readonly string[],
-  doing: string,
-): Promise<void> {
+export async function createServices(socket: string, { name, dir, files }: Project, services: readonly string[]): Promise<void> {
+  const doing = `creating the containers of ${services.join(", ")}`;
   const env = { ...helperEnvironment(), DOCKER_HOST: `unix://${socket}`, COMPOSE_PROJECT_NAME: name };
   const cli = composeCli(env);
-  const all = [
-    ...cli.args,
-    "-p",
-    name,
-    "--project-directory",
-    dir,
-    ...files.flatMap((file) => ["-f", `${dir}/${file}`]),
-    ...args,
-  ];
+  const where = ["-p", name, "--project-directory", dir, ...files.flatMap((file) => ["-f", `${dir}/${file}`])];
+  const all = [...cli.args, ...where, "up", "--no-start", "--no-deps", ...services];
   await new Promise<void>((resolve, reject) => {
     execFile(cli.program, all, { cwd: dir, env, maxBuffer: 10_000_000 }, (error, _stdout, stderr) => {
       if (error === null) return resolve();

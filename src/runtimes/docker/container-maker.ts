@@ -4,14 +4,14 @@ import { containerName } from "../../topology/docker.ts";
 import { allNodes, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
 import type { Contained } from "../../topology/companions.ts";
 import { clusterAround, ofCluster, type OtherCluster } from "../state/other-clusters.ts";
-import { portOwner } from "../state/ports.ts";
+import { portOwner, takenPorts, portSentence } from "../state/ports.ts";
 import { guestsInTheWay } from "./clear-network.ts";
 import type { ContainerTable } from "./container-table.ts";
 import { inspectContainer, type Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import { ensureImage, imageId } from "./images.ts";
-import { obstaclesTo } from "./network.ts";
 import type { ComposeProject } from "./project.ts";
+import { takenSubnets } from "./network.ts";
 
 /** Has Compose make the containers that are missing. It leaves those that run as they are. */
 export class ContainerMaker {
@@ -93,7 +93,9 @@ export class ContainerMaker {
   async obstacles(nodes: readonly ClusterNode[]): Promise<string[]> {
     const foreign = await this.foreign(allNodes(this.topology).map(({ id }) => id));
     const guests = await guestsInTheWay(this.engine, this.topology, await this.table.all());
-    return [...guests, ...(await obstaclesTo(nodes, this.engine, this.topology, foreign))];
+    const [ports, subnets] = await Promise.all([takenPorts(nodes), takenSubnets(this.engine, this.topology)]);
+    // A container of the same name has the ports as well.
+    return [...guests, ...foreign, ...subnets, ...(foreign.length > 0 ? [] : ports.map(portSentence))];
   }
 
   /** Who has the port of a node that is not there. */

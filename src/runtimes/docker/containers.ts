@@ -1,35 +1,9 @@
 import * as z from "zod";
 import { LABELS } from "../../render/compose-service.ts";
-import type { NodeId } from "../../topology/model.ts";
-import { EngineError, type Engine } from "./engine.ts";
+import { unlessMissing, type Engine } from "./engine.ts";
 
 /** One container of the cluster, as the engine tells of it. */
-export interface Container {
-  id: string;
-  name: string;
-  node: NodeId;
-  state: "created" | "running" | "paused" | "restarting" | "removing" | "exited" | "dead";
-  /** Of its first process, on the engine's machine; null when none runs. */
-  pid: number | null;
-  /** Wall clock ms. */
-  startedAt: number | null;
-  finishedAt: number | null;
-  exitCode: number | null;
-  oomKilled: boolean;
-  /** Compose's directory of the project that made it; null when it was not Compose. */
-  project: string | null;
-  /** The identity of the state directory whose `vedette up` made it; null when it was not one. */
-  owner: string | null;
-  /** The ids of the networks that it is in, or was when it last ran, by name; "" before its first start. */
-  networks: Record<string, string>;
-  /** Paths inside, of what is mounted. */
-  mounts: string[];
-  image: string;
-  /** What that name meant when it was made. */
-  imageId: string | null;
-  /** The command by which the engine finds out whether it is healthy; null when it does not. */
-  healthCheck: string[] | null;
-}
+export type Container = ReturnType<typeof parseContainer>;
 
 const Listed = z.array(z.object({ Id: z.string(), Labels: z.record(z.string(), z.string()).nullish() }));
 
@@ -71,16 +45,15 @@ export async function inspectContainer(
   engine: Pick<Engine, "json">,
   container: string,
 ): Promise<Container | null> {
-  try {
-    const doing = `looking at container ${container}`;
-    return parseContainer(await engine.json("GET", `/containers/${container}/json`, { doing }));
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return null;
-    throw error;
-  }
+  const doing = `looking at container ${container}`;
+  return unlessMissing(engine.json("GET", `/containers/${container}/json`, { doing }).then(parseContainer));
 }
 
-export function parseContainer(answer: unknown): Container {
+export async function removeContainer(engine: Pick<Engine, "json">, name: string): Promise<void> {
+  await engine.json("DELETE", `/containers/${name}`, { doing: `deleting container ${name}`, query: { force: true } });
+}
+
+export function parseContainer(answer: unknown) {
   const { Id, Name, Image, State, Config, Mounts, NetworkSettings } = Inspected.parse(answer);
   const labels = Config.Labels ?? {};
   const lives = State.Status === "running" || State.Status === "paused";
@@ -89,19 +62,27 @@ export function parseContainer(answer: unknown): Container {
     name: Name.replace(/^\//, ""),
     node: labels[LABELS.node] ?? "",
     state: State.Status,
+    /** Of its first process, on the engine's machine; null when none runs. */
     pid: lives && State.Pid > 0 ? State.Pid : null,
+    /** Wall clock ms. */
     startedAt: lives ? timeOf(State.StartedAt) : null,
     finishedAt: timeOf(State.FinishedAt),
     exitCode: lives || State.Status === "created" ? null : State.ExitCode,
     oomKilled: State.OOMKilled,
+    /** Compose's directory of the project that made it; null when it was not Compose. */
     project: labels["com.docker.compose.project.working_dir"] ?? null,
+    /** The identity of the state directory whose `vedette up` made it; null when it was not one. */
     owner: labels[LABELS.owner] ?? null,
+    /** The ids of the networks that it is in, or was when it last ran, by name; "" before its first start. */
     networks: Object.fromEntries(
       Object.entries(NetworkSettings?.Networks ?? {}).map(([name, { NetworkID }]) => [name, NetworkID]),
     ),
+    /** Paths inside, of what is mounted. */
     mounts: Mounts.map(({ Destination }) => Destination),
     image: Config.Image,
+    /** What that name meant when it was made. */
     imageId: Image ?? null,
+    /** The command by which the engine finds out whether it is healthy; null when it does not. */
     healthCheck: commandOf(Config.Healthcheck?.Test ?? []),
   };
 }

@@ -4,28 +4,13 @@ import { companionService } from "../../render/compose-companions.ts";
 import { proxyService } from "../../render/compose-proxy.ts";
 import { withoutLogin } from "../../render/compose.ts";
 import { filesInside } from "../../render/docker-bundle.ts";
-import { containerName, volumeName } from "../../topology/docker.ts";
+import { containerName } from "../../topology/docker.ts";
 import { PROXY } from "../../topology/proxy.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import {
-  contained,
-  isWatcher,
-  monitoringOf,
-  requireContained,
-  urlOf,
-  type CompanionKind,
-  type Contained,
-} from "../../topology/companions.ts";
+import { contained, isWatcher, monitoringOf, requireContained, urlOf, type CompanionKind, type Contained } from "../../topology/companions.ts";
 import { throughProxy } from "../through-proxy.ts";
 import { NO_COMPANIONS, type CompanionChange, type CompanionHost } from "../companion-host.ts";
-import {
-  changeOf,
-  markOf,
-  noteMark,
-  noteReload,
-  urlNow,
-  type CompanionMark,
-} from "../state/companion-marks.ts";
+import { changeOf, markOf, noteMark, noteReload, urlNow, type CompanionMark } from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { withProxyForNow } from "../state/proxy-for-now.ts";
@@ -38,7 +23,7 @@ import { processOf } from "./node-process.ts";
 import { thisMachineFrom } from "./own-address.ts";
 import type { ComposeProject } from "./project.ts";
 import { sendSignal, startContainer } from "./signals.ts";
-import { runOnVolume } from "./volume.ts";
+import { runOnVolume, volumeOf } from "./volume.ts";
 
 /** What containers of companions are made and found with. */
 interface Parts {
@@ -143,12 +128,11 @@ class DockerCompanions implements CompanionHost {
 
   async setAside(id: NodeId, part: string): Promise<string | null> {
     if ((await this.pid(id)) !== null) return null;
-    const volume = volumeName(this.topology.name, id);
     // Each image has a user of its own.
-    const use = { engine: this.parts.engine, image: this.topology.docker.images.redis, volume, user: "0:0" };
+    const use = { ...volumeOf(this.parts.engine, this.topology, id), user: "0:0" };
     const to = `aside-${Date.now()}-${part}`;
     const said = await runOnVolume(use, `setting ${part} of ${id} aside`, SET_ASIDE, [part, to]);
-    return said.trim() === "" ? null : `${to} of volume ${volume}`;
+    return said.trim() === "" ? null : `${to} of volume ${use.volume}`;
   }
 
   private async mark(companion: Contained): Promise<CompanionMark> {

@@ -5,16 +5,16 @@ import { stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { pack, type Pack } from "tar-stream";
 import { VedetteError } from "../../errors.ts";
-import { containerName, volumeName } from "../../topology/docker.ts";
+import { containerName } from "../../topology/docker.ts";
 import { INSIDE_DATA, INSIDE_NODE } from "../../topology/container-view.ts";
 import type { ClusterNode, NodeId, Topology } from "../../topology/model.ts";
 import type { InstalledFile, NodeData } from "../node-data.ts";
-import { openFile, readFiles, SERVER } from "./archive.ts";
+import { openFile, SERVER, diskOf } from "./archive.ts";
 import { inspectContainer } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import { shellIn } from "./shell-in.ts";
 import { confName } from "../node-files.ts";
-import { runOnVolume } from "./volume.ts";
+import { runOnVolume, volumeOf } from "./volume.ts";
 import { ShellData, type Shell, type Volume } from "../shell-data.ts";
 
 /** Data in the volumes of containers. */
@@ -27,15 +27,14 @@ export class DockerData extends ShellData implements NodeData {
   }
 
   async fetch(id: NodeId, name: string, to: string): Promise<void> {
-    const file = await openFile(this.engine, containerName(this.topology.name, id), `${INSIDE_DATA}/${name}`);
+    const file = await openFile(this.engine, this.nameOf(id), `${INSIDE_DATA}/${name}`);
     if (file === null) throw new VedetteError(`reading ${name} of ${id}: it is not there`);
     await pipeline(file, createWriteStream(to, { flags: "wx", mode: 0o600 }));
   }
 
   async configuration(node: ClusterNode): Promise<string | null> {
     const name = confName(node);
-    const container = containerName(this.topology.name, node.id);
-    const files = await readFiles(this.engine, container, INSIDE_NODE, (each) => each === name);
+    const files = await diskOf(this.engine, this.nameOf(node.id)).files(INSIDE_NODE, [name]);
     return files.get(name) || null;
   }
 
@@ -43,32 +42,30 @@ export class DockerData extends ShellData implements NodeData {
   async install(id: NodeId, files: readonly InstalledFile[]): Promise<void> {
     await this.assertEmpty(id);
     const tar = pack();
-    const sending = this.engine.stream(
-      "PUT",
-      `/containers/${containerName(this.topology.name, id)}/archive`,
-      {
-        doing: `putting data into volume ${this.volume(id).name}`,
-        query: { path: INSIDE_DATA },
-        archive: Readable.from(tar, { objectMode: false }),
-      },
-    );
+    const sending = this.engine.stream("PUT", `/containers/${this.nameOf(id)}/archive`, {
+      doing: `putting data into volume ${this.volume(id).name}`,
+      query: { path: INSIDE_DATA },
+      archive: Readable.from(tar, { objectMode: false }),
+    });
     await Promise.all([fill(tar, files), sending.then((answer) => buffer(answer))]);
   }
 
   protected async runs(id: NodeId): Promise<boolean> {
-    const container = await inspectContainer(this.engine, containerName(this.topology.name, id));
+    const container = await inspectContainer(this.engine, this.nameOf(id));
     return (container?.pid ?? null) !== null;
   }
 
   protected shell(id: NodeId): Shell {
-    return shellIn(this.engine, containerName(this.topology.name, id));
+    return shellIn(this.engine, this.nameOf(id));
   }
 
   protected volume(id: NodeId): Volume {
-    const { topology, engine } = this;
-    const name = volumeName(topology.name, id);
-    const use = { engine, image: topology.docker.images.redis, volume: name };
-    return { name, run: (...asked) => runOnVolume(use, ...asked) };
+    const use = volumeOf(this.engine, this.topology, id);
+    return { name: use.volume, run: (...asked) => runOnVolume(use, ...asked) };
+  }
+
+  private nameOf(id: NodeId): string {
+    return containerName(this.topology.name, id);
   }
 }
 

@@ -1,7 +1,9 @@
 import { request, type IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import * as z from "zod";
 import { errorCode, VedetteError } from "../../errors.ts";
+import { jsonOrNull } from "../file-reads.ts";
 
 /** The engine's refusal. */
 export class EngineError extends VedetteError {
@@ -12,6 +14,16 @@ export class EngineError extends VedetteError {
     message: string,
   ) {
     super(`${doing}: ${message}`);
+  }
+}
+
+/** Null where the engine has nothing of that name. */
+export async function unlessMissing<T>(asked: Promise<T>): Promise<T | null> {
+  try {
+    return await asked;
+  } catch (error) {
+    if (error instanceof EngineError && error.status === 404) return null;
+    throw error;
   }
 }
 
@@ -43,10 +55,6 @@ export class Engine {
   async json(method: "GET" | "POST" | "DELETE", path: string, ask: Ask): Promise<unknown> {
     const text = (await buffer(await this.stream(method, path, ask))).toString("utf8");
     return text.trim() === "" ? null : JSON.parse(text);
-  }
-
-  async bytes(path: string, ask: Ask): Promise<Buffer> {
-    return buffer(await this.stream("GET", path, ask));
   }
 
   /** The body of a successful answer. Throws EngineError for any other, VedetteError when nobody answers. */
@@ -114,18 +122,12 @@ function headersOf({ archive, body }: Ask): Record<string, string> {
   return body === undefined ? { host: "docker" } : { host: "docker", "content-type": "application/json" };
 }
 
+const Refusal = z.object({ message: z.string() });
+
 async function refused(doing: string, answer: IncomingMessage): Promise<EngineError> {
   const text = (await buffer(answer)).toString("utf8");
-  return new EngineError(doing, answer.statusCode ?? 500, messageOf(text));
-}
-
-function messageOf(text: string): string {
-  try {
-    const value = JSON.parse(text) as { message?: unknown };
-    return typeof value.message === "string" ? value.message.trim() : text.trim();
-  } catch {
-    return text.trim();
-  }
+  const message = Refusal.safeParse(jsonOrNull(text)).data?.message ?? text;
+  return new EngineError(doing, answer.statusCode ?? 500, message.trim());
 }
 
 const REMEDIES: Record<string, string> = {

@@ -2,7 +2,7 @@ import { createInterface } from "node:readline";
 import * as z from "zod";
 import { VedetteError } from "../../errors.ts";
 import type { Container } from "./containers.ts";
-import { EngineError, type Engine } from "./engine.ts";
+import { unlessMissing, type Engine } from "./engine.ts";
 
 /** Has the engine fetch an image unless it has it, telling of the progress. */
 export async function ensureImage(
@@ -10,7 +10,7 @@ export async function ensureImage(
   image: string,
   report: (line: string) => void,
 ): Promise<void> {
-  if (await hasImage(engine, image)) return;
+  if ((await imageId(engine, image)) !== null) return;
   report(`fetching the image ${image} ...`);
   try {
     await pull(engine, image, report);
@@ -22,21 +22,10 @@ export async function ensureImage(
   }
 }
 
-export async function hasImage(engine: Engine, image: string): Promise<boolean> {
-  return (await imageId(engine, image)) !== null;
-}
-
 /** What tells an image from others that had the same name; null when it is not here. */
 export async function imageId(engine: Engine, image: string): Promise<string | null> {
-  try {
-    const answer = await engine.json("GET", `/images/${image}/json`, {
-      doing: `looking for the image ${image}`,
-    });
-    return Image.parse(answer).Id;
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return null;
-    throw error;
-  }
+  const asked = engine.json("GET", `/images/${image}/json`, { doing: `looking for the image ${image}` });
+  return unlessMissing(asked.then((answer) => Image.parse(answer).Id));
 }
 
 /** A name of the image that a container was made of. Where its tag has been pulled anew since, it gets one that stays. */

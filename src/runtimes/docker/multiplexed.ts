@@ -1,5 +1,5 @@
 import type { NodeId } from "../../topology/model.ts";
-import { EngineError, type Engine } from "./engine.ts";
+import { unlessMissing, type Engine } from "./engine.ts";
 
 /** A container's log, each line behind its time; null when there is no such container. `since`: an ISO date, or "". */
 export async function readLog(
@@ -14,26 +14,17 @@ export async function readLog(
     timestamps: true,
     ...(since !== "" && { since: (Date.parse(since) / 1000).toFixed(3) }),
   };
-  try {
-    const doing = `reading the log of ${node}`;
-    return demultiplex(await engine.bytes(`/containers/${container}/logs`, { doing, query }));
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return null;
-    throw error;
-  }
+  const ask = { doing: `reading the log of ${node}`, query };
+  return unlessMissing(engine.stream("GET", `/containers/${container}/logs`, ask).then(demultiplex));
 }
 
 /**
  * The texts of a stream in which the engine mixes a container's stdout and stderr: frames of one byte for which of
  * the two, three zeros, four bytes of length, and that many of text.
  */
-export function demultiplex(bytes: Buffer): string {
+export async function demultiplex(stream: AsyncIterable<Buffer>): Promise<string> {
   const texts: Buffer[] = [];
-  for (let at = 0; at + HEADER <= bytes.length;) {
-    const length = bytes.readUInt32BE(at + 4);
-    texts.push(bytes.subarray(at + HEADER, at + HEADER + length));
-    at += HEADER + length;
-  }
+  for await (const { bytes } of frames(stream)) texts.push(bytes);
   return Buffer.concat(texts).toString("utf8");
 }
 

@@ -2,8 +2,7 @@ import * as z from "zod";
 import { networkName } from "../../topology/docker.ts";
 import { isBridged, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { addressOf, overlap } from "../../topology/subnet.ts";
-import { EngineError, type Engine } from "./engine.ts";
-import { portSentence, takenPorts } from "../state/ports.ts";
+import { unlessMissing, type Engine } from "./engine.ts";
 
 const Network = z.object({
   Id: z.string(),
@@ -37,18 +36,14 @@ export async function inspectNetwork(
   engine: Pick<Engine, "json">,
   name: string,
 ): Promise<{ id: string; subnets: string[]; containers: string[] } | null> {
-  try {
-    const answer = await engine.json("GET", `/networks/${name}`, { doing: `looking for network ${name}` });
-    const { Id, IPAM, Containers } = Network.parse(answer);
-    return {
-      id: Id,
-      subnets: (IPAM.Config ?? []).flatMap(({ Subnet }) => Subnet ?? []),
-      containers: Object.values(Containers ?? {}).map((each) => each.Name),
-    };
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return null;
-    throw error;
-  }
+  const asked = engine.json("GET", `/networks/${name}`, { doing: `looking for network ${name}` });
+  const network = await unlessMissing(asked.then((answer) => Network.parse(answer)));
+  if (network === null) return null;
+  return {
+    id: network.Id,
+    subnets: (network.IPAM.Config ?? []).flatMap(({ Subnet }) => Subnet ?? []),
+    containers: Object.values(network.Containers ?? {}).map((each) => each.Name),
+  };
 }
 
 export async function removeNetwork(engine: Pick<Engine, "json">, name: string): Promise<void> {
@@ -83,16 +78,4 @@ export async function reconnect(
       EndpointConfig: { IPAMConfig: { IPv4Address: address }, Aliases: [node.id] },
     },
   });
-}
-
-/** Obstacles to starting `nodes`, as sentences: `foreign` containers, taken subnets, taken ports. */
-export async function obstaclesTo(
-  nodes: readonly ClusterNode[],
-  engine: Engine,
-  topology: Topology,
-  foreign: readonly string[],
-): Promise<string[]> {
-  const [ports, subnets] = await Promise.all([takenPorts([...nodes]), takenSubnets(engine, topology)]);
-  // A container of the same name has the ports as well.
-  return [...foreign, ...subnets, ...(foreign.length > 0 ? [] : ports.map(portSentence))];
 }

@@ -1,7 +1,5 @@
 import { existsSync } from "node:fs";
-import { volumeName } from "../../topology/docker.ts";
 import { allNodes, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
-import { unknownRedis, unknownSentinel } from "../read-records.ts";
 import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import { NO_COPY, type WorkingCopy } from "../working-text.ts";
@@ -9,7 +7,7 @@ import { diskOf } from "./archive.ts";
 import type { Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import type { NodeDisk, NodeFiles } from "../node-files.ts";
-import { withVolume, type VolumeUse } from "./volume.ts";
+import { withVolume, volumeOf } from "./volume.ts";
 
 /** The engine shows no file of a container that mounts one which is gone: its secrets, in a directory that was moved. */
 function isWhereItWas({ project }: Container): boolean {
@@ -31,18 +29,7 @@ export class NodeVolumes {
 
   /** What they have written down of their own roles. */
   async records(placed: readonly Placed[]): Promise<Omit<Records, "positions">> {
-    const { redis, sentinel } = this.topology;
-    const { files } = this;
-    const [ofRedis, ofSentinels] = await Promise.all([
-      Promise.all(redis.nodes.map((node) => this.within(node, (at) => files.redisRecord(at, node, placed)))),
-      Promise.all(
-        sentinel.nodes.map((node) => this.within(node, (at) => files.sentinelRecord(at, node, placed))),
-      ),
-    ]);
-    return {
-      redis: redis.nodes.map(({ id }, i) => ofRedis[i] ?? unknownRedis(id)),
-      sentinels: sentinel.nodes.map(({ id }, i) => ofSentinels[i] ?? unknownSentinel(id)),
-    };
+    return this.files.records((node, work) => this.within(node, work), placed);
   }
 
   /** The name of the data set of each node; null for one that has no container. */
@@ -76,15 +63,11 @@ export class NodeVolumes {
     return (await this.within(node, (disk) => this.files.copy(disk, node))) ?? NO_COPY;
   }
 
-  use(id: NodeId): VolumeUse {
-    const { topology, engine } = this;
-    return { engine, image: topology.docker.images.redis, volume: volumeName(topology.name, id) };
-  }
-
   /** Through the node's container, or one that has its volume for a moment; null where there is neither. */
   private async within<T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>): Promise<T | null> {
     const container = await this.containerOf(node.id);
     if (container !== null && isWhereItWas(container)) return work(diskOf(this.engine, container.id));
-    return withVolume(this.use(node.id), this.report, (id) => work(diskOf(this.engine, id)));
+    const use = volumeOf(this.engine, this.topology, node.id);
+    return withVolume(use, this.report, (id) => work(diskOf(this.engine, id)));
   }
 }

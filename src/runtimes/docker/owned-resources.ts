@@ -4,7 +4,7 @@ import type { Topology } from "../../topology/model.ts";
 import type { OwnedResource } from "../runtime.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { readMarker } from "../state/state-dir.ts";
-import { inspectContainer, listContainers, type Container } from "./containers.ts";
+import { inspectContainer, listContainers, removeContainer, type Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import { inspectNetwork, removeNetwork } from "./network.ts";
 import { listVolumes, removeVolume } from "./volume.ts";
@@ -43,11 +43,7 @@ export async function deleteResource(
 ): Promise<void> {
   switch (kind) {
     case "container":
-      await engine.json("DELETE", `/containers/${name}`, {
-        doing: `deleting container ${name}`,
-        query: { force: true },
-      });
-      return;
+      return removeContainer(engine, name);
     case "volume":
       return removeVolume(engine, name);
     case "network":

@@ -11,21 +11,13 @@ const Ended = z.object({ ExitCode: z.number().nullable() });
 
 /** A shell in a container that runs. */
 export function shellIn(engine: Engine, container: string): Shell {
-  return (what, script, args) =>
-    runIn(engine, container, `${what} in ${container}`, [script, "vedette", ...args]);
-}
-
-async function runIn(
-  engine: Engine,
-  container: string,
-  doing: string,
-  args: readonly string[],
-): Promise<Readable> {
+  return async (what, script, args) => {
+  const doing = `${what} in ${container}`;
   const body = {
     AttachStdout: true,
     AttachStderr: true,
     User: `${SERVER.uid}:${SERVER.gid}`,
-    Cmd: ["sh", "-c", ...args],
+    Cmd: ["sh", "-c", script, "vedette", ...args],
   };
   const created = await engine.json("POST", `/containers/${container}/exec`, { doing, body });
   const { Id } = Created.parse(created);
@@ -34,6 +26,7 @@ async function runIn(
     body: { Detach: false, Tty: false },
   });
   return Readable.from(stdoutOf(engine, Id, doing, output), { objectMode: false });
+};
 }
 
 async function* stdoutOf(

@@ -1,3 +1,4 @@
+import { Readable } from "node:stream";
 import { describe, expect, it } from "vitest";
 import { endingText } from "./container-table.ts";
 import { parseContainer, type Container } from "./containers.ts";
@@ -132,16 +133,18 @@ describe("a mixed stream", () => {
     return Buffer.concat([header, Buffer.from(text)]);
   };
 
-  it("is the texts of its frames", () => {
-    expect(demultiplex(Buffer.concat([frame(1, "out ä\n"), frame(2, "err\n"), frame(1, "")]))).toBe(
+  const textOf = (bytes: Buffer) => demultiplex(Readable.from([bytes]));
+
+  it("is the texts of its frames", async () => {
+    expect(await textOf(Buffer.concat([frame(1, "out ä\n"), frame(2, "err\n"), frame(1, "")]))).toBe(
       "out ä\nerr\n",
     );
-    expect(demultiplex(Buffer.alloc(0))).toBe("");
+    expect(await textOf(Buffer.alloc(0))).toBe("");
   });
 
-  it("that ends in the middle of a frame gives what there is", () => {
-    expect(demultiplex(Buffer.concat([frame(1, "a\n"), frame(1, "bcd\n").subarray(0, 10)]))).toBe("a\nbc");
-    expect(demultiplex(Buffer.from([1, 0, 0]))).toBe("");
+  it("that ends in the middle of a frame gives what there is", async () => {
+    expect(await textOf(Buffer.concat([frame(1, "a\n"), frame(1, "bcd\n").subarray(0, 10)]))).toBe("a\nbc");
+    expect(await textOf(Buffer.from([1, 0, 0]))).toBe("");
   });
 });
 

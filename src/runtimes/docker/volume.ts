@@ -4,25 +4,17 @@ import { LABELS } from "../../render/compose-service.ts";
 import { INSIDE_DATA } from "../../topology/container-view.ts";
 import type { Files } from "../node-files.ts";
 import { writeFiles } from "./archive.ts";
-import { EngineError, type Engine } from "./engine.ts";
+import { unlessMissing, type Engine } from "./engine.ts";
 import { ensureImage } from "./images.ts";
 import { demultiplex } from "./multiplexed.ts";
+import { volumeName } from "../../topology/docker.ts";
+import type { Topology, NodeId } from "../../topology/model.ts";
 
 /** Marks containers that live for one question; the cluster's own label would make them nodes. */
 const HELPER = "io.vedette.helper";
 
 const Created = z.object({ Id: z.string() });
 const Waited = z.object({ StatusCode: z.number() });
-
-async function volumeExists(engine: Engine, volume: string): Promise<boolean> {
-  try {
-    await engine.json("GET", `/volumes/${volume}`, { doing: `looking for volume ${volume}` });
-    return true;
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return false;
-    throw error;
-  }
-}
 
 export interface VolumeUse {
   engine: Engine;
@@ -33,19 +25,26 @@ export interface VolumeUse {
   user?: string;
 }
 
+/** That of a node or a companion. */
+export function volumeOf(engine: Engine, { name, docker }: Topology, id: NodeId): VolumeUse {
+  return { engine, image: docker.images.redis, volume: volumeName(name, id) };
+}
+
 /** Lends a container that has the volume and never runs, for its files; null where there is no such volume. */
 export async function withVolume<T>(
   use: VolumeUse,
   report: (line: string) => void,
   work: (container: string) => Promise<T>,
 ): Promise<T | null> {
-  if (!(await volumeExists(use.engine, use.volume))) return null;
-  await ensureImage(use.engine, use.image, report);
+  const { engine, image, volume } = use;
+  const asked = engine.json("GET", `/volumes/${volume}`, { doing: `looking for volume ${volume}` });
+  if ((await unlessMissing(asked)) === null) return null;
+  await ensureImage(engine, image, report);
   const container = await create(use, "true", []);
   try {
     return await work(container);
   } finally {
-    await remove(use.engine, container);
+    await remove(engine, container);
   }
 }
 
@@ -59,9 +58,7 @@ export async function runOnVolume(
   script: string,
   args: readonly string[],
 ): Promise<string> {
-  const { engine } = use;
-  const container = await create(use, script, args);
-  return runToItsEnd(engine, container, doing);
+  return runToItsEnd(use.engine, await create(use, script, args), doing);
 }
 
 /** As `runOnVolume`, without a volume, over files that are put into its directory `dir`. */
@@ -90,7 +87,7 @@ async function runToItsEnd(engine: Engine, container: string, doing: string): Pr
       deadlineMs: 3_600_000,
     });
     const query = { stdout: true, stderr: true };
-    const said = demultiplex(await engine.bytes(`/containers/${container}/logs`, { doing, query }));
+    const said = await demultiplex(await engine.stream("GET", `/containers/${container}/logs`, { doing, query }));
     if (Waited.parse(waited).StatusCode !== 0) throw new VedetteError(`${doing}: ${said.trim()}`);
     return said;
   } finally {

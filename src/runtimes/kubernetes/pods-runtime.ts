@@ -17,7 +17,6 @@ import { NodeFiles, type NodeDisk } from "../node-files.ts";
 import { notSaved } from "../not-saved.ts";
 import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult } from "../node-host.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
-import { unknownRedis, unknownSentinel } from "../read-records.ts";
 import type { Records } from "../records.ts";
 import type { Program, ProgramUse, RedisProgram, Runtime, Wish } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
@@ -217,20 +216,8 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
 
   /** Of a pod that is not there nothing is known. */
   async records(): Promise<Records> {
-    const { redis, sentinel } = this.topology;
-    const known = <T>({ id }: ClusterNode, read: (disk: NodeDisk) => Promise<T>, unknown: T) =>
-      read(this.diskOf(id)).catch(() => unknown);
-    const ofRedis = redis.nodes.map((node) =>
-      known(node, (disk) => this.files.redisRecord(disk, node, []), unknownRedis(node.id)),
-    );
-    const ofSentinels = sentinel.nodes.map((node) =>
-      known(node, (disk) => this.files.sentinelRecord(disk, node, []), unknownSentinel(node.id)),
-    );
-    return {
-      redis: await Promise.all(ofRedis),
-      sentinels: await Promise.all(ofSentinels),
-      positions: readPositions(this.paths),
-    };
+    const records = await this.files.records(({ id }, read) => read(this.diskOf(id)).catch(() => null), []);
+    return { ...records, positions: readPositions(this.paths) };
   }
 
   /** Each pod does that for itself before its server starts (prepare-pod.ts). */

@@ -1,17 +1,7 @@
 import { copyFileSync, existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { renderInside } from "../../render/docker-bundle.ts";
-import {
-  NEWBORN_FILE,
-  POD_DATA,
-  POD_NODE,
-  POD_PARTS,
-  POD_PID,
-  POD_SECRETS,
-  POD_SHARED,
-  POD_STATE,
-  TOPOLOGY_FILE,
-} from "../../render/kubernetes/places.ts";
+import { NEWBORN_FILE, POD_DATA, POD_NODE, POD_PARTS, POD_PID, POD_SECRETS, POD_SHARED, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
 import { shellQuote } from "../../render/shell-word.ts";
 import { startFacts, tlsFacts } from "../../render/start-facts.ts";
 import { programName } from "../../render/compose-service.ts";
@@ -19,7 +9,7 @@ import { VedetteError } from "../../errors.ts";
 import { containerView, TLS_INSIDE } from "../../topology/container-view.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { loadTopology } from "../../topology/load.ts";
-import { allNodes, type ClusterNode, type Topology } from "../../topology/model.ts";
+import { allNodes, findNode, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { isIp } from "../../topology/names.ts";
 import { makeDir, readText, replaceFile } from "../state/files.ts";
 import { statePaths } from "../state/paths.ts";
@@ -64,8 +54,7 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   if (unknown !== undefined)
     throw new VedetteError(`preparing ${node.id}: Kubernetes has not told the address of ${unknown.id} yet`);
   const within = containerView(topology);
-  const inside: ClusterNode =
-    [...within.redis.nodes, ...within.sentinel.nodes].find(({ id }) => id === node.id) ?? node;
+  const inside = findNode(within, node.id) ?? node;
   const secrets = readSecrets(topology);
   const [master] = topology.redis.nodes;
   makeDir(POD_NODE);

@@ -5,9 +5,14 @@ import { NO_DATA, type NodeData } from "../node-data.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
 import { unknownRedis, unknownSentinel } from "../read-records.ts";
 import type { Records } from "../records.ts";
-import type { StartResult, StopResult } from "../node-host.ts";
-import type { Program, Runtime } from "../runtime.ts";
+import type { Runtime } from "../runtime.ts";
 import { readPositions } from "../state/positions.ts";
+
+const refuse = async (): Promise<never> => {
+  throw new VedetteError("acting on a node: this steward watches only, and has no hand on containers", {
+    next: "use `docker compose`, or Vedette on the machine itself",
+  });
+};
 
 /**
  * For a steward that sees the nodes through the network alone, in a container without the engine's socket. It knows of
@@ -16,6 +21,19 @@ import { readPositions } from "../state/positions.ts";
 export class WatchingRuntime extends RemoteNodes implements Runtime {
   readonly restartsByItself: Runtime["restartsByItself"] = true;
   readonly data: NodeData = NO_DATA;
+
+  /** The steward takes it before it asks for a failover, which without evidence it never does. */
+  readonly hold: Runtime["hold"] = refuse;
+  readonly stage: Runtime["stage"] = refuse;
+  readonly prepare: Runtime["prepare"] = refuse;
+  readonly markConfigApplied: Runtime["markConfigApplied"] = refuse;
+  readonly overrule: Runtime["overrule"] = refuse;
+  readonly start: Runtime["start"] = refuse;
+  readonly stop: Runtime["stop"] = refuse;
+  readonly fault: Runtime["fault"] = refuse;
+  readonly program: Runtime["program"] = refuse;
+  readonly delete: Runtime["delete"] = refuse;
+  protected readonly readdress = refuse;
 
   async inspect(): Promise<NodeProcess[]> {
     return allNodes(this.topology).map(({ id }) => ({
@@ -38,10 +56,6 @@ export class WatchingRuntime extends RemoteNodes implements Runtime {
     };
   }
 
-  protected async readdress(): Promise<void> {
-    return this.refuse();
-  }
-
   async ranBy(): Promise<null> {
     return null;
   }
@@ -51,57 +65,6 @@ export class WatchingRuntime extends RemoteNodes implements Runtime {
     return [];
   }
 
-  /** The steward takes it before it asks for a failover, which without evidence it never does. */
-  hold(...what: Parameters<Runtime["hold"]>): Promise<void>;
-  async hold(): Promise<void> {
-    return this.refuse();
-  }
-
   releaseHold(id: NodeId): Promise<void>;
   async releaseHold(): Promise<void> {}
-
-  async stage(): Promise<never> {
-    return this.refuse();
-  }
-
-  async prepare(): Promise<void> {
-    return this.refuse();
-  }
-
-  async markConfigApplied(): Promise<void> {
-    return this.refuse();
-  }
-
-  async overrule(): Promise<void> {
-    return this.refuse();
-  }
-
-  start(id: NodeId): Promise<StartResult>;
-  async start(): Promise<StartResult> {
-    return this.refuse();
-  }
-
-  async stop(): Promise<StopResult> {
-    return this.refuse();
-  }
-
-  fault(...what: Parameters<Runtime["fault"]>): Promise<void>;
-  async fault(): Promise<void> {
-    return this.refuse();
-  }
-
-  program(...what: Parameters<Runtime["program"]>): Promise<Program>;
-  async program(): Promise<Program> {
-    return this.refuse();
-  }
-
-  async delete(): Promise<void> {
-    return this.refuse();
-  }
-
-  protected refuse(): never {
-    throw new VedetteError("acting on a node: this steward watches only, and has no hand on containers", {
-      next: "use `docker compose`, or Vedette on the machine itself",
-    });
-  }
 }
