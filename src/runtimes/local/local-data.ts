@@ -1,18 +1,19 @@
-import type { Readable } from "node:stream";
 import { linkSync, readdirSync, renameSync, rmSync, statSync, statfsSync, constants } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { copyFile, link, mkdir, open, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { copyFile, link, mkdir, open, readdir, rename, rm, writeFile, readFile, stat } from "node:fs/promises";
+import { Readable } from "node:stream";
 import { VedetteError, errorCode } from "../../errors.ts";
 import type { ClusterNode, NodeId, RedisNode, Topology } from "../../topology/model.ts";
-import type { DataFile, DataRoom, HoldingWork, InstalledFile, NodeData } from "../node-data.ts";
+import { heldDir, type DataFile, type DataRoom, type HoldingWork, type InstalledFile, type NodeData } from "../node-data.ts";
 import { readText, makeDir } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { hold, holdAll, list, read, release } from "./held-files.ts";
 import { livingProcess } from "./process-table.ts";
-import { confFile } from "./start-env.ts";
 
 /** Says that what lay in the place of the old data is gone, so that a second attempt deletes none of what is back. */
 const RETURNING = ".returning";
+
+/** A server does not write its files anew so often. */
+const MOST_TRIES = 5;
 
 /** Data directories of this machine. */
 export class LocalData implements NodeData {
@@ -57,10 +58,7 @@ export class LocalData implements NodeData {
   async takeBack(id: NodeId, stamp: number, merge: boolean): Promise<void> {
     const node = this.stopped(id, "taking back the data of");
     const from = join(node.dataDir, `aside-${stamp}`);
-    const back = await readdir(from).catch((error: unknown) => {
-      if (errorCode(error) === "ENOENT") return null;
-      throw error;
-    });
+    const back = await readdir(from).catch(unless("ENOENT", null));
     if (back === null) return;
     if (!merge && !back.includes(RETURNING)) {
       for (const name of await readdir(node.dataDir))
@@ -90,28 +88,78 @@ export class LocalData implements NodeData {
     }
   }
 
-  async list(id: NodeId, dir: string): Promise<DataFile[]> {
-    return list(this.node(id), dir);
-  }
+async list(id: NodeId, dir: string): Promise<DataFile[]> {
+  const path = join(this.node(id).dataDir, dir);
+  const names = await readdir(path).catch(unless<string[]>("ENOENT", []));
+  const files = await Promise.all(
+    names.map(async (name) => {
+      const found = await stat(join(path, name)).catch(unless("ENOENT", null)); // deleted meanwhile
+      return found?.isFile() === true ? [{ name, bytes: found.size, changedMs: found.mtimeMs }] : [];
+    }),
+  );
+  return files.flat();
+}
 
-  async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
-    return read(this.node(id), path, start, end);
-  }
+async read(id: NodeId,
+  path: string,
+  start: number,
+  end?: number,
+): Promise<Readable> {
+  const { dataDir } = this.node(id);
+  if (end !== undefined && end <= start) return Readable.from([]);
+  const file = await open(join(dataDir, path));
+  return file.createReadStream({
+    start,
+    ...(end !== undefined && { end: end - 1 }),
+    highWaterMark: 1024 * 1024,
+  });
+}
 
-  async hold(id: NodeId, work: HoldingWork, path: string): Promise<void> {
-    await hold(this.node(id), work, path);
-  }
+async hold(id: NodeId, work: HoldingWork, path: string): Promise<void> {
+  const { dataDir } = this.node(id);
+  const dir = join(dataDir, heldDir(work));
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  await link(join(dataDir, path), join(dir, basename(path))).catch(unless("EEXIST", undefined));
+}
 
-  async holdAll(id: NodeId, work: HoldingWork, dir: string, prefix: string): Promise<void> {
-    await holdAll(this.node(id), work, dir, prefix);
+async holdAll(id: NodeId,
+  work: HoldingWork,
+  from: string,
+  prefix: string,
+): Promise<void> {
+  const { dataDir } = this.node(id);
+  const dir = join(dataDir, heldDir(work));
+  const isManifest = (name: string) => name.endsWith(".manifest");
+  const names = () => readdir(join(dataDir, from)).catch(unless<string[]>("ENOENT", []));
+  const textOf = (path: string) => readFile(path, "utf8").catch(unless("ENOENT", null));
+  const second = async (name: string) => {
+    await rm(join(dir, prefix + name), { force: true });
+    await link(join(dataDir, from, name), join(dir, prefix + name)).catch(unless("ENOENT", undefined)); // deleted meanwhile
+  };
+  await mkdir(dir, { recursive: true, mode: 0o700 });
+  for (let tries = 0; tries < MOST_TRIES; tries++) {
+    const manifest = (await names()).find(isManifest);
+    const before = manifest === undefined ? null : await textOf(join(dataDir, from, manifest));
+    for (const name of await names()) if (!isManifest(name)) await second(name);
+    if (manifest === undefined) return;
+    // Last, for whoever finds it takes the others for whole.
+    await second(manifest);
+    // Written anew meanwhile, it names files that were not there yet.
+    if (before !== null && (await textOf(join(dir, prefix + manifest))) === before) return;
   }
+}
 
-  async release(id: NodeId, work: HoldingWork, names: readonly string[] | null): Promise<void> {
-    await release(this.node(id), work, names);
-  }
+async release(id: NodeId,
+  work: HoldingWork,
+  names: readonly string[] | null,
+): Promise<void> {
+  const dir = join(this.node(id).dataDir, heldDir(work));
+  if (names === null) return rm(dir, { recursive: true, force: true });
+  for (const name of names) await rm(join(dir, name), { force: true });
+}
 
   async configuration(node: ClusterNode): Promise<string | null> {
-    return readText(confFile(node, this.paths));
+    return readText(this.paths.conf(node));
   }
 
   async install(id: NodeId, files: readonly InstalledFile[]): Promise<void> {
@@ -146,6 +194,13 @@ export class LocalData implements NodeData {
 /** Data that was set aside lies below the data directory itself: it may be a mount, and a rename stays within one. */
 function isAside(name: string): boolean {
   return /^aside-\d+$/.test(name);
+}
+
+function unless<T>(code: string, value: T): (error: unknown) => T {
+  return (error) => {
+    if (errorCode(error) === code) return value;
+    throw error;
+  };
 }
 
 function linkAll(from: string, to: string): void {

@@ -3,7 +3,7 @@ import { until } from "../../clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { ConfChange } from "../../render/merge-conf.ts";
-import { allNodes, findNode, type ClusterNode, type NodeId } from "../../topology/model.ts";
+import { allNodes, findNode, type NodeId } from "../../topology/model.ts";
 import { isOurs } from "../../topology/companions.ts";
 import type { CompanionHost } from "../companion-host.ts";
 import type { NodeData } from "../node-data.ts";
@@ -33,16 +33,9 @@ import { reminder, SIGNALS, signal } from "./signals.ts";
 import { endedForMemory } from "./kernel-log.ts";
 import { newWay, writeStart } from "./next-start.ts";
 import { logTail, spawnClaimed } from "./spawn-claimed.ts";
-import {
-  appointNode,
-  bringUpToDate,
-  bringUpToNow,
-  makeNodeDirs,
-  markUpToDate,
-  pendingChanges,
-  readdressNode,
-} from "./working-copy.ts";
 import { keptPrograms, programHere, programsHere } from "./programs-here.ts";
+import { LocalCopy } from "./working-copy.ts";
+import { notSaved } from "../not-saved.ts";
 
 /** How long what `up` has seen of a cluster without data counts: until its nodes have been started, and no longer. */
 const NEWBORN_MS = 30_000;
@@ -85,7 +78,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   protected async readdress(placed: readonly Placed[]): Promise<void> {
     // Those that run have been told themselves.
     const stopped = allNodes(this.topology).filter(({ id }) => livingProcess(id, this.paths) === null);
-    for (const node of stopped) readdressNode(this.topology, node, this.paths, placed);
+    for (const { id } of stopped) this.copyOf(id).readdress(placed);
   }
 
   async dataSets(): Promise<Record<NodeId, string | null>> {
@@ -93,11 +86,11 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async pending(id: NodeId): Promise<ConfChange[]> {
-    return pendingChanges(this.topology, this.node(id), this.paths, this.secrets);
+    return this.copyOf(id).pending();
   }
 
   async markConfigApplied(id: NodeId): Promise<void> {
-    markUpToDate(this.topology, this.node(id), this.paths, this.secrets);
+    this.copyOf(id).markUpToDate();
   }
 
   async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {
@@ -105,10 +98,10 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     if (first !== null) {
       if (livingProcess(id, this.paths) !== null)
         throw new VedetteError(`telling ${id} who is master: it runs`);
-      makeNodeDirs(node, this.paths);
-      appointNode(this.topology, node, this.paths, this.secrets, first);
+      this.copyOf(id).makeDirs();
+      this.copyOf(id).appoint(first);
     }
-    for (const memory of ["started", "sentinels"]) rmSync(`${this.dirOf(node)}/${memory}`, { force: true });
+    for (const memory of ["started", "sentinels"]) rmSync(`${this.paths.home(node)}/${memory}`, { force: true });
   }
 
   async stage(): Promise<Stage> {
@@ -136,14 +129,14 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async prepare(id: NodeId, first: InitialMaster | null): Promise<void> {
-    const node = this.node(id);
-    makeNodeDirs(node, this.paths);
+    const [node, copy] = [this.node(id), this.copyOf(id)];
+    copy.makeDirs();
     if (node.kind === "redis") ownData(node, this.paths);
-    bringUpToDate(this.topology, node, this.paths, this.secrets, first);
-    bringUpToNow(this.topology, node, this.paths, await readForNow(this.store, this.clock.now()));
+    copy.bringUpToDate(first);
+    copy.bringUpToNow(await readForNow(this.store, this.clock.now()));
     await writeStart(this, node);
     if (first?.newborn === true)
-      replaceFile(`${this.dirOf(node)}/newborn`, `${Math.ceil((this.clock.now() + NEWBORN_MS) / 1000)}\n`);
+      replaceFile(`${this.paths.home(node)}/newborn`, `${Math.ceil((this.clock.now() + NEWBORN_MS) / 1000)}\n`);
   }
 
   async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
@@ -157,7 +150,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     if (!concernsData(await this.pending(id))) await this.prepare(id, null);
     rmSync(this.paths.wait(id), { force: true });
     forgetNote(id, this.paths);
-    const dir = this.dirOf(node);
+    const dir = this.paths.home(node);
     const pid = await spawnClaimed({ id, script: [this.paths.script, dir], dir }, this.paths, (end) =>
       this.endings.set(id, end),
     );
@@ -191,11 +184,11 @@ export class LocalRuntime extends ControlPlane implements Runtime {
       signal(target.pid, "SIGCONT");
       if (await gone()) {
         // A node that only waited to start has saved nothing: how it ended before is what counts.
-        if (node?.kind === "redis" && served) replaceFile(`${this.dirOf(node)}/clean-stop`, "");
+        if (node?.kind === "redis" && served) replaceFile(`${this.paths.home(node)}/clean-stop`, "");
         return { node: id, how: "graceful", ms: ms() };
       }
       if (node?.kind === "redis" && !(await this.startsFromAppendOnly(id)))
-        throw this.unsaved(node, deadlineMs);
+        throw notSaved(id, deadlineMs, this.logTail(id));
     }
     signal(target.pid, "SIGKILL");
     if (await gone()) return { node: id, how: "killed", ms: ms() };
@@ -262,14 +255,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return logTail(this.node(id).id, this.paths);
   }
 
-  private dirOf(node: ClusterNode): string {
-    return node.kind === "redis" ? this.paths.redis(node.id) : this.paths.sentinel(node.id);
-  }
-
-  private unsaved(node: ClusterNode, deadlineMs: number): VedetteError {
-    return new VedetteError(
-      `stopping ${node.id}: it did not end within ${deadlineMs} ms, and killing it would lose what it has not saved${this.logTail(node.id)}`,
-      { next: `fix what keeps it from saving, or accept the loss with \`vedette stop ${node.id} --force\`` },
-    );
+  private copyOf(id: NodeId): LocalCopy {
+    return new LocalCopy(this, this.node(id));
   }
 }

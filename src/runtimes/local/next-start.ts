@@ -10,7 +10,7 @@ import type { StatePaths } from "../state/paths.ts";
 import { foreseeing, startStandIn } from "../state/new-way.ts";
 import { startEnv } from "./start-env.ts";
 import { installScript } from "./spawn-claimed.ts";
-import { expectNewPlace, markTaken } from "./working-copy.ts";
+import { LocalCopy } from "./working-copy.ts";
 
 /** Of whom the nodes are. */
 interface Place {
@@ -24,16 +24,10 @@ interface Place {
 export async function writeStart(place: Place, node: ClusterNode): Promise<void> {
   const { topology, paths, secrets, store } = place;
   const { passwords, tls } = secrets;
-  const dir = node.kind === "redis" ? paths.redis(node.id) : paths.sentinel(node.id);
+  const dir = paths.home(node);
   const guest = await store.read(GUEST);
-  const env = startEnv(
-    topology,
-    node,
-    paths,
-    findBinaries(withPrograms(topology)),
-    tls?.files ?? null,
-    guest,
-  );
+  const binaries = findBinaries(withPrograms(topology));
+  const env = startEnv(topology, node, paths, binaries, tls?.files ?? null, guest);
   replaceFile(`${dir}/start.env`, env);
   if (passwords === null) rmSync(`${dir}/secret`, { force: true });
   else replaceFile(`${dir}/secret`, passwords.operator);
@@ -51,9 +45,9 @@ export function newWay(
     obstacle: async () => null,
     standIn: (options) => startStandIn(topology, paths, options),
     ...foreseeing(toTake),
-    begin: async (id) => expectNewPlace(node(id), paths),
+    begin: async (id) => new LocalCopy(place, node(id)).expectNewPlace(),
     took: async (id, changes) => {
-      markTaken(topology, node(id), paths, changes);
+      new LocalCopy(place, node(id)).markTaken(changes);
       await writeStart(place, node(id));
     },
     done,

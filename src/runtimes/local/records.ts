@@ -1,24 +1,37 @@
 import { readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorCode } from "../../errors.ts";
-import type { NodeId, RedisNode, SentinelNode, Topology } from "../../topology/model.ts";
+import type { NodeId, RedisNode, SentinelNode, Topology, ClusterNode } from "../../topology/model.ts";
 import { HEAD_BYTES } from "../data-format.ts";
 import { redisRecord, sentinelRecord } from "../read-records.ts";
-import { readdressed, type Placed } from "../readdress.ts";
-import type { Records, RedisRecord, SentinelRecord } from "../records.ts";
+import type { Placed } from "../readdress.ts";
+import type { Records } from "../records.ts";
 import { readText } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { readPositions } from "../state/positions.ts";
 import { movedFrom, readMarker, realPath } from "../state/state-dir.ts";
 import { aofMentions } from "./aof-mentions.ts";
-import { nextConf, readMemory } from "./working-copy.ts";
 import { withFile, bytesAt } from "../file-reads.ts";
+import { LocalCopy } from "./working-copy.ts";
+import { NO_SECRETS } from "../secrets.ts";
+import type { Places } from "../unread-data.ts";
+
+const PLACES: Places = { size: sizeOf, real: realPath, head: headOf, mentions: aofMentions };
 
 /** Reads what every node and Sentinel of this machine has written down of itself. */
 export function readRecords(topology: Topology, paths: StatePaths, placed: readonly Placed[]): Records {
+  // Passwords say nothing of roles and data.
+  const copyOf = (node: ClusterNode) => new LocalCopy({ topology, paths, secrets: NO_SECRETS }, node);
+  const here = (conf: string | null) => (conf === null ? null : whereItIsNow(conf, topology, paths));
+  const ofRedis = (node: RedisNode) => {
+    const copy = copyOf(node);
+    const { conf, started } = copy.readdressed(placed);
+    return redisRecord(node, { conf: here(conf), next: here(copy.next()), started, dataId: dataIdOf(node), ...PLACES });
+  };
+  const ofSentinel = (node: SentinelNode) => sentinelRecord(node.id, topology.name, copyOf(node).readdressed(placed).conf);
   return {
-    redis: topology.redis.nodes.map((node) => ofRedis(topology, node, paths, placed)),
-    sentinels: topology.sentinel.nodes.map((node) => ofSentinel(topology, node, paths, placed)),
+    redis: topology.redis.nodes.map(ofRedis),
+    sentinels: topology.sentinel.nodes.map(ofSentinel),
     positions: readPositions(paths),
   };
 }
@@ -30,26 +43,6 @@ export function readDataSets(topology: Topology): Record<NodeId, string | null> 
 
 function dataIdOf({ dataDir }: RedisNode): string | null {
   return readText(join(dataDir, "vedette-data-id"));
-}
-
-function ofRedis(
-  topology: Topology,
-  node: RedisNode,
-  paths: StatePaths,
-  placed: readonly Placed[],
-): RedisRecord {
-  const here = (conf: string | null) => (conf === null ? null : whereItIsNow(conf, topology, paths));
-  const { conf, started } = readdressed(topology, readMemory(node, paths), placed);
-  return redisRecord(node, {
-    conf: here(conf),
-    next: here(nextConf(topology, node, paths)),
-    started,
-    dataId: dataIdOf(node),
-    size: sizeOf,
-    real: realPath,
-    head: headOf,
-    mentions: aofMentions,
-  });
 }
 
 /** A configuration whose `dir` is where a project that was moved or copied has it: the old one may be another cluster's. */
@@ -65,16 +58,6 @@ function whereItIsNow(conf: string, { baseDir }: Topology, paths: StatePaths): s
     const [from, to] = places.find(([old]) => dir.startsWith(`${old}/`)) ?? [];
     return from === undefined ? line : `dir "${to}${dir.slice(from.length)}"`;
   });
-}
-
-function ofSentinel(
-  topology: Topology,
-  node: SentinelNode,
-  paths: StatePaths,
-  placed: readonly Placed[],
-): SentinelRecord {
-  const { conf } = readdressed(topology, readMemory(node, paths), placed);
-  return sentinelRecord(node.id, topology.name, conf);
 }
 
 function sizeOf(path: string): number {

@@ -19,7 +19,7 @@ export function startEnv(
   guest: { host: string; port: number } | null = null,
 ): string {
   const facts = startFacts(topology, node, {
-    conf: confFile(node, paths),
+    conf: paths.conf(node),
     pid: paths.pid(node.id),
     server: binaries.server,
     cli: binaries.cli,
@@ -31,10 +31,4 @@ export function startEnv(
   return Object.entries({ ...facts, ...(tls !== null && tlsFacts(tls)), ...adopted })
     .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
     .join("");
-}
-
-export function confFile(node: ClusterNode, paths: StatePaths): string {
-  return node.kind === "redis"
-    ? `${paths.redis(node.id)}/redis.conf`
-    : `${paths.sentinel(node.id)}/sentinel.conf`;
 }

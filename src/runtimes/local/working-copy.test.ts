@@ -1,16 +1,15 @@
-import { NO_SECRETS } from "../secrets.ts";
-import { shared } from "../../../test/kit/secrets.ts";
-import { mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, statSync, writeFileSync, existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
+import { NO_SECRETS, type LetIn } from "../secrets.ts";
+import { shared } from "../../../test/kit/secrets.ts";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import { VedetteError } from "../../errors.ts";
 import { parseConf } from "../../topology/conf-lines.ts";
 import type { ClusterNode, Topology } from "../../topology/model.ts";
 import { statePaths, type StatePaths } from "../state/paths.ts";
-import { confFile } from "./start-env.ts";
-import { bringUpToDate, hasWorkingCopy, makeNodeDirs, markUpToDate, pendingChanges } from "./working-copy.ts";
+import { LocalCopy } from "./working-copy.ts";
 
 let topology: Topology;
 let paths: StatePaths;
@@ -23,30 +22,27 @@ beforeEach(() => {
 
 const FIRST = { master: { host: "127.0.0.1", port: 6381 }, epoch: 0 };
 
+const copyOf = (node: ClusterNode, secrets: LetIn = NO_SECRETS) => new LocalCopy({ topology, paths, secrets }, node);
+
 function prepare(
   node: ClusterNode,
   first: typeof FIRST | null = FIRST,
   password: string | null = null,
 ): void {
-  makeNodeDirs(node, paths);
-  bringUpToDate(
-    topology,
-    node,
-    paths,
-    password === null ? NO_SECRETS : { passwords: shared(password), also: {} },
-    first,
-  );
+  const copy = copyOf(node, password === null ? NO_SECRETS : { passwords: shared(password), also: {} });
+  copy.makeDirs();
+  copy.bringUpToDate(first);
 }
 
 /** All lines of a directive, unquoted. */
 function values(node: ClusterNode, name: string): string[] {
-  return parseConf(readFileSync(confFile(node, paths), "utf8"))
+  return parseConf(readFileSync(paths.conf(node), "utf8"))
     .filter((line) => line.name === name)
     .map((line) => line.args.join(" "));
 }
 
 function rewrite(node: ClusterNode, change: (text: string) => string): void {
-  const file = confFile(node, paths);
+  const file = paths.conf(node);
   writeFileSync(file, change(readFileSync(file, "utf8")));
 }
 
@@ -78,7 +74,7 @@ describe("a first working copy", () => {
     prepare(redis(0));
     expect(values(redis(0), "dir")).toEqual([redis(0).dataDir]);
     expect(values(redis(0), "logfile")).toEqual([paths.log("redis-master")]);
-    expect(statSync(confFile(redis(0), paths)).mode & 0o777).toBe(0o600);
+    expect(statSync(paths.conf(redis(0))).mode & 0o777).toBe(0o600);
   });
 
   it("has the password in every direction", () => {
@@ -98,7 +94,7 @@ describe("a first working copy", () => {
 
   it("is not made without knowing the master", () => {
     expect(() => prepare(redis(0), null)).toThrow(VedetteError);
-    expect(hasWorkingCopy(redis(0), paths)).toBe(false);
+    expect(existsSync(paths.conf(redis(0)))).toBe(false);
   });
 });
 
@@ -117,14 +113,14 @@ describe("a working copy that Redis has rewritten", () => {
       (text) => `${text.replace(/^replicaof .*/m, "replicaof 127.0.0.1 6382")}\n# Generated\nhz 50\n`,
     );
     withMaxMemory("2gb");
-    expect(pendingChanges(topology, redis(0), paths, NO_SECRETS)).toMatchObject([
+    expect(copyOf(redis(0)).pending()).toMatchObject([
       { name: "maxmemory", to: ["maxmemory 2gb"] },
     ]);
     prepare(redis(0), null);
     expect(values(redis(0), "maxmemory")).toEqual(["2gb"]);
     expect(values(redis(0), "replicaof")).toEqual(["127.0.0.1 6382"]);
     expect(values(redis(0), "hz")).toEqual(["50"]);
-    expect(pendingChanges(topology, redis(0), paths, NO_SECRETS)).toEqual([]);
+    expect(copyOf(redis(0)).pending()).toEqual([]);
   });
 
   it("is not touched when nothing changed, whatever first master is offered", () => {
@@ -132,29 +128,29 @@ describe("a working copy that Redis has rewritten", () => {
     const rewritten = "port 6379\ndir /data\n";
     rewrite(redis(0), () => rewritten);
     prepare(redis(0), { ...FIRST, epoch: 9 });
-    expect(readFileSync(confFile(redis(0), paths), "utf8")).toBe(rewritten);
+    expect(readFileSync(paths.conf(redis(0)), "utf8")).toBe(rewritten);
   });
 
   it("counts as up to date once changes are in force on the server", () => {
     withMaxMemory("1gb");
     prepare(redis(0));
     withMaxMemory("2gb");
-    markUpToDate(topology, redis(0), paths, NO_SECRETS);
-    expect(pendingChanges(topology, redis(0), paths, NO_SECRETS)).toEqual([]);
+    copyOf(redis(0)).markUpToDate();
+    expect(copyOf(redis(0)).pending()).toEqual([]);
   });
 
   it("logs in and saves as the topology has it, whatever was set on the running server", () => {
     const saves = { name: "save", args: ["3600", "1"], origin: { from: "default" } } as const;
     for (const node of topology.redis.nodes) node.directives = [{ ...saves, args: [...saves.args] }];
     prepare(redis(0), FIRST, "secret");
-    const kept = readFileSync(confFile(redis(0), paths), "utf8");
+    const kept = readFileSync(paths.conf(redis(0)), "utf8");
     rewrite(redis(0), (text) =>
       text.replace(/^masterauth .*/m, "masterauth another").replace(/^save .*/m, 'save ""'),
     );
     prepare(redis(0), null, "secret");
     expect([values(redis(0), "masterauth"), values(redis(0), "save")]).toEqual([["secret"], ["3600 1"]]);
     prepare(redis(0), null, "secret");
-    expect(readFileSync(confFile(redis(0), paths), "utf8").length).toBeLessThanOrEqual(kept.length);
+    expect(readFileSync(paths.conf(redis(0)), "utf8").length).toBeLessThanOrEqual(kept.length);
     const [sentinel] = topology.sentinel.nodes;
     prepare(sentinel, FIRST, "secret");
     rewrite(sentinel, (text) => text.replace(/^sentinel auth-pass .*\n/m, ""));

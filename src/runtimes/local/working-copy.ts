@@ -1,6 +1,6 @@
-import { NO_SECRETS, type LetIn } from "../secrets.ts";
 import { chmodSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
+import type { LetIn } from "../secrets.ts";
 import { applyChanges, type ConfChange } from "../../render/merge-conf.ts";
 import { renderRedisConf } from "../../render/redis-conf.ts";
 import { renderSentinelConf } from "../../render/sentinel-conf.ts";
@@ -10,145 +10,122 @@ import type { InitialMaster } from "../node-host.ts";
 import { makeDir, readText, replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { asOfNow, type ForNow } from "../for-now.ts";
-import {
-  appointed,
-  broughtUpToDate,
-  nextText,
-  confLine,
-  pendingIn,
-  workingTemplate,
-  type WorkingCopy,
-} from "../working-text.ts";
-import { confFile } from "./start-env.ts";
+import { appointed, broughtUpToDate, nextText, confLine, pendingIn, workingTemplate, type WorkingCopy } from "../working-text.ts";
 
-/** The template of a working copy: the rendered configuration plus what only this machine knows. */
-export function template(topology: Topology, node: ClusterNode, paths: StatePaths, secrets: LetIn): string {
-  const rendered =
-    node.kind === "redis"
-      ? renderRedisConf(topology, node, { paths: "absolute" })
-      : renderSentinelConf(topology, node, { paths: "absolute" });
-  const own = [confLine("logfile", [paths.log(node.id)])];
-  return workingTemplate(topology, node, rendered, own, secrets);
+/** Of whom the nodes are. */
+interface Place {
+  topology: Topology;
+  paths: StatePaths;
+  secrets: LetIn;
 }
 
-/** True when the node has a working copy, that is, when it was prepared before and Redis may have rewritten it. */
-export function hasWorkingCopy(node: ClusterNode, paths: StatePaths): boolean {
-  return readText(confFile(node, paths)) !== null;
-}
+/** The working copy of a node of this machine, and what the node remembers beside it. */
+export class LocalCopy {
+  private readonly topology: Topology;
+  private readonly files: Record<"live" | "installed" | "started", string>;
 
-/** Changes of the topology since the node's copy was last brought up to date. Empty without a copy. */
-export function pendingChanges(
-  topology: Topology,
-  node: ClusterNode,
-  paths: StatePaths,
-  secrets: LetIn,
-): ConfChange[] {
-  return pendingIn(readCopy(node, paths), template(topology, node, paths, secrets));
-}
+  constructor(
+    private readonly place: Place,
+    private readonly node: ClusterNode,
+  ) {
+    const { topology, paths } = place;
+    const live = paths.conf(node);
+    this.topology = topology;
+    this.files = { live, installed: `${live}.rendered`, started: join(paths.home(node), "started") };
+  }
 
-/** The configuration with which the node would start after an `up`, but for its password; null without a copy. */
-export function nextConf(topology: Topology, node: ClusterNode, paths: StatePaths): string | null {
-  return nextText(readCopy(node, paths), template(topology, node, paths, NO_SECRETS));
-}
+  makeDirs(): void {
+    const { paths } = this.place;
+    makeDir(paths.home(this.node));
+    if (this.node.kind === "redis") makeDir(this.node.dataDir);
+    makeDir(paths.logs);
+    makeDir(paths.run);
+  }
 
-/** Makes the working copy if there is none, else carries over what changed; never overwrites it. */
-export function bringUpToDate(
-  topology: Topology,
-  node: ClusterNode,
-  paths: StatePaths,
-  secrets: LetIn,
-  first: InitialMaster | null,
-): void {
-  const copy = readCopy(node, paths);
-  const next = template(topology, node, paths, secrets);
-  const live = broughtUpToDate(topology, node, copy, next, first);
-  if (live !== copy.live) install(confFile(node, paths), live);
-  install(installedFile(node, paths), next);
-}
+  /** Changes of the topology since it was last brought up to date. Empty without a copy. */
+  pending(): ConfChange[] {
+    return pendingIn(this.read(), this.template());
+  }
 
-/** Overrules what a stopped node remembers of roles and epochs. */
-export function appointNode(
-  topology: Topology,
-  node: ClusterNode,
-  paths: StatePaths,
-  secrets: LetIn,
-  first: InitialMaster,
-): void {
-  const next = template(topology, node, paths, secrets);
-  install(confFile(node, paths), appointed(topology, node, readCopy(node, paths), next, first));
-  install(installedFile(node, paths), next);
-}
+  /** The configuration with which the node would start after an `up`; null without a copy. */
+  next(): string | null {
+    return nextText(this.read(), this.template());
+  }
 
-/** Has what a stopped node remembers of the others say where they are now. */
-export function readdressNode(
-  topology: Topology,
-  node: ClusterNode,
-  paths: StatePaths,
-  placed: readonly Placed[],
-): void {
-  const file = confFile(node, paths);
-  const now = readdressed(topology, readMemory(node, paths), placed);
-  if (now.started !== null) replaceFile(startedFile(node, paths), now.started);
-  if (now.conf !== null) install(file, now.conf);
-}
+  /** Makes it if there is none, else carries over what changed; never overwrites it. */
+  bringUpToDate(first: InitialMaster | null): void {
+    const [copy, next] = [this.read(), this.template()];
+    const live = broughtUpToDate(this.topology, this.node, copy, next, first);
+    if (live !== copy.live) install(this.files.live, live);
+    install(this.files.installed, next);
+  }
 
-export function readMemory(node: ClusterNode, paths: StatePaths): Memory {
-  return { conf: readText(confFile(node, paths)), started: readText(startedFile(node, paths)) };
-}
+  /** Has that of a node that is about to start say what holds for now. */
+  bringUpToNow(forNow: ForNow): void {
+    const conf = readText(this.files.live);
+    if (conf === null) return;
+    const next = asOfNow(this.topology, this.node, conf, forNow);
+    if (next !== conf) replaceFile(this.files.live, next);
+  }
 
-function startedFile(node: ClusterNode, paths: StatePaths): string {
-  return join(dirname(confFile(node, paths)), "started");
-}
+  /** Overrules what a stopped node remembers of roles and epochs. */
+  appoint(first: InitialMaster): void {
+    const next = this.template();
+    install(this.files.live, appointed(this.topology, this.node, this.read(), next, first));
+    install(this.files.installed, next);
+  }
 
-/** Has the working copy of a node that is about to start say what holds for now. */
-export function bringUpToNow(topology: Topology, node: ClusterNode, paths: StatePaths, forNow: ForNow): void {
-  const file = confFile(node, paths);
-  const conf = readText(file);
-  if (conf === null) return;
-  const next = asOfNow(topology, node, conf, forNow);
-  if (next !== conf) replaceFile(file, next);
-}
+  /** What the node remembers, with the others where they are now. */
+  readdressed(placed: readonly Placed[]): Memory {
+    return readdressed(this.topology, this.memory(), placed);
+  }
 
-/** Has a node that is to be told of its master's new address not take that for a failover at its next start. */
-export function expectNewPlace(node: ClusterNode, paths: StatePaths): void {
-  const { conf, started } = readMemory(node, paths);
-  if (conf !== null && started !== null)
-    replaceFile(startedFile(node, paths), startedAnywhere(conf, started));
-}
+  /** Writes that down, for a stopped node. */
+  readdress(placed: readonly Placed[]): void {
+    const { conf, started } = this.readdressed(placed);
+    if (started !== null) replaceFile(this.files.started, started);
+    if (conf !== null) install(this.files.live, conf);
+  }
 
-/** Notes that a running node has taken these changes, and no others, and that all nodes are where the topology has them. */
-export function markTaken(
-  topology: Topology,
-  node: ClusterNode,
-  paths: StatePaths,
-  changes: readonly ConfChange[],
-): void {
-  const { live, installed } = readCopy(node, paths);
-  if (live !== null) install(confFile(node, paths), withPlaces(topology, live));
-  if (installed !== null) install(installedFile(node, paths), applyChanges(installed, changes));
-}
+  /** Has a node that is to be told of its master's new address not take that for a failover at its next start. */
+  expectNewPlace(): void {
+    const { conf, started } = this.memory();
+    if (conf !== null && started !== null) replaceFile(this.files.started, startedAnywhere(conf, started));
+  }
 
-/** Notes that `changes` are in force (set on the running server), so that they are not carried over again. */
-export function markUpToDate(topology: Topology, node: ClusterNode, paths: StatePaths, secrets: LetIn): void {
-  install(installedFile(node, paths), template(topology, node, paths, secrets));
-}
+  /** Notes that a running node has taken these changes, and no others, and that all nodes are where the topology has them. */
+  markTaken(changes: readonly ConfChange[]): void {
+    const { live, installed } = this.read();
+    if (live !== null) install(this.files.live, withPlaces(this.topology, live));
+    if (installed !== null) install(this.files.installed, applyChanges(installed, changes));
+  }
 
-function readCopy(node: ClusterNode, paths: StatePaths): WorkingCopy {
-  return { live: readText(confFile(node, paths)), installed: readText(installedFile(node, paths)) };
+  /** Notes that pending changes are in force (set on the running server), so that they are not carried over again. */
+  markUpToDate(): void {
+    install(this.files.installed, this.template());
+  }
+
+  /** The rendered configuration plus what only this machine knows. */
+  private template(): string {
+    const { topology, node, place } = this;
+    const rendered =
+      node.kind === "redis"
+        ? renderRedisConf(topology, node, { paths: "absolute" })
+        : renderSentinelConf(topology, node, { paths: "absolute" });
+    const own = [confLine("logfile", [place.paths.log(node.id)])];
+    return workingTemplate(topology, node, rendered, own, place.secrets);
+  }
+
+  private read(): WorkingCopy {
+    return { live: readText(this.files.live), installed: readText(this.files.installed) };
+  }
+
+  private memory(): Memory {
+    return { conf: readText(this.files.live), started: readText(this.files.started) };
+  }
 }
 
 function install(path: string, text: string): void {
   replaceFile(path, text);
   chmodSync(path, 0o600); // an atomic write keeps the mode of the file it replaces
-}
-
-function installedFile(node: ClusterNode, paths: StatePaths): string {
-  return `${confFile(node, paths)}.rendered`;
-}
-
-export function makeNodeDirs(node: ClusterNode, paths: StatePaths): void {
-  makeDir(node.kind === "redis" ? paths.redis(node.id) : paths.sentinel(node.id));
-  if (node.kind === "redis") makeDir(node.dataDir);
-  makeDir(paths.logs);
-  makeDir(paths.run);
 }

@@ -3,13 +3,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
-import { holdAll } from "./held-files.ts";
+import { LocalData } from "./local-data.ts";
+import { statePaths } from "../state/paths.ts";
 
 it("sets all files aside that their manifest names, though a server writes them anew meanwhile", async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "vedette-held-"));
   onTestFinished(() => rm(dataDir, { recursive: true }));
-  const [node] = seedCluster().topology.redis.nodes;
-  if (node === undefined) throw new Error("there is no node");
+  const { topology } = seedCluster();
+  const [node] = topology.redis.nodes;
+  node.dataDir = dataDir;
   const from = join(dataDir, "aof");
   await mkdir(from);
   // As Redis does: the new file, then the manifest that names it, then the old one goes.
@@ -23,7 +25,7 @@ it("sets all files aside that their manifest names, though a server writes them 
   const server = (async () => {
     for (let round = 2; round < 6; round++) await writeAnew(round);
   })();
-  await holdAll({ ...node, dataDir }, "lost-writes", "aof", "7.");
+  await new LocalData(topology, statePaths(topology)).holdAll(node.id, "lost-writes", "aof", "7.");
   await server;
   const held = join(dataDir, "held/lost-writes");
   const named = (await readFile(join(held, "7.aof.manifest"), "utf8")).replace("file ", "7.");
