@@ -1,10 +1,9 @@
-import type { Secrets } from "../src/runtimes/secrets.ts";
-import { makeSecrets } from "../src/runtimes/state/make-secrets.ts";
-import { readSecrets } from "../src/runtimes/state/secrets.ts";
 import { execFile, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import type { Secrets } from "../src/runtimes/secrets.ts";
+import { makeSecrets, readSecrets } from "../src/runtimes/state/secrets.ts";
 import { unsettled } from "../src/cluster/settled.ts";
 import type { CompanionSeen, Snapshot } from "../src/cluster/snapshot.ts";
 import { context, type Context } from "../src/operations/context.ts";

@@ -1,22 +1,13 @@
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { endianness, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { systemClock, until } from "../src/clock.ts";
 import { currentBoot, identify } from "../src/runtimes/state/identity.ts";
 import { statePaths, type StatePaths } from "../src/runtimes/state/paths.ts";
-import { startEnv } from "../src/runtimes/local/start-env.ts";
+import { startEnv } from "../src/runtimes/local/next-start.ts";
 import { replaceable } from "../src/cluster/replaceable.ts";
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/topology/model.ts";

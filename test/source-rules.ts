@@ -182,7 +182,7 @@ export function isPure(path: string): boolean {
   if (impureFiles.test(path)) return false;
   return (
     /^src\/(topology|render|cluster)\//.test(path) ||
-    /^src\/runtimes\/(free-memory|readdress|read-records|unread-data|data-format|working-text|auth-lines|way-in|logs\/(complaints|log-lines))\.ts$/.test(
+    /^src\/runtimes\/(free-memory|readdress|records|unread-data|data-format|working-text|auth-lines|way-in|logs\/(complaints|log-lines))\.ts$/.test(
       path,
     ) ||
     /^src\/operations\/(plans\/.*|benchmark\/benchmark-plan)\.ts$/.test(path) ||

@@ -5,7 +5,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import { periodOf } from "../operations/backup/period.ts";
 import { newestBackup, type NewestBackup } from "../operations/backup/kept/newest-backup.ts";
-import { ownAddressIn } from "../runtimes/docker/own-address.ts";
+import { ownAddressIn } from "../runtimes/own-addresses.ts";
 import { statePaths } from "../runtimes/state/paths.ts";
 import { portOwner } from "../runtimes/state/ports.ts";
 import { ADOPTED, TEST_ALERT } from "../runtimes/notes.ts";

@@ -1,5 +1,5 @@
 import { userInfo } from "node:os";
-import { behalfIn } from "../runtimes/state/on-behalf.ts";
+import { behalfIn } from "../runtimes/history.ts";
 
 /** Who gives this command: for whom the console runs it, else whose terminal it is. A user id that no account stands for (containers) makes userInfo throw. */
 export function whoAmI(): string {

@@ -2,6 +2,7 @@ import type { NodeProcess, Progress } from "../cluster/snapshot.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { Records } from "./records.ts";
+import { VedetteError } from "../errors.ts";
 
 /**
  * How to end a process: politely within a deadline, then by force; or by force at once. `briefly`: politely, and it starts again at once, so
@@ -114,4 +115,12 @@ export interface NodeHost {
    * Null where nobody can tell.
    */
   ranBy(node: NodeId): Promise<string | null>;
+}
+
+/** A node that did not end when it was told to: killing it would lose what it holds. `more` is said behind that. */
+export function notSaved(id: NodeId, deadlineMs: number, more = ""): VedetteError {
+  return new VedetteError(
+    `stopping ${id}: it did not end within ${deadlineMs} ms, and killing it would lose what it has not saved${more}`,
+    { next: `fix what keeps it from saving, or accept the loss with \`vedette stop ${id} --force\`` },
+  );
 }

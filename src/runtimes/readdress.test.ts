@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../topology/load.ts";
 import { allNodes } from "../topology/model.ts";
-import { followed, livedEpoch, sentinelRecord } from "./read-records.ts";
+import { followed, livedEpoch, sentinelRecord } from "./records.ts";
 import { hasOtherPlaces, readdressed, withPlaces, type Placed } from "./readdress.ts";
 
 const topologyAt = (port: number) =>

@@ -1,6 +1,6 @@
 import type { Address } from "../cluster/snapshot.ts";
 import { allNodes, findNode, type NodeId, type Topology } from "../topology/model.ts";
-import { followed, livedEpoch } from "./read-records.ts";
+import { followed, livedEpoch } from "./records.ts";
 
 /** A node and the address at which the others know it. */
 export interface Placed extends Address {

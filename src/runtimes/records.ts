@@ -1,7 +1,7 @@
 import type { Address } from "../cluster/snapshot.ts";
-import type { DataFormat } from "./data-format.ts";
-import type { UnreadData } from "./unread-data.ts";
-import type { NodeId } from "../topology/model.ts";
+import { dataFormat, type DataFormat } from "./data-format.ts";
+import { unreadData, type UnreadData, type Places } from "./unread-data.ts";
+import { settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
 
 /**
  * What the cluster has written down of itself, read while it may be down. Live replication offsets are no part
@@ -58,4 +58,93 @@ export interface Position {
   dataId: string | null;
   /** Of a master: how far its append-only files went at that moment, and when they were last written anew. Bytes. */
   appended?: { bytes: number; rewritten: number };
+}
+
+/** The files in a Redis node's directories; null for one that is not there. */
+export interface RedisFiles extends Places {
+  conf: string | null;
+  /** The configuration with which it would start now; null as `conf`. */
+  next: string | null;
+  started: string | null;
+  dataId: string | null;
+}
+
+/** A Redis node's own notes of its role. */
+export function redisRecord(
+  node: RedisNode,
+  { conf, next, started, dataId, ...places }: RedisFiles,
+): RedisRecord {
+  const follows = conf === null ? null : followed(conf);
+  return {
+    node: node.id,
+    known: conf !== null,
+    follows,
+    hasData: dataFiles(node).some((name) => places.size(`${node.dataDir}/${name}`) > 0),
+    unread: conf === null || next === null ? null : unreadData(conf, next, places),
+    format: conf === null ? null : dataFormat(conf, places),
+    dataId: dataId?.trim() ?? null,
+    epoch: livedEpoch(started, follows),
+  };
+}
+
+/** A Sentinel's configuration as it has rewritten it; `cluster` is the master's name. */
+export function sentinelRecord(node: NodeId, cluster: string, conf: string | null): SentinelRecord {
+  const monitor = /^sentinel monitor (\S+) (\S+) (\d+) \d+/m.exec(unquoted(conf ?? ""));
+  const epoch = /^sentinel config-epoch \S+ (\d+)/m.exec(unquoted(conf ?? ""));
+  const host = monitor?.[2];
+  return {
+    node,
+    known: conf !== null,
+    master: monitor?.[1] === cluster && host !== undefined ? { host, port: Number(monitor[3]) } : null,
+    epoch: Number(epoch?.[1] ?? 0),
+  };
+}
+
+/** Of a node of which nothing is there. */
+export function unknownRedis(node: NodeId): RedisRecord {
+  return {
+    node,
+    known: false,
+    follows: null,
+    hasData: false,
+    unread: null,
+    format: null,
+    dataId: null,
+    epoch: 0,
+  };
+}
+
+export function unknownSentinel(node: NodeId): SentinelRecord {
+  return { node, known: false, master: null, epoch: 0 };
+}
+
+/** The same rule as `lived_epoch` of assets/node-start.sh, which writes `started`: "EPOCH ROLE [HOST PORT]". */
+export function livedEpoch(started: string | null, follows: Address | null): number {
+  const [epoch, role, host, port] = (started ?? "").trim().split(" ");
+  if (epoch === undefined || epoch === "") return 0;
+  if (role === "forced") return Number(epoch);
+  const unchanged =
+    role === "master" ? follows === null : follows?.host === host && String(follows?.port) === port;
+  return Number(epoch) + (unchanged ? 0 : 1);
+}
+
+/**
+ * Where a node's data is. With appendonly on, Redis reads the append-only files alone: a dump.rdb beside them is not
+ * data (trap T1).
+ */
+function dataFiles(node: RedisNode): string[] {
+  const value = (name: string, fallback: string) => settingOf(node, name) ?? fallback;
+  if (!node.appendOnly) return [value("dbfilename", "dump.rdb")];
+  return [value("appendfilename", "appendonly.aof"), value("appenddirname", "appendonlydir")];
+}
+
+/** The master that a configuration follows; null = it says that its node is one. */
+export function followed(conf: string): Address | null {
+  const line = [...unquoted(conf).matchAll(/^(?:replicaof|slaveof) (\S+) (\d+)\s*$/gm)].at(-1);
+  return line?.[1] === undefined ? null : { host: line[1], port: Number(line[2]) };
+}
+
+/** Redis quotes arguments that need it; names and addresses never hold a quote themselves. */
+function unquoted(conf: string): string {
+  return conf.replaceAll('"', "");
 }

@@ -4,7 +4,7 @@ import { formatLine } from "../render/conf-syntax.ts";
 import { applyChanges, confChanges, type ConfChange } from "../render/merge-conf.ts";
 import { nodeAt, type ClusterNode, type Topology } from "../topology/model.ts";
 import { authLines } from "./auth-lines.ts";
-import { sentinelRecord } from "./read-records.ts";
+import { sentinelRecord } from "./records.ts";
 import type { InitialMaster } from "./node-host.ts";
 import { withWayInOf } from "./way-in.ts";
 

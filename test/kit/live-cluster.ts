@@ -14,8 +14,7 @@ import { claimPorts } from "../../src/runtimes/local/free-ports.ts";
 import { contained } from "../../src/topology/companions.ts";
 import { LocalRuntime } from "../../src/runtimes/local/local-runtime.ts";
 import { removeTree } from "../../src/runtimes/state/files.ts";
-import { makeSecrets } from "../../src/runtimes/state/make-secrets.ts";
-import { readSecrets } from "../../src/runtimes/state/secrets.ts";
+import { makeSecrets, readSecrets } from "../../src/runtimes/state/secrets.ts";
 import { loadTopology } from "../../src/topology/load.ts";
 import { allNodes, type NodeId, type RuntimeKind, type Topology } from "../../src/topology/model.ts";
 

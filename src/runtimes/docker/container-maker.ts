@@ -5,13 +5,12 @@ import { allNodes, type ClusterNode, type NodeId, type Topology } from "../../to
 import type { Contained } from "../../topology/companions.ts";
 import { clusterAround, ofCluster, type OtherCluster } from "../state/other-clusters.ts";
 import { portOwner, takenPorts, portSentence } from "../state/ports.ts";
-import { guestsInTheWay } from "./clear-network.ts";
+import { guestsInTheWay, takenSubnets } from "./network.ts";
 import type { ContainerTable } from "./container-table.ts";
 import { inspectContainer, type Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import { ensureImage, imageId } from "./images.ts";
 import type { ComposeProject } from "./project.ts";
-import { takenSubnets } from "./network.ts";
 
 /** Has Compose make the containers that are missing. It leaves those that run as they are. */
 export class ContainerMaker {

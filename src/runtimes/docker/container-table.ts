@@ -2,7 +2,7 @@ import { createInterface } from "node:readline";
 import * as z from "zod";
 import { LABELS } from "../../render/compose-service.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { inspectContainer, listContainers, type Container } from "./containers.ts";
+import { inspectContainer, listContainers, endingText, type Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 
 const Event = z.object({
@@ -113,13 +113,4 @@ export class ContainerTable {
       this.refreshing.delete(id);
     }
   }
-}
-
-const SIGNALS: Record<number, string> = { 6: "SIGABRT", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM" };
-
-/** The exit code of a container's process, as a shell would have it. */
-export function endingText(exitCode: number): string {
-  const signal = exitCode - 128;
-  if (exitCode <= 128 || exitCode > 192) return `exit code ${exitCode}`;
-  return `ended by ${SIGNALS[signal] ?? `signal ${signal}`}`;
 }

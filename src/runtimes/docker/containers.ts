@@ -1,6 +1,9 @@
 import * as z from "zod";
 import { LABELS } from "../../render/compose-service.ts";
 import { unlessMissing, type Engine } from "./engine.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+import type { NodeId } from "../../topology/model.ts";
+import { failingIn, type Supervision } from "../state/supervision.ts";
 
 /** One container of the cluster, as the engine tells of it. */
 export type Container = ReturnType<typeof parseContainer>;
@@ -96,4 +99,50 @@ function commandOf([how, ...command]: readonly string[]): string[] | null {
 function timeOf(text: string): number | null {
   const ms = Date.parse(text);
   return Number.isNaN(ms) || ms < 0 ? null : ms;
+}
+
+/**
+ * What is known of a node's process without asking Redis.
+ *
+ * @param waits what its start script says it waits for, also long after it has ended
+ * @param ending how its last process ended, if that was seen
+ */
+export function processOf(
+  node: NodeId,
+  container: Container | null,
+  waits: string | null,
+  ending: string | null,
+  { wanted, supervision }: { wanted: Record<NodeId, boolean>; supervision: Supervision },
+): NodeProcess {
+  const pid = container?.pid ?? null;
+  const noted = supervision[node];
+  return {
+    node,
+    state: pid === null ? "stopped" : waits === null ? "running" : "waiting",
+    pid,
+    startedAt: container?.startedAt ?? null,
+    reason: pid === null ? (noted?.reason ?? whyStopped(container, ending)) : (waits?.trim() ?? null),
+    wanted: wanted[node] === true,
+    ...failingIn(noted, pid),
+    // While it runs, the address is its own: the engine has published it, and nobody else can have it.
+    ...(pid === null && { serves: null }),
+  };
+}
+
+function whyStopped(container: Container | null, ending: string | null): string | null {
+  if (container === null) return "it has no container";
+  if (container.oomKilled) return "killed by the kernel: out of memory";
+  const how = ending ?? (container.exitCode === null ? null : endingText(container.exitCode));
+  if (container.state === "restarting")
+    return `Docker restarts it again and again: ${how ?? "it ends at once"}`;
+  return container.state === "created" ? null : how;
+}
+
+const SIGNALS: Record<number, string> = { 6: "SIGABRT", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM" };
+
+/** The exit code of a container's process, as a shell would have it. */
+export function endingText(exitCode: number): string {
+  const signal = exitCode - 128;
+  if (exitCode <= 128 || exitCode > 192) return `exit code ${exitCode}`;
+  return `ended by ${SIGNALS[signal] ?? `signal ${signal}`}`;
 }

@@ -4,6 +4,7 @@ import { pipeline } from "node:stream/promises";
 import { stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { pack, type Pack } from "tar-stream";
+import * as z from "zod";
 import { VedetteError } from "../../errors.ts";
 import { containerName } from "../../topology/docker.ts";
 import { INSIDE_DATA, INSIDE_NODE } from "../../topology/container-view.ts";
@@ -12,10 +13,10 @@ import type { InstalledFile, NodeData } from "../node-data.ts";
 import { openFile, SERVER, diskOf } from "./archive.ts";
 import { inspectContainer } from "./containers.ts";
 import type { Engine } from "./engine.ts";
-import { shellIn } from "./shell-in.ts";
 import { confName } from "../node-files.ts";
 import { runOnVolume, volumeOf } from "./volume.ts";
 import { ShellData, type Shell, type Volume } from "../shell-data.ts";
+import { frames } from "./multiplexed.ts";
 
 /** Data in the volumes of containers. */
 export class DockerData extends ShellData implements NodeData {
@@ -83,4 +84,42 @@ async function fill(tar: Pack, files: readonly InstalledFile[]): Promise<void> {
     }
   }
   tar.finalize();
+}
+
+const Created = z.object({ Id: z.string() });
+const Ended = z.object({ ExitCode: z.number().nullable() });
+
+/** A shell in a container that runs. */
+function shellIn(engine: Engine, container: string): Shell {
+  return async (what, script, args) => {
+  const doing = `${what} in ${container}`;
+  const body = {
+    AttachStdout: true,
+    AttachStderr: true,
+    User: `${SERVER.uid}:${SERVER.gid}`,
+    Cmd: ["sh", "-c", script, "vedette", ...args],
+  };
+  const created = await engine.json("POST", `/containers/${container}/exec`, { doing, body });
+  const { Id } = Created.parse(created);
+  const output = await engine.stream("POST", `/exec/${Id}/start`, {
+    doing,
+    body: { Detach: false, Tty: false },
+  });
+  return Readable.from(stdoutOf(engine, Id, doing, output), { objectMode: false });
+};
+}
+
+async function* stdoutOf(
+  engine: Engine,
+  id: string,
+  doing: string,
+  output: Readable,
+): AsyncGenerator<Buffer> {
+  let complaints = "";
+  for await (const { source, bytes } of frames(output)) {
+    if (source === "stdout") yield bytes;
+    else complaints = (complaints + bytes.toString("utf8")).slice(-2_000);
+  }
+  const { ExitCode } = Ended.parse(await engine.json("GET", `/exec/${id}/json`, { doing }));
+  if (ExitCode !== 0) throw new VedetteError(`${doing}: ${complaints.trim() || `it ended with ${ExitCode}`}`);
 }

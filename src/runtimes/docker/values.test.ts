@@ -1,10 +1,8 @@
 import { Readable } from "node:stream";
 import { describe, expect, it } from "vitest";
-import { endingText } from "./container-table.ts";
-import { parseContainer, type Container } from "./containers.ts";
+import { parseContainer, processOf, endingText, type Container } from "./containers.ts";
 import { linesAfter } from "../logs/log-mirrors.ts";
 import { demultiplex } from "./multiplexed.ts";
-import { processOf } from "./node-process.ts";
 import { projectName } from "./project.ts";
 
 const INSPECTED = {

@@ -4,13 +4,11 @@ import { kubernetesObjects, manifest } from "../../render/kubernetes/manifest.ts
 import { labelsOf, type Component, type KubernetesObject } from "../../render/kubernetes/objects.ts";
 import { NEWBORN_FILE } from "../../render/kubernetes/places.ts";
 import { NOTES, STEWARD } from "../../render/kubernetes/steward.ts";
-import { APPLY, Kubectl } from "./kubectl.ts";
+import { APPLY, Kubectl, changesBetween, nameOf } from "./kubectl.ts";
 import { dataNodes, refuseHelms } from "./data-nodes.ts";
 import { packProgram } from "./program.ts";
-import { keepCertificate } from "./certificate.ts";
+import { keepCertificate, makeUsers } from "./secrets.ts";
 import { rolloutOf, type Rollout } from "./rollout.ts";
-import { makeUsers } from "./users-secret.ts";
-import { changesBetween, nameOf } from "./changes.ts";
 import { until } from "../../clock.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";

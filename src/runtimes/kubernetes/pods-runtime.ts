@@ -14,8 +14,7 @@ import { programHere } from "../local/programs-here.ts";
 import { LogMirrors } from "../logs/log-mirrors.ts";
 import type { NodeData } from "../node-data.ts";
 import { NodeFiles, type NodeDisk } from "../node-files.ts";
-import { notSaved } from "../not-saved.ts";
-import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult } from "../node-host.ts";
+import { notSaved, type InitialMaster, type ProcessFault, type StartResult, type StopMode, type StopResult } from "../node-host.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
 import type { Records } from "../records.ts";
 import type { Program, ProgramUse, RedisProgram, Runtime, Wish } from "../runtime.ts";
@@ -23,15 +22,13 @@ import type { Secrets } from "../secrets.ts";
 import type { Stage } from "../stage.ts";
 import { findBinaries, withPrograms } from "../state/binaries.ts";
 import { logFilesOf } from "../state/log-files.ts";
-import { readPositions } from "../state/positions.ts";
+import { readPositions, readWanted } from "../state/supervision.ts";
 import { adoptedFiles } from "../state/rotation-files.ts";
 import { readSecrets } from "../state/secrets.ts";
 import { writeMarker } from "../state/state-dir.ts";
-import { readWanted } from "../state/supervision.ts";
 import { KubernetesApi } from "./api.ts";
 import { ObjectStore } from "./object-store.ts";
-import { diskOf } from "./pod-disk.ts";
-import { PodData } from "./pod-data.ts";
+import { diskOf, PodData } from "./pod-data.ts";
 import { Pods, refuses } from "./pods.ts";
 
 /** What a fault does to the server's process. */

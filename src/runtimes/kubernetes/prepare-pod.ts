@@ -14,7 +14,7 @@ import { isIp } from "../../topology/names.ts";
 import { makeDir, readText, replaceFile } from "../state/files.ts";
 import { statePaths } from "../state/paths.ts";
 import { heldDir } from "../node-data.ts";
-import { sentinelRecord } from "../read-records.ts";
+import { sentinelRecord } from "../records.ts";
 import { hasOtherPlaces, readdressed, withPlaces } from "../readdress.ts";
 import { ownFile } from "../state/rotation-files.ts";
 import { readSecrets } from "../state/secrets.ts";

@@ -11,7 +11,7 @@ import { processProgress, processUsage } from "../process-progress.ts";
 import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Lease, LeaseWait } from "../cluster-store.ts";
-import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult, Usage } from "../node-host.ts";
+import { notSaved, type InitialMaster, type ProcessFault, type StartResult, type StopMode, type StopResult, type Usage } from "../node-host.ts";
 import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime, PlaceFacts } from "../runtime.ts";
 import { readForNow } from "../for-now.ts";
 import { concernsData } from "../unread-data.ts";
@@ -26,16 +26,14 @@ import { forgetNote, readSupervision, readWanted } from "../state/supervision.ts
 import { ownedResources, ownData, takenData } from "./data-owner.ts";
 import { localCompanions } from "./local-companions.ts";
 import { LocalData } from "./local-data.ts";
-import { livingProcess, namedIn, pidFiles, processOf } from "./process-table.ts";
+import { livingProcess, namedIn, pidFiles, processOf, reminder, SIGNALS, signal } from "./process-table.ts";
 import { localStage } from "./local-stage.ts";
 import { readDataSets, readRecords } from "./records.ts";
-import { reminder, SIGNALS, signal } from "./signals.ts";
 import { endedForMemory } from "./kernel-log.ts";
 import { newWay, writeStart } from "./next-start.ts";
 import { logTail, spawnClaimed } from "./spawn-claimed.ts";
 import { keptPrograms, programHere, programsHere } from "./programs-here.ts";
 import { LocalCopy } from "./working-copy.ts";
-import { notSaved } from "../not-saved.ts";
 
 /** How long what `up` has seen of a cluster without data counts: until its nodes have been started, and no longer. */
 const NEWBORN_MS = 30_000;

@@ -5,12 +5,11 @@ import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Stage, StageFiles } from "../stage.ts";
+import { memory, type Stage, type StageFiles } from "../stage.ts";
 import type { Binaries } from "../state/binaries.ts";
 import { spawnDetached } from "../state/detached-process.ts";
 import { serverEnvironment } from "../state/environment.ts";
 import { explained, removeTree } from "../state/files.ts";
-import { memory } from "../state/memory.ts";
 import { packageFile } from "../state/package-root.ts";
 
 /** A directory of its own on this machine. */

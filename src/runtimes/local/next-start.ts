@@ -4,13 +4,15 @@ import type { ClusterStore } from "../cluster-store.ts";
 import { GUEST } from "../notes.ts";
 import type { NewWay } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
-import { findBinaries, withPrograms } from "../state/binaries.ts";
+import { findBinaries, withPrograms, type Binaries } from "../state/binaries.ts";
 import { replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { foreseeing, startStandIn } from "../state/new-way.ts";
-import { startEnv } from "./start-env.ts";
 import { installScript } from "./spawn-claimed.ts";
 import { LocalCopy } from "./working-copy.ts";
+import { shellQuote } from "../../render/shell-word.ts";
+import { startFacts, tlsFacts } from "../../render/start-facts.ts";
+import type { TlsFiles } from "../../topology/security.ts";
 
 /** Of whom the nodes are. */
 interface Place {
@@ -52,4 +54,32 @@ export function newWay(
     },
     done,
   };
+}
+
+/**
+ * The facts that assets/node-start.sh needs, as a file that a shell sources.
+ *
+ * @param guest a server that is adopted, which may be master
+ */
+export function startEnv(
+  topology: Topology,
+  node: ClusterNode,
+  paths: StatePaths,
+  binaries: Binaries,
+  tls: TlsFiles | null = null,
+  guest: { host: string; port: number } | null = null,
+): string {
+  const facts = startFacts(topology, node, {
+    conf: paths.conf(node),
+    pid: paths.pid(node.id),
+    server: binaries.server,
+    cli: binaries.cli,
+    wait: paths.wait(node.id),
+    hold: paths.hold(node.id),
+    force: paths.force(node.id),
+  });
+  const adopted = guest !== null && { GUEST: `${guest.host} ${guest.port}` };
+  return Object.entries({ ...facts, ...(tls !== null && tlsFacts(tls)), ...adopted })
+    .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
+    .join("");
 }

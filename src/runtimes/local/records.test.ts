@@ -5,8 +5,8 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { cluster } from "../../../test/kit/cluster.ts";
 import type { Topology } from "../../topology/model.ts";
 import { statePaths, type StatePaths } from "../state/paths.ts";
-import { livedEpoch } from "../read-records.ts";
-import { readRecords } from "./records.ts";
+import { livedEpoch } from "../records.ts";
+import { readRecords, aofMentions } from "./records.ts";
 
 let topology: Topology;
 let paths: StatePaths;
@@ -157,4 +157,13 @@ describe("recorded positions", () => {
     write(paths.positions, text);
     expect(readRecords(topology, paths, []).positions).toEqual(positions);
   });
+});
+
+it("finds a command as clients have typed it, also across two chunks, and no key of that name", () => {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-aof-"));
+  const edge = 4 * 1024 * 1024 - 5;
+  writeFileSync(join(dir, "a.1.incr.aof"), `${"x".repeat(edge)}\r\nFlushAll\r\n*2\r\n$7\r\nflushdb.\r\n`);
+  expect(aofMentions(dir, "FLUSHALL")).toBe(true);
+  expect(aofMentions(dir, "FLUSHDB")).toBe(false);
+  expect(aofMentions(join(dir, "none"), "FLUSHALL")).toBe(false);
 });

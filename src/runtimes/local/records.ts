@@ -1,16 +1,14 @@
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync, existsSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorCode } from "../../errors.ts";
 import type { NodeId, RedisNode, SentinelNode, Topology, ClusterNode } from "../../topology/model.ts";
 import { HEAD_BYTES } from "../data-format.ts";
-import { redisRecord, sentinelRecord } from "../read-records.ts";
+import { redisRecord, sentinelRecord, type Records } from "../records.ts";
 import type { Placed } from "../readdress.ts";
-import type { Records } from "../records.ts";
 import { readText } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { readPositions } from "../state/positions.ts";
+import { readPositions } from "../state/supervision.ts";
 import { movedFrom, readMarker, realPath } from "../state/state-dir.ts";
-import { aofMentions } from "./aof-mentions.ts";
 import { withFile, bytesAt } from "../file-reads.ts";
 import { LocalCopy } from "./working-copy.ts";
 import { NO_SECRETS } from "../secrets.ts";
@@ -76,5 +74,27 @@ function headOf(path: string): string {
   } catch (error) {
     if (["ENOENT", "ENOTDIR"].includes(errorCode(error) ?? "")) return "";
     throw error;
+  }
+}
+
+const CHUNK_BYTES = 4 * 1024 * 1024;
+
+/** Whether an append-only file in a directory has this command: a server that does not know it cannot start from them. */
+export function aofMentions(dir: string, command: string): boolean {
+  if (!existsSync(dir)) return false;
+  const files = readdirSync(dir).filter((name) => name.endsWith(".aof"));
+  const wanted = `\r\n${command.toLowerCase()}\r\n`;
+  return files.some((name) => withFile(join(dir, name), (fd) => mentions(fd, wanted)));
+}
+
+function mentions(fd: number, wanted: string): boolean {
+  const chunk = Buffer.alloc(CHUNK_BYTES);
+  let before = "";
+  for (;;) {
+    const bytes = readSync(fd, chunk);
+    if (bytes === 0) return false;
+    const text = before + chunk.toString("latin1", 0, bytes).toLowerCase();
+    if (text.includes(wanted)) return true;
+    before = text.slice(-wanted.length); // it may lie across two chunks
   }
 }

@@ -1,11 +1,17 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
+import { once } from "node:events";
+import { Socket } from "node:net";
 import { allNodes } from "../../topology/model.ts";
 import { companions } from "../../topology/companions.ts";
 import { removeTree } from "../state/files.ts";
 import type { PortBlock } from "./free-ports.ts";
 import type { LocalRuntime } from "./local-runtime.ts";
-import { startReaper, type Reaper } from "./reaper.ts";
+import { VedetteError } from "../../errors.ts";
+import { serverEnvironment } from "../state/environment.ts";
+import { spawnDetached } from "../state/detached-process.ts";
+import { packageFile } from "../state/package-root.ts";
+import type { StatePaths } from "../state/paths.ts";
 
 const KILL_DEADLINE_MS = 10_000;
 
@@ -57,4 +63,41 @@ function mountsBelow(dir: string): string[] {
   if (process.platform !== "linux") return [];
   const lines = readFileSync("/proc/mounts", "utf8").split("\n");
   return lines.map((line) => line.split(" ")[1] ?? "").filter((mount) => mount.startsWith(`${dir}/`));
+}
+
+/** Watches over this process and ends the cluster if it goes without a word. */
+interface Reaper {
+  /** Everything is down already; resolves when the reaper has gone too. */
+  dismiss(): Promise<void>;
+}
+
+/**
+ * Nodes outlive whoever starts them, on purpose. A cluster for a test must not: should this process end in any way
+ * (a crash, SIGKILL by a test runner) before `dismiss`, all its nodes are killed and `dir` is deleted.
+ *
+ * An exit handler would be simpler and would miss just those ends; a pipe closes at every one of them.
+ */
+async function startReaper(dir: string, paths: StatePaths): Promise<Reaper> {
+  const child = spawnDetached("/bin/sh", [packageFile("assets/reaper.sh"), dir, paths.run], {
+    cwd: "/",
+    stdio: ["pipe", "ignore", "ignore"],
+    env: serverEnvironment(),
+  });
+  const exited = once(child, "exit");
+  try {
+    await once(child, "spawn");
+  } catch (cause) {
+    throw new VedetteError("starting the reaper, which ends the cluster should this process die", { cause });
+  }
+  const { stdin } = child;
+  stdin?.on("error", () => {}); // it was killed: nothing is left to tell it
+  child.unref();
+  if (stdin instanceof Socket) stdin.unref();
+  return {
+    dismiss: async () => {
+      child.ref();
+      stdin?.end("done\n");
+      await exited;
+    },
+  };
 }

@@ -7,6 +7,9 @@ import type { NodeId } from "../../topology/model.ts";
 import type { GrafanaSettings } from "../../topology/monitoring.ts";
 import { readText, replaceFile } from "./files.ts";
 import { textOrNull } from "../file-reads.ts";
+import type { Through } from "../../render/alertmanager.ts";
+import { isLoopback } from "../../topology/names.ts";
+import { proxyFor } from "../proxy-for.ts";
 
 /** Writes what is new or differs. */
 export function writeCompanionFiles(dir: string, files: readonly CompanionFile[]): void {
@@ -84,4 +87,18 @@ function readSecret(file: string): string {
       next: "make that file, or leave monitoring.grafana.passwordFile out: one is generated then",
     });
   }
+}
+
+/**
+ * The proxies of our own environment for Alertmanager. It looks into its environment itself since 0.26 only, and an older one does not
+ * start where it is told to.
+ *
+ * @param inside it runs in a container, where a proxy that listens on this machine alone is out of reach
+ */
+export function throughProxy(inside: boolean): Through {
+  return (to) => {
+    const proxy = proxyFor("link" in to ? to.link : secretIn(to.file), process.env);
+    if (proxy === null || (inside && isLoopback(new URL(proxy).hostname))) return {};
+    return { http_config: { proxy_url: proxy } };
+  };
 }

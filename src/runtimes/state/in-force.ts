@@ -8,8 +8,7 @@ import { loginIn, type InForce } from "../way-in.ts";
 import { readText } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
 import { ownFile } from "./rotation-files.ts";
-import { tlsFrom } from "./secrets.ts";
-import { serverOwners } from "./server-owners.ts";
+import { tlsFrom, serverOwners } from "./secrets.ts";
 import type { StateMarker } from "./state-dir.ts";
 
 /** @param conf what a running node has rewritten its configuration to */

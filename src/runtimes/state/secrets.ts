@@ -1,9 +1,9 @@
 import type { X509Certificate } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { isSameOwners, parsed, whyNotFor } from "../../certificates/pem.ts";
 import { explain, UsageError, VedetteError } from "../../errors.ts";
-import type { Topology } from "../../topology/model.ts";
+import { isBridged, type Topology } from "../../topology/model.ts";
 import { tlsFilesOf, type TlsFiles } from "../../topology/security.ts";
 import { USERS, type Passwords, type User } from "../../topology/users.ts";
 import type { Secrets } from "../secrets.ts";
@@ -11,7 +11,8 @@ import { readText, replaceFile } from "./files.ts";
 import { checked, makePassword, newPassword, readPassword } from "./password.ts";
 import { statePaths } from "./paths.ts";
 import { ownFile, readAlso } from "./rotation-files.ts";
-import { serverOwners } from "./server-owners.ts";
+import { SERVER_USER } from "../../render/compose-service.ts";
+import { makeCertificates } from "./certificates.ts";
 
 /** Reads what there is; nothing is made. */
 export function readSecrets(topology: Topology): Secrets {
@@ -153,4 +154,28 @@ function every(of: (user: User) => string): Passwords {
     exporter: of("exporter"),
     backup: of("backup"),
   };
+}
+
+/**
+ * The users of this machine whose servers may be nodes: root, whoever runs us, and whoever has the cluster's state, since root may
+ * type commands for it. Containers in the machine's own network listen as the user that they have inside.
+ */
+export function serverOwners(topology: Topology): number[] {
+  const keeper = statSync(topology.stateDir, { throwIfNoEntry: false })?.uid;
+  const inside = topology.runtime === "docker" && !isBridged(topology) ? [parseInt(SERVER_USER, 10)] : [];
+  return [...new Set([0, process.getuid?.() ?? 0, keeper ?? 0, ...inside])];
+}
+
+/**
+ * Makes whatever the topology wants and is not there yet. For those who start a cluster.
+ *
+ * @param note told what somebody should mend, and keeps nobody from starting
+ */
+export async function makeSecrets(
+  topology: Topology,
+  now: number,
+  note: (line: string) => void = () => {},
+): Promise<void> {
+  makePasswords(topology);
+  await makeCertificates(topology, now, { note });
 }

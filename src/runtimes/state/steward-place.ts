@@ -5,8 +5,7 @@ import { currentClaim } from "./claims.ts";
 import { replaceHint, replaceJson } from "./files.ts";
 import { rotateLog } from "./log-files.ts";
 import type { StatePaths } from "./paths.ts";
-import { readPositions } from "./positions.ts";
-import { forgetNote, readSupervision, STEWARD } from "./supervision.ts";
+import { readPositions, forgetNote, readSupervision, STEWARD } from "./supervision.ts";
 
 /** Some tens of thousands of events, and as many again in the file before: bytes. */
 const HISTORY_MAX_BYTES = 10_000_000;

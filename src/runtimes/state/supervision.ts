@@ -5,6 +5,7 @@ import type { Wish } from "../runtime.ts";
 import { currentClaim } from "./claims.ts";
 import { readJson, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
+import type { Positions } from "../records.ts";
 
 /** Under this name the steward notes what is wrong with itself. */
 export const STEWARD = "steward";
@@ -58,4 +59,16 @@ export function readSupervision(paths: StatePaths): Supervision {
 export function forgetNote(node: NodeId, paths: StatePaths): void {
   const { [node]: dropped, ...rest } = readSupervision(paths);
   if (dropped !== undefined) replaceJson(paths.supervision, rest);
+}
+
+/** The steward's notes of every node's data while it ran, or null. */
+export function readPositions(paths: StatePaths): Positions | null {
+  const value = readJson(paths.positions);
+  return isPositions(value) ? value : null;
+}
+
+const Noted = z.object({ nodes: z.object({}), epoch: z.number(), master: z.string().nullable() });
+
+function isPositions(value: unknown): value is Positions {
+  return Noted.safeParse(value).success;
 }

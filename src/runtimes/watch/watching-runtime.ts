@@ -3,10 +3,9 @@ import { VedetteError } from "../../errors.ts";
 import { allNodes, type NodeId } from "../../topology/model.ts";
 import { NO_DATA, type NodeData } from "../node-data.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
-import { unknownRedis, unknownSentinel } from "../read-records.ts";
-import type { Records } from "../records.ts";
+import { unknownRedis, unknownSentinel, type Records } from "../records.ts";
 import type { Runtime } from "../runtime.ts";
-import { readPositions } from "../state/positions.ts";
+import { readPositions } from "../state/supervision.ts";
 
 const refuse = async (): Promise<never> => {
   throw new VedetteError("acting on a node: this steward watches only, and has no hand on containers", {

@@ -7,7 +7,7 @@ import { cluster, seedCluster } from "../../../test/kit/cluster.ts";
 import type { ClusterNode, Topology } from "../../topology/model.ts";
 import { statePaths } from "../state/paths.ts";
 import { reachableBind } from "../../render/start-facts.ts";
-import { startEnv } from "./start-env.ts";
+import { startEnv } from "./next-start.ts";
 
 const BINARIES = { server: "/opt/my redis/redis-server", cli: "/opt/my redis/redis-cli" };
 

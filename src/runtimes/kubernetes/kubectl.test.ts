@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { changesBetween } from "./changes.ts";
+import { changesBetween } from "./kubectl.ts";
 
 const set = (name: string, replicas: number, generation = 1) => ({
   kind: "StatefulSet",

@@ -1,9 +1,11 @@
 import type { Secret, Service } from "kubernetes-types/core/v1.d.ts";
 import { certificateFacts, isDue, lacking, type Pem } from "../../certificates/pem.ts";
 import { VedetteError } from "../../errors.ts";
-import { metadata, type KubernetesObject } from "../../render/kubernetes/objects.ts";
+import { metadata, usersSecret, type KubernetesObject } from "../../render/kubernetes/objects.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Kubectl } from "./kubectl.ts";
+import { passwordKeys } from "../../render/kubernetes/users.ts";
+import { newPassword } from "../state/password.ts";
 
 /** Nobody has the authority's key where nodes run: `vedette up` alone makes a new one, and nobody types that each year. ms. */
 const VALID_MS = 3650 * 86_400_000;
@@ -87,4 +89,23 @@ function hostsOf(services: readonly Service[]): string[] {
 function isFit(cert: string, hosts: readonly string[], now: number): boolean {
   const facts = certificateFacts(cert);
   return !isDue(facts.until, now) && lacking(facts, hosts).length === 0;
+}
+
+/** Makes the passwords once: whoever has them in a Secret of his own keeps them. */
+export async function makeUsers(kubectl: Kubectl, topology: Topology, doing: string): Promise<void> {
+  const secret = usersSecret(topology);
+  const said = `go-template=there {{range $key, $value := .data}}{{$key}} {{end}}`;
+  const found = await kubectl.run(doing, ["get", "secret", secret, "--ignore-not-found", "-o", said]);
+  const keys = passwordKeys(topology);
+  // Pods mount it also where there are no users: then it was made without a key.
+  if (["", "there"].includes(found.trim()) && topology.kubernetes.usersSecret === null) {
+    const stringData = Object.fromEntries(keys.map((name) => [name, newPassword()]));
+    const made = { apiVersion: "v1", kind: "Secret", metadata: metadata(topology, "users"), stringData };
+    return kubectl.apply(doing, [made]);
+  }
+  const lacking = keys.filter((key) => !found.split(" ").includes(key));
+  if (lacking.length > 0)
+    throw new VedetteError(`${doing}: there is no ${lacking.join(", ")} in the Secret ${secret}`, {
+      next: `it has a password for each of ${keys.join(", ")}: kubectl create secret generic ${secret} --from-file=${keys[0]} ...`,
+    });
 }

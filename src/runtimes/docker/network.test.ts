@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
-import { clearNetwork, guestsInTheWay } from "./clear-network.ts";
+import { clearNetwork, guestsInTheWay } from "./network.ts";
 
 /** An engine whose network of the cluster has this subnet, with these containers in it. */
 function engineWith(subnet: string, ...names: string[]) {
