@@ -1,14 +1,19 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, it } from "vitest";
+import { spawn } from "node:child_process";
+import { afterEach, expect, it, describe } from "vitest";
 import * as z from "zod";
 import { seedCluster } from "../../../test/kit/cluster.ts";
-import { systemClock } from "../../clock.ts";
-import type { Note } from "../cluster-store.ts";
+import { systemClock, type Clock } from "../../clock.ts";
+import type { Note, Lease } from "../cluster-store.ts";
 import { claim, isClaim } from "./claims.ts";
 import { FileStore } from "./file-store.ts";
 import { statePaths } from "./paths.ts";
+import { NO_SECRETS } from "../secrets.ts";
+import type { OperationKind } from "../../cluster/snapshot.ts";
+import { identify } from "./identity.ts";
+import { LocalRuntime } from "../local/local-runtime.ts";
 
 const COUNTS: Note<Record<string, number>> = { name: "counts", shape: z.record(z.string(), z.number()) };
 const stateDir = mkdtempSync(join(tmpdir(), "vedette-store-"));
@@ -25,3 +30,130 @@ it("changes a note after whoever is changing it, and loses nothing of what he ha
   await changed;
   expect(await store.read(COUNTS)).toEqual({ theirs: 1, ours: 1 });
 });
+
+describe("the lease", () => {
+  const topology = { ...seedCluster().topology, stateDir };
+  let runtime: LocalRuntime;
+
+  it("is one at a time, and its refusal names the holder", async () => {
+    const clock = { now: () => 1, monotonic: () => (ticks += 1_000), sleep: async () => {} };
+    let ticks = 0;
+    runtime = new LocalRuntime(topology, NO_SECRETS, clock);
+    const lease = await runtime.lease("up", "change");
+    await expect(runtime.lease("down", "stop")).rejects.toThrow(
+      `\`up\` (pid ${process.pid}) is at work on cluster mymaster`,
+    );
+    expect(await runtime.store.operation()).toMatchObject({ name: "up", token: lease.token });
+    await lease.release();
+    expect(await runtime.store.operation()).toBeNull();
+    const next = await runtime.lease("down", "stop");
+    expect(next.token).toBe(lease.token + 1);
+    await next.release();
+  });
+
+  it("is waited for while the steward repairs, and whoever waits is told of it once", async () => {
+    const end = heldElsewhere("restart of redis-slave-2", "steward");
+    const told: string[] = [];
+    const time = waiting((ms) => ms > 20_000 && end());
+    const lease = await runtime.lease("up", "change", {
+      onWait: (holder) => told.push(`${holder} after ${time.now()} ms`),
+    });
+    expect(told).toEqual(["the steward, which is at work: restart of redis-slave-2 after 1000 ms"]);
+    await lease.release();
+  });
+
+  it("is waited for while an `up` changes the way in, for that may be the stand-in of one that was killed", async () => {
+    const end = heldElsewhere("up", "command", "new-way");
+    waiting((ms) => ms > 20_000 && end());
+    await expect(runtime.lease("restart of redis-slave-2", "repair")).rejects.toThrow("`up` (pid");
+    await (await runtime.lease("down", "stop")).release();
+  });
+
+  it("is refused where the steward never ends", async () => {
+    const end = heldElsewhere("restart of redis-slave-2", "steward");
+    waiting();
+    await expect(runtime.lease("up", "change")).rejects.toThrow("`restart of redis-slave-2` (pid");
+    end();
+  });
+
+  it("is refused after a moment where another command has it", async () => {
+    const end = heldElsewhere("switchover", "command");
+    const time = waiting();
+    await expect(runtime.lease("up", "change")).rejects.toThrow("`switchover` (pid");
+    expect(time.now()).toBeLessThan(10_000);
+    end();
+  });
+
+  it("is not waited for any longer once whoever waits is interrupted", async () => {
+    const end = heldElsewhere("restart of redis-slave-2", "steward");
+    const interrupt = new AbortController();
+    const time = waiting((ms) => ms > 5_000 && interrupt.abort(new Error("interrupted")));
+    await expect(runtime.lease("switchover", "move-master", { signal: interrupt.signal })).rejects.toThrow(
+      "interrupted",
+    );
+    expect(time.now()).toBeLessThan(6_000);
+    end();
+  });
+
+  it("keeps the steward waiting for its own other work no longer than for anybody's", async () => {
+    const time = waiting();
+    const steward = claim(runtime.paths.claims("steward"), "steward", 0);
+    const work = await runtime.lease("failover of redis-master", "repair");
+    await expect(runtime.lease("restart of redis-slave-2", "repair")).rejects.toThrow(
+      "`failover of redis-master`",
+    );
+    expect(time.now()).toBeLessThan(10_000);
+    await work.release();
+    if (isClaim(steward)) steward.release();
+  });
+
+  it("leaves repairs to others while its holder only waits, and is theirs no longer than that", async () => {
+    const repairing: Lease[] = [];
+    let over = false;
+    waiting(() => over && void repairing.pop()?.release());
+    const lease = await runtime.lease("up", "change");
+    const repair = () => runtime.lease("restart of redis-slave-2", "repair");
+    await expect(repair()).rejects.toThrow("`up`");
+    await lease.waiting(async () => {
+      expect(await runtime.store.operation()).toMatchObject({ name: "up", waits: true });
+      await expect(runtime.lease("down", "stop")).rejects.toThrow("`up`");
+      repairing.push(await repair());
+      expect(await runtime.store.operation()).toMatchObject({
+        name: "restart of redis-slave-2",
+        waits: false,
+      });
+      await expect(repair()).rejects.toThrow("`restart of redis-slave-2`");
+      over = true;
+    });
+    expect(repairing, "went on while somebody still repaired").toEqual([]);
+    expect(await runtime.store.operation()).toMatchObject({ name: "up", waits: false });
+    await expect(repair()).rejects.toThrow("`up`");
+    await lease.release();
+  });
+
+  /** Time that passes only while somebody waits for the lease. */
+  function waiting(onTick: (ms: number) => void = () => {}): Clock {
+    let ms = 0;
+    const clock = { now: () => ms, monotonic: () => ms, sleep: async (by: number) => onTick((ms += by)) };
+    runtime = new LocalRuntime(topology, NO_SECRETS, clock);
+    return clock;
+  }
+
+  /** Another process that has the lease, be it the steward; gives what releases the lease. */
+  function heldElsewhere(operation: string, by: "steward" | "command", kind?: OperationKind): () => void {
+    const holder = spawn("sleep", ["60"]);
+    const identity = { ...identify(holder.pid ?? 0), since: 0, released: false };
+    for (const [dir, name] of [
+      [runtime.paths.claims(by === "steward" ? "steward" : "backup"), by],
+      [runtime.paths.claims("operation"), operation],
+    ] as const) {
+      mkdirSync(dir, { recursive: true });
+      writeFileSync(join(dir, "00000001.json"), JSON.stringify({ token: 1, name, kind, ...identity }));
+    }
+    return () => {
+      rmSync(join(runtime.paths.claims("operation"), "00000001.json"), { force: true });
+      holder.kill();
+    };
+  }
+});
+

@@ -1,0 +1,60 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { NO_SECRETS } from "../secrets.ts";
+import { seedCluster } from "../../../test/kit/cluster.ts";
+import type { Topology } from "../../topology/model.ts";
+import { LocalRuntime } from "../local/local-runtime.ts";
+
+const SENTINEL = "redis-sentinel-1";
+const NODE = "redis-slave-1";
+const FIRST = { master: { host: "127.0.0.1", port: 6379 }, epoch: 0 };
+
+let dir: string;
+let topology: Topology;
+let runtime: LocalRuntime;
+
+// Real processes, stubs in the place of Redis.
+beforeEach(() => {
+  dir = join(mkdtempSync(join(tmpdir(), "vedette-plane-")), `it's "here"`);
+  const programs = join(dir, "bin");
+  mkdirSync(programs, { recursive: true });
+  writeFileSync(join(programs, "redis-cli"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+  writeFileSync(join(programs, "redis-server"), "#!/bin/sh\nexec sleep 60\n", { mode: 0o755 });
+  topology = { ...seedCluster().topology, stateDir: join(dir, "state"), programs };
+  topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
+  runtime = new LocalRuntime(topology, NO_SECRETS);
+});
+
+afterEach(async () => {
+  for (const { node } of await runtime.inspect()) await runtime.stop(node, "kill", 5_000);
+  rmSync(join(dir, ".."), { recursive: true, force: true });
+});
+
+describe("notes for whoever comes next", () => {
+  it("are merged, not replaced", async () => {
+    await runtime.want({ [NODE]: true });
+    await runtime.want({ [SENTINEL]: true });
+    await runtime.want({ [NODE]: false });
+    const wanted = Object.fromEntries((await runtime.inspect()).map((each) => [each.node, each.wanted]));
+    expect(wanted).toMatchObject({ [NODE]: false, [SENTINEL]: true, "redis-master": false });
+  });
+});
+
+describe("the state directory", () => {
+  it("is taken to other addresses while nothing runs, and by nobody while a node does", async () => {
+    await runtime.claimState();
+    for (const id of ["redis-master", NODE, SENTINEL]) await runtime.prepare(id, FIRST);
+    topology.redis.nodes[0].port = 7000;
+    const moved = new LocalRuntime(topology, NO_SECRETS);
+    await moved.start(SENTINEL);
+    await expect(moved.lease("up", "change")).rejects.toThrow(/redis-master \d+ → 7000/);
+    await moved.stop(SENTINEL, "kill", 5_000);
+    const follows = async () => (await moved.records()).redis[1]?.follows;
+    expect(await follows()).toEqual({ host: "127.0.0.1", port: 7000 });
+    await moved.claimState();
+    expect(await moved.addressDrift()).toBeNull();
+    expect(await follows()).toEqual({ host: "127.0.0.1", port: 7000 });
+  });
+});
