@@ -2,12 +2,33 @@ import type { LetIn } from "./secrets.ts";
 import { renderInside } from "../render/docker-bundle.ts";
 import { applyChanges, type ConfChange } from "../render/merge-conf.ts";
 import { containerView, INSIDE_DATA, INSIDE_NODE } from "../topology/container-view.ts";
-import { findNode, type ClusterNode, type RedisNode, type SentinelNode, type Topology } from "../topology/model.ts";
-import { redisRecord, sentinelRecord, unknownRedis, unknownSentinel, type RedisRecord, type SentinelRecord, type Records } from "./records.ts";
+import {
+  findNode,
+  type ClusterNode,
+  type RedisNode,
+  type SentinelNode,
+  type Topology,
+} from "../topology/model.ts";
+import {
+  redisRecord,
+  sentinelRecord,
+  unknownRedis,
+  unknownSentinel,
+  type RedisRecord,
+  type SentinelRecord,
+  type Records,
+} from "./records.ts";
 import { readdressed, type Memory, type Placed } from "./readdress.ts";
 import { asOfNow, type ForNow } from "./for-now.ts";
 import type { InitialMaster } from "./node-host.ts";
-import { appointed, broughtUpToDate, nextText, pendingIn, workingTemplate, type WorkingCopy } from "./working-text.ts";
+import {
+  appointed,
+  broughtUpToDate,
+  nextText,
+  pendingIn,
+  workingTemplate,
+  type WorkingCopy,
+} from "./working-text.ts";
 
 /** Small files of one directory, by name. */
 export type Files = Map<string, string>;
@@ -52,7 +73,11 @@ export class NodeFiles {
     return { redis, sentinels };
   }
 
-  private async redisRecord(disk: NodeDisk, node: RedisNode, placed: readonly Placed[]): Promise<RedisRecord> {
+  private async redisRecord(
+    disk: NodeDisk,
+    node: RedisNode,
+    placed: readonly Placed[],
+  ): Promise<RedisRecord> {
     const [files, dataId] = await Promise.all([this.read(disk, node, ["started"]), this.dataId(disk)]);
     const inside = { ...node, dataDir: INSIDE_DATA };
     const next = nextText(copyIn(node, files), this.template(node));

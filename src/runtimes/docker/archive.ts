@@ -28,7 +28,8 @@ async function readFiles(
 ): Promise<Files> {
   const files: Files = new Map();
   for await (const { name, entry } of filesOf(engine, container, dir)) {
-    if (names.includes(name)) files.set(name, (await buffer(entry as AsyncIterable<Buffer>)).toString("utf8"));
+    if (names.includes(name))
+      files.set(name, (await buffer(entry as AsyncIterable<Buffer>)).toString("utf8"));
   }
   return files;
 }

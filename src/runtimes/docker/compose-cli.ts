@@ -34,12 +34,16 @@ export interface Project {
 }
 
 /** Creates the containers of these services, and network and volumes they need; starts none. */
-export async function createServices(socket: string, { name, dir, files }: Project, services: readonly string[]): Promise<void> {
+export async function createServices(
+  socket: string,
+  { name, dir, files }: Project,
+  services: readonly string[],
+): Promise<void> {
   const doing = `creating the containers of ${services.join(", ")}`;
   const env = { ...helperEnvironment(), DOCKER_HOST: `unix://${socket}`, COMPOSE_PROJECT_NAME: name };
   const cli = composeCli(env);
-  const where = ["-p", name, "--project-directory", dir, ...files.flatMap((file) => ["-f", `${dir}/${file}`])];
-  const all = [...cli.args, ...where, "up", "--no-start", "--no-deps", ...services];
+  const where = ["--project-directory", dir, ...files.flatMap((file) => ["-f", `${dir}/${file}`])];
+  const all = [...cli.args, "-p", name, ...where, "up", "--no-start", "--no-deps", ...services];
   await new Promise<void>((resolve, reject) => {
     execFile(cli.program, all, { cwd: dir, env, maxBuffer: 10_000_000 }, (error, _stdout, stderr) => {
       if (error === null) return resolve();

@@ -53,7 +53,10 @@ export async function inspectContainer(
 }
 
 export async function removeContainer(engine: Pick<Engine, "json">, name: string): Promise<void> {
-  await engine.json("DELETE", `/containers/${name}`, { doing: `deleting container ${name}`, query: { force: true } });
+  await engine.json("DELETE", `/containers/${name}`, {
+    doing: `deleting container ${name}`,
+    query: { force: true },
+  });
 }
 
 export function parseContainer(answer: unknown) {

@@ -7,10 +7,25 @@ import { filesInside } from "../../render/docker-bundle.ts";
 import { containerName } from "../../topology/docker.ts";
 import { PROXY } from "../../topology/proxy.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { contained, isWatcher, monitoringOf, requireContained, urlOf, type CompanionKind, type Contained } from "../../topology/companions.ts";
+import {
+  contained,
+  isWatcher,
+  monitoringOf,
+  requireContained,
+  urlOf,
+  type CompanionKind,
+  type Contained,
+} from "../../topology/companions.ts";
 import { throughProxy } from "../state/companion-files.ts";
 import { NO_COMPANIONS, type CompanionChange, type CompanionHost } from "../companion-host.ts";
-import { changeOf, markOf, noteMark, noteReload, urlNow, type CompanionMark } from "../state/companion-marks.ts";
+import {
+  changeOf,
+  markOf,
+  noteMark,
+  noteReload,
+  urlNow,
+  type CompanionMark,
+} from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { withProxyForNow } from "../state/proxy-for-now.ts";

@@ -92,21 +92,21 @@ const Ended = z.object({ ExitCode: z.number().nullable() });
 /** A shell in a container that runs. */
 function shellIn(engine: Engine, container: string): Shell {
   return async (what, script, args) => {
-  const doing = `${what} in ${container}`;
-  const body = {
-    AttachStdout: true,
-    AttachStderr: true,
-    User: `${SERVER.uid}:${SERVER.gid}`,
-    Cmd: ["sh", "-c", script, "vedette", ...args],
+    const doing = `${what} in ${container}`;
+    const body = {
+      AttachStdout: true,
+      AttachStderr: true,
+      User: `${SERVER.uid}:${SERVER.gid}`,
+      Cmd: ["sh", "-c", script, "vedette", ...args],
+    };
+    const created = await engine.json("POST", `/containers/${container}/exec`, { doing, body });
+    const { Id } = Created.parse(created);
+    const output = await engine.stream("POST", `/exec/${Id}/start`, {
+      doing,
+      body: { Detach: false, Tty: false },
+    });
+    return Readable.from(stdoutOf(engine, Id, doing, output), { objectMode: false });
   };
-  const created = await engine.json("POST", `/containers/${container}/exec`, { doing, body });
-  const { Id } = Created.parse(created);
-  const output = await engine.stream("POST", `/exec/${Id}/start`, {
-    doing,
-    body: { Detach: false, Tty: false },
-  });
-  return Readable.from(stdoutOf(engine, Id, doing, output), { objectMode: false });
-};
 }
 
 async function* stdoutOf(

@@ -87,7 +87,8 @@ async function runToItsEnd(engine: Engine, container: string, doing: string): Pr
       deadlineMs: 3_600_000,
     });
     const query = { stdout: true, stderr: true };
-    const said = await demultiplex(await engine.stream("GET", `/containers/${container}/logs`, { doing, query }));
+    const log = await engine.stream("GET", `/containers/${container}/logs`, { doing, query });
+    const said = await demultiplex(log);
     if (Waited.parse(waited).StatusCode !== 0) throw new VedetteError(`${doing}: ${said.trim()}`);
     return said;
   } finally {

@@ -14,7 +14,14 @@ import { programHere } from "../local/programs-here.ts";
 import { LogMirrors } from "../logs/log-mirrors.ts";
 import type { NodeData } from "../node-data.ts";
 import { NodeFiles, type NodeDisk } from "../node-files.ts";
-import { notSaved, type InitialMaster, type ProcessFault, type StartResult, type StopMode, type StopResult } from "../node-host.ts";
+import {
+  notSaved,
+  type InitialMaster,
+  type ProcessFault,
+  type StartResult,
+  type StopMode,
+  type StopResult,
+} from "../node-host.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
 import type { Records } from "../records.ts";
 import type { Program, ProgramUse, RedisProgram, Runtime, Wish } from "../runtime.ts";

@@ -1,7 +1,17 @@
 import { copyFileSync, existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { renderInside } from "../../render/docker-bundle.ts";
-import { NEWBORN_FILE, POD_DATA, POD_NODE, POD_PARTS, POD_PID, POD_SECRETS, POD_SHARED, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
+import {
+  NEWBORN_FILE,
+  POD_DATA,
+  POD_NODE,
+  POD_PARTS,
+  POD_PID,
+  POD_SECRETS,
+  POD_SHARED,
+  POD_STATE,
+  TOPOLOGY_FILE,
+} from "../../render/kubernetes/places.ts";
 import { shellQuote } from "../../render/shell-word.ts";
 import { startFacts, tlsFacts } from "../../render/start-facts.ts";
 import { programName } from "../../render/compose-service.ts";

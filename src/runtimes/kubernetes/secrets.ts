@@ -103,9 +103,9 @@ export async function makeUsers(kubectl: Kubectl, topology: Topology, doing: str
     const made = { apiVersion: "v1", kind: "Secret", metadata: metadata(topology, "users"), stringData };
     return kubectl.apply(doing, [made]);
   }
-  const lacking = keys.filter((key) => !found.split(" ").includes(key));
-  if (lacking.length > 0)
-    throw new VedetteError(`${doing}: there is no ${lacking.join(", ")} in the Secret ${secret}`, {
+  const missing = keys.filter((key) => !found.split(" ").includes(key));
+  if (missing.length > 0)
+    throw new VedetteError(`${doing}: there is no ${missing.join(", ")} in the Secret ${secret}`, {
       next: `it has a password for each of ${keys.join(", ")}: kubectl create secret generic ${secret} --from-file=${keys[0]} ...`,
     });
 }

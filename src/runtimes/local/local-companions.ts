@@ -3,7 +3,12 @@ import { dirname, join } from "node:path";
 import type { CompanionSeen } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import { renderAlertmanagerWeb } from "../../render/alertmanager.ts";
-import { companionArgs, EXPORTER_ADDRESS, exporterAddress, exporterUser } from "../../render/companion-command.ts";
+import {
+  companionArgs,
+  EXPORTER_ADDRESS,
+  exporterAddress,
+  exporterUser,
+} from "../../render/companion-command.ts";
 import { companionFiles, type CompanionFile } from "../../render/companion-files.ts";
 import type { GrafanaPlace } from "../../render/grafana.ts";
 import { ON_THIS_MACHINE } from "../../render/prometheus.ts";
@@ -12,9 +17,27 @@ import { proxyArgs, PROXY_AUTH, PROXY_CONFIG } from "../../render/proxy-files.ts
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { secretFiles } from "../../topology/monitoring.ts";
 import { PROXY } from "../../topology/proxy.ts";
-import { companions, companionUrl, COMPANION_HOST, isWatcher, monitoringOf, requireCompanion, urlOf, type Companion } from "../../topology/companions.ts";
+import {
+  companions,
+  companionUrl,
+  COMPANION_HOST,
+  isWatcher,
+  monitoringOf,
+  requireCompanion,
+  urlOf,
+  type Companion,
+} from "../../topology/companions.ts";
 import { NO_COMPANIONS, type CompanionChange, type CompanionHost } from "../companion-host.ts";
-import { alertmanagerPassword, assertReadable, consolePassword, secretIn, grafanaPassword, grafanaPasswordFile, writeCompanionFiles, throughProxy } from "../state/companion-files.ts";
+import {
+  alertmanagerPassword,
+  assertReadable,
+  consolePassword,
+  secretIn,
+  grafanaPassword,
+  grafanaPasswordFile,
+  writeCompanionFiles,
+  throughProxy,
+} from "../state/companion-files.ts";
 import type { Secrets } from "../secrets.ts";
 import { changeOf, markOf, noteMark, urlNow, type CompanionMark } from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";

@@ -1,10 +1,28 @@
 import { linkSync, readdirSync, renameSync, rmSync, statSync, statfsSync, constants } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { copyFile, link, mkdir, open, readdir, rename, rm, writeFile, readFile, stat } from "node:fs/promises";
+import {
+  copyFile,
+  link,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rm,
+  writeFile,
+  readFile,
+  stat,
+} from "node:fs/promises";
 import { Readable } from "node:stream";
 import { VedetteError, errorCode } from "../../errors.ts";
 import type { ClusterNode, NodeId, RedisNode, Topology } from "../../topology/model.ts";
-import { heldDir, type DataFile, type DataRoom, type HoldingWork, type InstalledFile, type NodeData } from "../node-data.ts";
+import {
+  heldDir,
+  type DataFile,
+  type DataRoom,
+  type HoldingWork,
+  type InstalledFile,
+  type NodeData,
+} from "../node-data.ts";
 import { readText, makeDir } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { livingProcess } from "./process-table.ts";
@@ -88,75 +106,64 @@ export class LocalData implements NodeData {
     }
   }
 
-async list(id: NodeId, dir: string): Promise<DataFile[]> {
-  const path = join(this.node(id).dataDir, dir);
-  const names = await readdir(path).catch(unless<string[]>("ENOENT", []));
-  const files = await Promise.all(
-    names.map(async (name) => {
-      const found = await stat(join(path, name)).catch(unless("ENOENT", null)); // deleted meanwhile
-      return found?.isFile() === true ? [{ name, bytes: found.size, changedMs: found.mtimeMs }] : [];
-    }),
-  );
-  return files.flat();
-}
-
-async read(id: NodeId,
-  path: string,
-  start: number,
-  end?: number,
-): Promise<Readable> {
-  const { dataDir } = this.node(id);
-  if (end !== undefined && end <= start) return Readable.from([]);
-  const file = await open(join(dataDir, path));
-  return file.createReadStream({
-    start,
-    ...(end !== undefined && { end: end - 1 }),
-    highWaterMark: 1024 * 1024,
-  });
-}
-
-async hold(id: NodeId, work: HoldingWork, path: string): Promise<void> {
-  const { dataDir } = this.node(id);
-  const dir = join(dataDir, heldDir(work));
-  await mkdir(dir, { recursive: true, mode: 0o700 });
-  await link(join(dataDir, path), join(dir, basename(path))).catch(unless("EEXIST", undefined));
-}
-
-async holdAll(id: NodeId,
-  work: HoldingWork,
-  from: string,
-  prefix: string,
-): Promise<void> {
-  const { dataDir } = this.node(id);
-  const dir = join(dataDir, heldDir(work));
-  const isManifest = (name: string) => name.endsWith(".manifest");
-  const names = () => readdir(join(dataDir, from)).catch(unless<string[]>("ENOENT", []));
-  const textOf = (path: string) => readFile(path, "utf8").catch(unless("ENOENT", null));
-  const second = async (name: string) => {
-    await rm(join(dir, prefix + name), { force: true });
-    await link(join(dataDir, from, name), join(dir, prefix + name)).catch(unless("ENOENT", undefined)); // deleted meanwhile
-  };
-  await mkdir(dir, { recursive: true, mode: 0o700 });
-  for (let tries = 0; tries < MOST_TRIES; tries++) {
-    const manifest = (await names()).find(isManifest);
-    const before = manifest === undefined ? null : await textOf(join(dataDir, from, manifest));
-    for (const name of await names()) if (!isManifest(name)) await second(name);
-    if (manifest === undefined) return;
-    // Last, for whoever finds it takes the others for whole.
-    await second(manifest);
-    // Written anew meanwhile, it names files that were not there yet.
-    if (before !== null && (await textOf(join(dir, prefix + manifest))) === before) return;
+  async list(id: NodeId, dir: string): Promise<DataFile[]> {
+    const path = join(this.node(id).dataDir, dir);
+    const names = await readdir(path).catch(unless<string[]>("ENOENT", []));
+    const files = await Promise.all(
+      names.map(async (name) => {
+        const found = await stat(join(path, name)).catch(unless("ENOENT", null)); // deleted meanwhile
+        return found?.isFile() === true ? [{ name, bytes: found.size, changedMs: found.mtimeMs }] : [];
+      }),
+    );
+    return files.flat();
   }
-}
 
-async release(id: NodeId,
-  work: HoldingWork,
-  names: readonly string[] | null,
-): Promise<void> {
-  const dir = join(this.node(id).dataDir, heldDir(work));
-  if (names === null) return rm(dir, { recursive: true, force: true });
-  for (const name of names) await rm(join(dir, name), { force: true });
-}
+  async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
+    const { dataDir } = this.node(id);
+    if (end !== undefined && end <= start) return Readable.from([]);
+    const file = await open(join(dataDir, path));
+    return file.createReadStream({
+      start,
+      ...(end !== undefined && { end: end - 1 }),
+      highWaterMark: 1024 * 1024,
+    });
+  }
+
+  async hold(id: NodeId, work: HoldingWork, path: string): Promise<void> {
+    const { dataDir } = this.node(id);
+    const dir = join(dataDir, heldDir(work));
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await link(join(dataDir, path), join(dir, basename(path))).catch(unless("EEXIST", undefined));
+  }
+
+  async holdAll(id: NodeId, work: HoldingWork, from: string, prefix: string): Promise<void> {
+    const { dataDir } = this.node(id);
+    const dir = join(dataDir, heldDir(work));
+    const isManifest = (name: string) => name.endsWith(".manifest");
+    const names = () => readdir(join(dataDir, from)).catch(unless<string[]>("ENOENT", []));
+    const textOf = (path: string) => readFile(path, "utf8").catch(unless("ENOENT", null));
+    const second = async (name: string) => {
+      await rm(join(dir, prefix + name), { force: true });
+      await link(join(dataDir, from, name), join(dir, prefix + name)).catch(unless("ENOENT", undefined)); // deleted meanwhile
+    };
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    for (let tries = 0; tries < MOST_TRIES; tries++) {
+      const manifest = (await names()).find(isManifest);
+      const before = manifest === undefined ? null : await textOf(join(dataDir, from, manifest));
+      for (const name of await names()) if (!isManifest(name)) await second(name);
+      if (manifest === undefined) return;
+      // Last, for whoever finds it takes the others for whole.
+      await second(manifest);
+      // Written anew meanwhile, it names files that were not there yet.
+      if (before !== null && (await textOf(join(dir, prefix + manifest))) === before) return;
+    }
+  }
+
+  async release(id: NodeId, work: HoldingWork, names: readonly string[] | null): Promise<void> {
+    const dir = join(this.node(id).dataDir, heldDir(work));
+    if (names === null) return rm(dir, { recursive: true, force: true });
+    for (const name of names) await rm(join(dir, name), { force: true });
+  }
 
   async configuration(node: ClusterNode): Promise<string | null> {
     return readText(this.paths.conf(node));

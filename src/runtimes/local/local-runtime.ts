@@ -11,7 +11,15 @@ import { processProgress, processUsage } from "../process-progress.ts";
 import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Lease, LeaseWait } from "../cluster-store.ts";
-import { notSaved, type InitialMaster, type ProcessFault, type StartResult, type StopMode, type StopResult, type Usage } from "../node-host.ts";
+import {
+  notSaved,
+  type InitialMaster,
+  type ProcessFault,
+  type StartResult,
+  type StopMode,
+  type StopResult,
+  type Usage,
+} from "../node-host.ts";
 import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime, PlaceFacts } from "../runtime.ts";
 import { readForNow } from "../for-now.ts";
 import { concernsData } from "../unread-data.ts";
@@ -99,7 +107,8 @@ export class LocalRuntime extends ControlPlane implements Runtime {
       this.copyOf(id).makeDirs();
       this.copyOf(id).appoint(first);
     }
-    for (const memory of ["started", "sentinels"]) rmSync(`${this.paths.home(node)}/${memory}`, { force: true });
+    for (const memory of ["started", "sentinels"])
+      rmSync(`${this.paths.home(node)}/${memory}`, { force: true });
   }
 
   async stage(): Promise<Stage> {
@@ -133,8 +142,9 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     copy.bringUpToDate(first);
     copy.bringUpToNow(await readForNow(this.store, this.clock.now()));
     await writeStart(this, node);
-    if (first?.newborn === true)
-      replaceFile(`${this.paths.home(node)}/newborn`, `${Math.ceil((this.clock.now() + NEWBORN_MS) / 1000)}\n`);
+    if (first?.newborn !== true) return;
+    const untilSeconds = Math.ceil((this.clock.now() + NEWBORN_MS) / 1000);
+    replaceFile(`${this.paths.home(node)}/newborn`, `${untilSeconds}\n`);
   }
 
   async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {

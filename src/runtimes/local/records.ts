@@ -24,9 +24,16 @@ export function readRecords(topology: Topology, paths: StatePaths, placed: reado
   const ofRedis = (node: RedisNode) => {
     const copy = copyOf(node);
     const { conf, started } = copy.readdressed(placed);
-    return redisRecord(node, { conf: here(conf), next: here(copy.next()), started, dataId: dataIdOf(node), ...PLACES });
+    return redisRecord(node, {
+      conf: here(conf),
+      next: here(copy.next()),
+      started,
+      dataId: dataIdOf(node),
+      ...PLACES,
+    });
   };
-  const ofSentinel = (node: SentinelNode) => sentinelRecord(node.id, topology.name, copyOf(node).readdressed(placed).conf);
+  const ofSentinel = (node: SentinelNode) =>
+    sentinelRecord(node.id, topology.name, copyOf(node).readdressed(placed).conf);
   return {
     redis: topology.redis.nodes.map(ofRedis),
     sentinels: topology.sentinel.nodes.map(ofSentinel),

@@ -13,6 +13,8 @@ import { spawnLogged, exitWords } from "../state/detached-process.ts";
 /** How long a process may take to claim its pid file; a loaded machine needs tens of milliseconds. */
 const CLAIM_DEADLINE_MS = 10_000;
 
+const TAIL_LINES = 6;
+
 /** A start script, run for the process `id`. */
 interface Spawned {
   id: NodeId;
@@ -34,7 +36,11 @@ export async function spawnClaimed(
   onEnd: (end: string) => void,
 ): Promise<number | null> {
   dropCopiedClaim(id, paths);
-  const child = spawnLogged("sh", script, { cwd: dir, log: paths.log(id), env: { ...serverEnvironment(), ...env } });
+  const child = spawnLogged("sh", script, {
+    cwd: dir,
+    log: paths.log(id),
+    env: { ...serverEnvironment(), ...env },
+  });
   let failed: Error | null = null;
   let ended = false;
   child.once("error", (error) => (failed = error));
@@ -65,7 +71,7 @@ export function installScript(paths: StatePaths): void {
 
 /** The last lines of a node's log, to be appended to an error. */
 export function logTail(id: NodeId, paths: StatePaths): string {
-  const tail = (readText(paths.log(id)) ?? "").trimEnd().split("\n").slice(-6);
+  const tail = (readText(paths.log(id)) ?? "").trimEnd().split("\n").slice(-TAIL_LINES);
   return tail.join("").trim() === ""
     ? ""
     : `\n  its log ends:\n${tail.map((line) => `    ${line}`).join("\n")}`;

@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { orNull } from "../file-reads.ts";
 
 /** Memory and processor time of a process. */
 export interface ProcessUsage {
@@ -13,19 +14,13 @@ const TICK_MS = 10;
 
 /** Memory and CPU time of a living process, or null if it is gone. */
 export function usageOf(pid: number): ProcessUsage | null {
-  return process.platform === "linux" ? usageFromProc(pid) : usageFromPs(pid);
+  // Of one that is gone there are no files, and ps exits 1.
+  return orNull(() => (process.platform === "linux" ? usageFromProc(pid) : usageFromPs(pid)));
 }
 
 function usageFromProc(pid: number): ProcessUsage | null {
-  try {
-    const server = serverBehind(pid);
-    return parseProc(
-      readFileSync(`/proc/${server}/stat`, "utf8"),
-      readFileSync(`/proc/${server}/status`, "utf8"),
-    );
-  } catch {
-    return null;
-  }
+  const dir = `/proc/${serverBehind(pid)}`;
+  return parseProc(readFileSync(`${dir}/stat`, "utf8"), readFileSync(`${dir}/status`, "utf8"));
 }
 
 /** In a container Docker's init stands in front of the server and does nothing. */
@@ -47,11 +42,7 @@ export function parseProc(stat: string, status: string): ProcessUsage | null {
 }
 
 function usageFromPs(pid: number): ProcessUsage | null {
-  try {
-    return parsePs(execFileSync("ps", ["-o", "rss=,time=", "-p", String(pid)], { encoding: "utf8" }));
-  } catch {
-    return null; // ps exits 1 when there is no such process
-  }
+  return parsePs(execFileSync("ps", ["-o", "rss=,time=", "-p", String(pid)], { encoding: "utf8" }));
 }
 
 /** `  3456   1-02:03:04.56`: kilobytes and [[days-]hours:]minutes:seconds. */

@@ -22,7 +22,8 @@ beforeEach(() => {
 
 const FIRST = { master: { host: "127.0.0.1", port: 6381 }, epoch: 0 };
 
-const copyOf = (node: ClusterNode, secrets: LetIn = NO_SECRETS) => new LocalCopy({ topology, paths, secrets }, node);
+const copyOf = (node: ClusterNode, secrets: LetIn = NO_SECRETS) =>
+  new LocalCopy({ topology, paths, secrets }, node);
 
 function prepare(
   node: ClusterNode,
@@ -113,9 +114,7 @@ describe("a working copy that Redis has rewritten", () => {
       (text) => `${text.replace(/^replicaof .*/m, "replicaof 127.0.0.1 6382")}\n# Generated\nhz 50\n`,
     );
     withMaxMemory("2gb");
-    expect(copyOf(redis(0)).pending()).toMatchObject([
-      { name: "maxmemory", to: ["maxmemory 2gb"] },
-    ]);
+    expect(copyOf(redis(0)).pending()).toMatchObject([{ name: "maxmemory", to: ["maxmemory 2gb"] }]);
     prepare(redis(0), null);
     expect(values(redis(0), "maxmemory")).toEqual(["2gb"]);
     expect(values(redis(0), "replicaof")).toEqual(["127.0.0.1 6382"]);

@@ -10,7 +10,15 @@ import type { InitialMaster } from "../node-host.ts";
 import { makeDir, readText, replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { asOfNow, type ForNow } from "../for-now.ts";
-import { appointed, broughtUpToDate, nextText, confLine, pendingIn, workingTemplate, type WorkingCopy } from "../working-text.ts";
+import {
+  appointed,
+  broughtUpToDate,
+  nextText,
+  confLine,
+  pendingIn,
+  workingTemplate,
+  type WorkingCopy,
+} from "../working-text.ts";
 
 /** Of whom the nodes are. */
 interface Place {

@@ -108,7 +108,13 @@ function fileOf(dir: string, token: number): string {
 }
 
 /** No more than tells whether it holds: another version of Vedette may have made it. */
-const Held = z.object({ token: z.number(), pid: z.number(), start: z.string(), boot: z.string(), released: z.boolean() });
+const Held = z.object({
+  token: z.number(),
+  pid: z.number(),
+  start: z.string(),
+  boot: z.string(),
+  released: z.boolean(),
+});
 
 function isRecord(value: unknown): value is ClaimRecord {
   return Held.safeParse(value).success;

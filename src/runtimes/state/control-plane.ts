@@ -2,7 +2,13 @@ import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../clock.ts";
 import type { NodeProcess, OperationKind, StewardSeen } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import { findNode, type ClusterNode, type NodeId, type RedisNode, type Topology } from "../../topology/model.ts";
+import {
+  findNode,
+  type ClusterNode,
+  type NodeId,
+  type RedisNode,
+  type Topology,
+} from "../../topology/model.ts";
 import { HALF_WAY, wayOut } from "../../topology/apply-way.ts";
 import { BETWEEN_WAYS } from "../old-way.ts";
 import type { NodeData } from "../node-data.ts";
@@ -20,8 +26,21 @@ import { adoptNext, forgetPrevious, makeNext } from "./rotation-files.ts";
 import { FileStore, readNote } from "./file-store.ts";
 import { readInForce } from "./in-force.ts";
 import { statePaths, type StatePaths } from "./paths.ts";
-import { assertOwnState, leftBehind, movedNodes, otherSecurity, ownOrigin, readMarker, writeMarker } from "./state-dir.ts";
-import { killStewardProcess, startStewardProcess, stewardClaim, stopStewardProcess } from "./steward-process.ts";
+import {
+  assertOwnState,
+  leftBehind,
+  movedNodes,
+  otherSecurity,
+  ownOrigin,
+  readMarker,
+  writeMarker,
+} from "./state-dir.ts";
+import {
+  killStewardProcess,
+  startStewardProcess,
+  stewardClaim,
+  stopStewardProcess,
+} from "./steward-process.ts";
 import { noteWishes, readSupervision, STEWARD } from "./supervision.ts";
 import { PAUSE } from "../notes.ts";
 import { helperEnvironment } from "./environment.ts";

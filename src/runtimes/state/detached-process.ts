@@ -32,7 +32,11 @@ interface Logged extends Pick<SpawnOptions, "cwd" | "env"> {
 }
 
 /** The same for one that has a log, and that we do not wait for at our own end. */
-export function spawnLogged(command: string, args: readonly string[], { log, stdin = "ignore", ...options }: Logged): ChildProcess {
+export function spawnLogged(
+  command: string,
+  args: readonly string[],
+  { log, stdin = "ignore", ...options }: Logged,
+): ChildProcess {
   makeDir(dirname(log));
   const fd = openSync(log, "a", 0o600);
   const child = spawnDetached(command, args, { ...options, stdio: [stdin, fd, fd] });

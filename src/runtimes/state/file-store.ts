@@ -40,22 +40,22 @@ export class FileStore implements ClusterStore {
   async lease(name: string, kind: OperationKind, { onWait, signal }: LeaseWait = {}): Promise<Lease> {
     const { topology, paths, clock } = this;
     const operation = { name, kind };
-  const begun = clock.monotonic();
-  let told = false;
-  for (;;) {
-    const held = (kind === "repair" ? claimRepair : claimOperation)(paths, operation, clock.now());
-    if (isClaim(held)) return leaseOf(topology, paths, name, clock, held);
-    const awaited = worthWaitingFor(held, operation, paths);
-    const waited = clock.monotonic() - begun;
-    if (waited >= (awaited === null ? PATIENCE_MS : PATIENCE_WITH_STEWARD_MS))
-      throw busy(topology, name, held);
-    if (awaited !== null && waited >= WORTH_TELLING_MS && !told) {
-      told = true;
-      onWait?.(awaited);
+    const begun = clock.monotonic();
+    let told = false;
+    for (;;) {
+      const held = (kind === "repair" ? claimRepair : claimOperation)(paths, operation, clock.now());
+      if (isClaim(held)) return leaseOf(topology, paths, name, clock, held);
+      const awaited = worthWaitingFor(held, operation, paths);
+      const waited = clock.monotonic() - begun;
+      if (waited >= (awaited === null ? PATIENCE_MS : PATIENCE_WITH_STEWARD_MS))
+        throw busy(topology, name, held);
+      if (awaited !== null && waited >= WORTH_TELLING_MS && !told) {
+        told = true;
+        onWait?.(awaited);
+      }
+      await clock.sleep(50, signal);
+      signal?.throwIfAborted();
     }
-    await clock.sleep(50, signal);
-    signal?.throwIfAborted();
-  }
   }
 
   async operation(): Promise<OperationSeen | null> {

@@ -48,11 +48,12 @@ export function noteWishes(paths: StatePaths, wishes: Partial<Record<NodeId, Wis
 const Wishes = z.record(z.string(), z.union([z.boolean(), z.number()]));
 
 function readWishes(paths: StatePaths): z.infer<typeof Wishes> {
-  return Wishes.safeParse(readJson(paths.wanted)).data ?? {};
+  return Wishes.safeParse(readJson(paths.wanted) ?? {}).data ?? {};
 }
 
 export function readSupervision(paths: StatePaths): Supervision {
-  return Supervision.safeParse(readJson(paths.supervision)).data ?? {};
+  // Mostly there is none, and a complaint about that costs more than the look.
+  return Supervision.safeParse(readJson(paths.supervision) ?? {}).data ?? {};
 }
 
 /** Drops what the steward noted of a node: whoever starts it begins anew. */
