@@ -2,22 +2,16 @@ import { systemClock, type Clock } from "../clock.ts";
 import type { OperationKind } from "../cluster/snapshot.ts";
 import { UsageError } from "../errors.ts";
 import type { Access } from "../redis/access.ts";
-import { connect, type RedisConnection } from "../redis/client.ts";
+import { connect, type RedisConnection, type RedisArgument } from "../redis/client.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import type { Lease } from "../runtimes/cluster-store.ts";
 import { GUEST } from "../runtimes/notes.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { accessOf, type Secrets } from "../runtimes/secrets.ts";
 import { companions } from "../topology/companions.ts";
-import {
-  dial,
-  findNode,
-  type ClusterNode,
-  type Dialled,
-  type NodeId,
-  type Topology,
-} from "../topology/model.ts";
+import { dial, findNode, allNodes, type ClusterNode, type Dialled, type NodeId, type Topology } from "../topology/model.ts";
 import type { User } from "../topology/users.ts";
+import type { HistoryEvent } from "../runtimes/history.ts";
 
 /** What every operation works with. */
 export interface Context {
@@ -60,14 +54,20 @@ export function askWithinMs({ access, pool }: Context): number {
   return access.tls === null || pool !== undefined ? ASK_DEADLINE_MS : PATIENT_MS;
 }
 
-/** Opens a connection to a node, hands it to `use`, and closes it whatever happens. */
+/** A connection to a node that the caller keeps, and has to close. */
+export function connectNode({ access }: Pick<Context, "access">, node: Dialled, deadlineMs: number): Promise<RedisConnection> {
+  return connect({ ...dial(node), ...access, deadlineMs });
+}
+
+/** Opens a connection to a node, or the node of that name, hands it to `use`, and closes it whatever happens. */
 export async function withNode<T>(
   ctx: Context,
-  node: Dialled,
+  node: Dialled | NodeId,
   use: (redis: RedisConnection) => Promise<T>,
   deadlineMs: number = askWithinMs(ctx),
 ): Promise<T> {
-  const options = { ...dial(node), ...ctx.access, deadlineMs };
+  const dialled = typeof node === "string" ? requireNode(ctx.topology, node) : node;
+  const options = { ...dial(dialled), ...ctx.access, deadlineMs };
   if (ctx.lines !== undefined) return use((await ctx.lines.get(options)).connection);
   const redis = await connect(options);
   try {
@@ -75,6 +75,11 @@ export async function withNode<T>(
   } finally {
     redis.close();
   }
+}
+
+/** One command to one node, and its reply. */
+export function askNode(ctx: Context, node: Dialled | NodeId, command: string, ...args: RedisArgument[]): Promise<unknown> {
+  return withNode(ctx, node, (redis) => redis.call(command, ...args));
 }
 
 /**
@@ -110,7 +115,7 @@ export async function withGuest(ctx: Context): Promise<Context> {
 export function requireNode(topology: Topology, id: NodeId): ClusterNode {
   const node = findNode(topology, id);
   if (node !== null) return node;
-  const names = [...topology.redis.nodes, ...topology.sentinel.nodes].map((each) => each.id).join(", ");
+  const names = allNodes(topology).map((each) => each.id).join(", ");
   if (companions(topology).some((companion) => companion.id === id))
     throw new UsageError(`looking for node ${id}: it stands beside the cluster, and is none of its nodes`, {
       next: `the steward restarts it when it ends; vedette up takes over what has changed; vedette logs ${id}`,
@@ -118,6 +123,11 @@ export function requireNode(topology: Topology, id: NodeId): ClusterNode {
   throw new UsageError(`looking for node ${id}: cluster ${topology.name} has none of that name`, {
     next: `its nodes are ${names}`,
   });
+}
+
+/** Adds to the history what has happened just now. */
+export function tellHistory({ runtime, clock }: Context, event: Omit<HistoryEvent, "time">): Promise<void> {
+  return runtime.store.tell({ time: clock.now(), ...event });
 }
 
 /** Runs `work` while holding the cluster's operation lease. `signal` ends the waiting for it, not the work. */

@@ -4,7 +4,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { VedetteError } from "../errors.ts";
 import type { NodeId } from "../topology/model.ts";
 import { assertCan, withoutOwnOperation, namedMaster } from "./preconditions.ts";
-import { underLease, type Context } from "./context.ts";
+import { underLease, tellHistory, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { keysOnMaster, planFlush } from "./actions/flush.ts";
 import { run } from "./run/runner.ts";
@@ -68,9 +68,7 @@ export async function flushAll(ctx: Context, expected: NodeId): Promise<Flush> {
     const replicas = await followed(ctx, before);
     const ms = Math.round(ctx.clock.monotonic() - begun);
     const total = Object.values(keys).reduce((sum, count) => sum + count, 0);
-    await ctx.runtime.store.tell({
-      time: ctx.clock.now(),
-      kind: "flush",
+    await tellHistory(ctx, { kind: "flush",
       node: master,
       epoch: before.epoch,
       cause: `all ${total} keys deleted`,

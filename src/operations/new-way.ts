@@ -8,16 +8,9 @@ import { changesWayIn } from "../runtimes/way-in.ts";
 import type { ClusterNode, Dialled } from "../topology/model.ts";
 import { usersNow } from "./actions/new-way/old-way.ts";
 import { asInForce } from "./as-it-runs.ts";
-import { withNode, type Context } from "./context.ts";
+import { askNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
-import {
-  oldWayBeside,
-  planNewWay,
-  whatIsMissing,
-  whyNotRunning,
-  type NotBoth,
-  type OldWayFacts,
-} from "./plans/plan-new-way.ts";
+import { oldWayBeside, planNewWay, whatIsMissing, whyNotRunning, type NotBoth, type OldWayFacts } from "./plans/plan-new-way.ts";
 import { assertRoomToMove } from "./preconditions.ts";
 import type { Step } from "./steps.ts";
 
@@ -115,7 +108,7 @@ async function whatChanged({ runtime }: Context): Promise<string | null> {
 }
 
 async function usersAt(ctx: Context, node: Dialled): Promise<string[][]> {
-  const list = await withNode(ctx, node, (redis) => redis.call("ACL", "LIST"));
+  const list = await askNode(ctx, node, "ACL", "LIST");
   return Array.isArray(list) ? list.map((line) => String(line).split(" ").slice(1)) : [];
 }
 

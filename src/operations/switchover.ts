@@ -6,7 +6,7 @@ import type { Lease } from "../runtimes/cluster-store.ts";
 import { findNode, type NodeId } from "../topology/model.ts";
 import { assertCan, withoutOwnOperation } from "./preconditions.ts";
 import { concludeSwitchover } from "./actions/switchover/conclude-switchover.ts";
-import { underLease, withGuest, type Context } from "./context.ts";
+import { underLease, withGuest, tellHistory, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { planSwitchover, type SwitchoverPlan } from "./plans/plan-switchover.ts";
 import { run } from "./run/runner.ts";
@@ -245,9 +245,7 @@ async function remember(
 ): Promise<SwitchoverResult> {
   const { from, to, reason } = record;
   const lost = moved.lost === 0 ? "0 acknowledged writes lost" : "that no write was lost could not be shown";
-  await ctx.runtime.store.tell({
-    time: ctx.clock.now(),
-    kind: "switchover",
+  await tellHistory(ctx, { kind: "switchover",
     from,
     to: moved.promoted,
     epoch: moved.epoch,

@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
 import { until } from "../clock.ts";
 import { explain } from "../errors.ts";
-import { connect, type RedisConnection } from "../redis/client.ts";
-import { dial, type NodeId, type RedisNode } from "../topology/model.ts";
+import type { RedisConnection } from "../redis/client.ts";
+import type { NodeId, RedisNode } from "../topology/model.ts";
 import { assertCan, namedMaster } from "./preconditions.ts";
-import { ASK_DEADLINE_MS, withNode, type Context } from "./context.ts";
+import { ASK_DEADLINE_MS, withNode, connectNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { assertRoom } from "./inspect/memory-headroom.ts";
 import { PRACTICE } from "./lost-writes/written-keys.ts";
@@ -103,8 +103,7 @@ interface Reader {
 
 async function openReader(ctx: Context, node: RedisNode): Promise<Reader> {
   try {
-    const redis = await connect({ ...dial(node), ...ctx.access, deadlineMs: ASK_DEADLINE_MS });
-    return { node: node.id, redis, error: null };
+    return { node: node.id, redis: await connectNode(ctx, node, ASK_DEADLINE_MS), error: null };
   } catch (error) {
     return { node: node.id, redis: null, error: explain(error) };
   }

@@ -4,7 +4,7 @@ import { VedetteError } from "../errors.ts";
 import { parseInfo } from "../redis/info.ts";
 import { GUEST, RAN_BEFORE } from "../runtimes/notes.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
-import { requireNode, withNode, type Context } from "./context.ts";
+import { askNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { examineBackups } from "./examine/backups.ts";
 import { installedServer } from "./inspect/installed.ts";
@@ -172,6 +172,6 @@ async function wayBack(ctx: Context, { nodes, master }: Snapshot, to: Installed)
 }
 
 async function productOf(ctx: Context, id: NodeId): Promise<string> {
-  const said = await withNode(ctx, requireNode(ctx.topology, id), (redis) => redis.call("INFO", "server"));
+  const said = await askNode(ctx, id, "INFO", "server");
   return parseInfo(String(said)).get("server")?.has("valkey_version") === true ? "Valkey" : "Redis";
 }

@@ -7,7 +7,7 @@ import type { CompanionHost } from "../../runtimes/companion-host.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { CompanionKind } from "../../topology/companions.ts";
 import { PROXY } from "../../topology/proxy.ts";
-import type { Context } from "../context.ts";
+import { tellHistory, type Context } from "../context.ts";
 import { leadsToMaster } from "../inspect/proxied.ts";
 import { whatCompanionCannotRead } from "../reasons.ts";
 
@@ -46,9 +46,7 @@ async function startMended(ctx: Context, id: NodeId): Promise<{ pid: number; alr
     if (place === null) continue;
     const cause = `could not read ${part} of its data, which is now in ${place}`;
     ctx.report(`${id} ${cause}`);
-    await ctx.runtime.store.tell({
-      time: ctx.clock.now(),
-      kind: "config",
+    await tellHistory(ctx, { kind: "config",
       node: id,
       cause,
       by: "vedette",

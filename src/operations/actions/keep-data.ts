@@ -4,7 +4,7 @@ import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { persistenceInfo, type PersistenceInfo } from "../../redis/info.ts";
 import { findNode, type NodeId } from "../../topology/model.ts";
 import { asItRuns } from "../as-it-runs.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { withNode, type Context } from "../context.ts";
 import { tellProgress } from "./wait-teller.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 
@@ -24,7 +24,7 @@ export async function keepData(ctx: Context, id: NodeId): Promise<void> {
   if (process?.state !== "running") return; // stopped, or waiting to start: it holds nothing
   const appends = await ctx.runtime.startsFromAppendOnly(id);
   const running = await asItRuns(ctx);
-  await withNode(running, requireNode(running.topology, id), async (redis) => {
+  await withNode(running, id, async (redis) => {
     const info = await persistenceOf(redis);
     if (info.loading === true) return; // it has taken nothing yet
     if (appends) await endWithAppendOnly(ctx, redis, id, info);
@@ -112,7 +112,7 @@ export async function endScript(ctx: Context, id: NodeId): Promise<boolean> {
   if (findNode(ctx.topology, id)?.kind !== "redis") return true;
   const running = await asItRuns(ctx);
   try {
-    return await withNode(running, requireNode(running.topology, id), async (redis) => {
+    return await withNode(running, id, async (redis) => {
       const [answer] = await redis.callAll([["PING"]]);
       if (!(answer instanceof RedisError) || answer.reply !== "BUSY") return true;
       const [ended] = await redis.callAll([["SCRIPT", "KILL"]]);

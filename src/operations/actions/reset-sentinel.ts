@@ -2,7 +2,7 @@ import { can } from "../../cluster/can.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { withoutOwnOperation } from "../preconditions.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 
 /** Looks once more before each Sentinel: the world may have moved in the half minute since the last one. */
@@ -13,7 +13,7 @@ export async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {
       next: refusal.next,
     });
   }
-  await withNode(ctx, requireNode(ctx.topology, id), async (redis) => {
+  await withNode(ctx, id, async (redis) => {
     await redis.call("SENTINEL", "RESET", ctx.topology.name);
     // It writes its file when it finds somebody new. Where it finds nobody, its next start would remember them all.
     await redis.call("SENTINEL", "FLUSHCONFIG");

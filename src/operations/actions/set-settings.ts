@@ -1,7 +1,7 @@
 import { inSafeOrder } from "../../cluster/eviction.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { requireNode, withNode, askNode, type Context } from "../context.ts";
 import { persist } from "./persist.ts";
 import { authLines } from "../../runtimes/auth-lines.ts";
 import { NO_SCRIPTS } from "../../runtimes/for-now.ts";
@@ -30,9 +30,8 @@ export async function setConfig(
 
 /** Of the master, or its own where it tells others to find it. A Sentinel writes it down by itself. */
 export async function setSentinel(ctx: Context, id: NodeId, option: string, value: string): Promise<void> {
-  const node = requireNode(ctx.topology, id);
   const target = option.startsWith("announce-") ? ["CONFIG", "SET"] : ["SET", ctx.topology.name];
-  await withNode(ctx, node, (redis) => redis.call("SENTINEL", ...target, option, value));
+  await askNode(ctx, id, "SENTINEL", ...target, option, value);
   ctx.report(`${id}: ${option} is ${value}`);
 }
 

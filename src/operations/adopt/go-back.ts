@@ -9,7 +9,7 @@ import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { requireNode, withNode, askNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { planFollow, type AdoptPlan } from "../plans/plan-adopt.ts";
 import { restoreEpoch } from "../plans/plan-restore.ts";
@@ -129,7 +129,7 @@ async function giveBack(ctx: Context, { master }: Snapshot, guest: Guest): Promi
   } finally {
     redis.close();
   }
-  await withNode(ctx, node, (line) => line.call("CLIENT", "UNPAUSE"));
+  await askNode(ctx, node, "CLIENT", "UNPAUSE");
   throw new VedetteError(`${nameOf(guest)} lacks writes that ${node.id} has taken; everything is as it was`, {
     next: `see why it does not copy ${node.host}:${node.port}: redis-cli -h ${guest.host} -p ${guest.port} INFO replication`,
   });

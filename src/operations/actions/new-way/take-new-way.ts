@@ -1,15 +1,15 @@
 import { until } from "../../../clock.ts";
 import { VedetteError } from "../../../errors.ts";
-import { connect, askInfo, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
+import { askInfo, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
 import { replicationInfo } from "../../../redis/info.ts";
 import { ConnectionPool } from "../../../redis/pool.ts";
 import type { ConfChange } from "../../../render/merge-conf.ts";
 import type { NewWay } from "../../../runtimes/runtime.ts";
 import { BETWEEN_WAYS, OLD_WAY, usersLetIn, wayOf, type OldWay } from "../../../runtimes/old-way.ts";
 import { isWay } from "../../../runtimes/way-in.ts";
-import { dial, type NodeId, type RedisNode } from "../../../topology/model.ts";
+import type { NodeId, RedisNode } from "../../../topology/model.ts";
 import { asInForce } from "../../as-it-runs.ts";
-import { ASK_DEADLINE_MS, requireNode, withNode, type Context } from "../../context.ts";
+import { requireNode, withNode, connectNode, PATIENT_MS, type Context } from "../../context.ts";
 import type { StepOf } from "../../steps.ts";
 import { persist } from "../persist.ts";
 import { assertObeyed } from "../promotion/pending-demotion.ts";
@@ -88,7 +88,7 @@ async function takeNewWay(ctx: Context, id: NodeId, oldLine: RedisConnection): P
  * whoever says that he is master still is.
  */
 async function followAnew(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
-  const roles = await Promise.all(nodes.map(async (id) => [id, await roleOf(ctx, id)] as const));
+  const roles = await Promise.all(nodes.map(async (id) => [id, (await withNode(ctx, id, replicationOf)).role] as const));
   const [master, another] = roles.flatMap(([id, role]) => (role === "master" ? [id] : []));
   if (master === undefined || another !== undefined)
     throw new VedetteError(
@@ -98,10 +98,8 @@ async function followAnew(ctx: Context, nodes: readonly NodeId[]): Promise<void>
   for (const [id, role] of roles) if (role !== "master") await goTo(ctx, id, master);
 }
 
-async function roleOf(ctx: Context, id: NodeId): Promise<string | null> {
-  return withNode(ctx, requireNode(ctx.topology, id), async (redis) => {
-    return replicationInfo(await askInfo(redis, "replication")).role;
-  });
+async function replicationOf(redis: RedisConnection) {
+  return replicationInfo(await askInfo(redis, "replication"));
 }
 
 async function goTo(ctx: Context, id: NodeId, master: NodeId): Promise<void> {
@@ -115,7 +113,7 @@ async function goTo(ctx: Context, id: NodeId, master: NodeId): Promise<void> {
       ["CONFIG", "REWRITE"],
     ]);
     const isLinked = async () => {
-      const told = replicationInfo(await askInfo(redis, "replication"));
+      const told = await replicationOf(redis);
       return told.linkUp === true && told.masterPort === port;
     };
     if (await until(isLinked, { deadlineMs: LINK_DEADLINE_MS, everyMs: 5, clock: ctx.clock })) return;
@@ -163,8 +161,7 @@ async function waysChanged(ctx: Context, id: NodeId): Promise<ConfChange[]> {
 }
 
 async function reach(ctx: Context, id: NodeId): Promise<RedisConnection> {
-  const open = ({ topology, access }: Context) =>
-    connect({ ...dial(requireNode(topology, id)), ...access, deadlineMs: 3 * ASK_DEADLINE_MS });
+  const open = (way: Context) => connectNode(way, requireNode(way.topology, id), PATIENT_MS);
   try {
     return await open(asInForce(ctx, (await newWayOf(ctx).toTake(id)).inForce));
   } catch (error) {

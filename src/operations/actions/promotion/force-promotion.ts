@@ -3,7 +3,7 @@ import { noStrangerFirst } from "../../../cluster/conditions.ts";
 import { viewOf } from "../../../cluster/view.ts";
 import { VedetteError, explain } from "../../../errors.ts";
 import type { RedisNode, NodeId } from "../../../topology/model.ts";
-import { requireNode, withNode, type Context } from "../../context.ts";
+import { requireNode, askNode, type Context } from "../../context.ts";
 import { look } from "../../look.ts";
 
 /** Sentinel prefers the lowest priority above 0. */
@@ -31,9 +31,7 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
         },
       );
   } finally {
-    await withNode(ctx, node, (redis) =>
-      redis.call("CONFIG", "SET", "replica-priority", String(node.priority)),
-    );
+    await askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
   }
 }
 
@@ -48,10 +46,9 @@ async function ask(ctx: Context, node: RedisNode): Promise<"named" | null> {
   const inProgress = snapshot.sentinels.some((each) => each.flags.includes("failover_in_progress"));
   const sentinel = snapshot.sentinels.find((each) => each.up);
   if (inProgress || sentinel === undefined) return null;
-  await withNode(ctx, node, (redis) => redis.call("CONFIG", "SET", "replica-priority", FIRST_CHOICE));
+  await askNode(ctx, node, "CONFIG", "SET", "replica-priority", FIRST_CHOICE);
   try {
-    const asked = requireNode(ctx.topology, sentinel.node);
-    await withNode(ctx, asked, (redis) => redis.call("SENTINEL", "FAILOVER", ctx.topology.name));
+    await askNode(ctx, sentinel.node, "SENTINEL", "FAILOVER", ctx.topology.name);
     ctx.report(`${sentinel.node} fails over to ${node.id}`);
   } catch (error) {
     ctx.report(`${sentinel.node}: ${explain(error)}; asking again`);

@@ -4,7 +4,7 @@ import type { Address } from "../../../cluster/snapshot.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { dial, type RedisNode, type NodeId } from "../../../topology/model.ts";
-import { ASK_DEADLINE_MS, requireNode, withNode, type Context } from "../../context.ts";
+import { ASK_DEADLINE_MS, withNode, type Context } from "../../context.ts";
 
 /** What `CLIENT LIST` calls a connection that is kept for this. */
 export const PENDING_DEMOTION_NAME = "vedette-standing-order";
@@ -138,5 +138,5 @@ export async function follow(ctx: Context, id: NodeId, master: Address | null): 
     master === null
       ? [["REPLICAOF", "NO", "ONE"] as const, ["CONFIG", "REWRITE"] as const]
       : demotionCommands(master, true);
-  assertObeyed(await withNode(ctx, requireNode(ctx.topology, id), (redis) => redis.callAll([...order])));
+  assertObeyed(await withNode(ctx, id, (redis) => redis.callAll([...order])));
 }

@@ -3,9 +3,10 @@ import { judgeChoice } from "../../../cluster/candidates.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { explain } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";
-import { requireNode, withNode, type Context } from "../../context.ts";
+import { withNode, type Context } from "../../context.ts";
 import { glance } from "../../look.ts";
 import { COMMAND_DEADLINE_MS } from "./spread.ts";
+import type { RedisConnection } from "../../../redis/client.ts";
 
 /** Short enough that the next of Sentinel's ticks polls every replica: ms. */
 const AT_ONCE_MS = 50;
@@ -54,11 +55,6 @@ export async function refreshReplicaInfo(
 }
 
 async function setInfoPeriod(ctx: Context, sentinel: NodeId, info: number): Promise<void> {
-  const node = requireNode(ctx.topology, sentinel);
-  await withNode(
-    ctx,
-    node,
-    (redis) => redis.call("SENTINEL", "DEBUG", "info-period", info),
-    COMMAND_DEADLINE_MS,
-  );
+  const set = (redis: RedisConnection) => redis.call("SENTINEL", "DEBUG", "info-period", info);
+  await withNode(ctx, sentinel, set, COMMAND_DEADLINE_MS);
 }

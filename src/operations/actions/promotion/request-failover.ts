@@ -2,12 +2,12 @@ import { until } from "../../../clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { isFull } from "../../../cluster/trouble.ts";
 import { explain, VedetteError } from "../../../errors.ts";
-import { requireNode, withNode, type Context } from "../../context.ts";
-import { connect } from "../../../redis/client.ts";
+import { requireNode, withNode, connectNode, type Context } from "../../context.ts";
 import { parseEvent } from "../../../redis/events.ts";
-import { dial, type ClusterNode, type NodeId, type RedisNode } from "../../../topology/model.ts";
+import type { ClusterNode, NodeId, RedisNode } from "../../../topology/model.ts";
 import { RoleWatch } from "./role-watch.ts";
 import { COMMAND_DEADLINE_MS, spread } from "./spread.ts";
+import type { RedisConnection } from "../../../redis/client.ts";
 
 /** What a hastened failover did: times are ms since it was asked for. */
 export interface Promotion {
@@ -85,7 +85,7 @@ async function retryWhileFull<T>(ctx: Context, ask: () => Promise<T>): Promise<T
 
 /** The leader's own epoch is in none of its replies before the switch; it tells it when the failover begins. */
 async function listenForEpoch(ctx: Context, leader: ClusterNode) {
-  const redis = await connect({ ...dial(leader), ...ctx.access, deadlineMs: COMMAND_DEADLINE_MS });
+  const redis = await connectNode(ctx, leader, COMMAND_DEADLINE_MS);
   let epoch: number | null = null;
   try {
     await redis.subscribe("+new-epoch", (message, channel) => {
@@ -101,16 +101,12 @@ async function listenForEpoch(ctx: Context, leader: ClusterNode) {
 
 /** The leader's run id, once it has accepted. */
 async function askForFailover(ctx: Context, leader: ClusterNode): Promise<string> {
-  return withNode(
-    ctx,
-    leader,
-    async (redis) => {
-      const id = String(await redis.call("SENTINEL", "MYID"));
-      await redis.call("SENTINEL", "FAILOVER", ctx.topology.name);
-      return id;
-    },
-    COMMAND_DEADLINE_MS,
-  );
+  const ask = async (redis: RedisConnection) => {
+    const id = String(await redis.call("SENTINEL", "MYID"));
+    await redis.call("SENTINEL", "FAILOVER", ctx.topology.name);
+    return id;
+  };
+  return withNode(ctx, leader, ask, COMMAND_DEADLINE_MS);
 }
 
 /** Watches the replicas' own roles: Sentinel would notice only at its next poll. */

@@ -1,6 +1,6 @@
-import { connect, type RedisConnection } from "../../../redis/client.ts";
-import { dial, type RedisNode } from "../../../topology/model.ts";
-import type { Context } from "../../context.ts";
+import type { RedisConnection } from "../../../redis/client.ts";
+import type { RedisNode } from "../../../topology/model.ts";
+import { connectNode, type Context } from "../../context.ts";
 import { COMMAND_DEADLINE_MS } from "./spread.ts";
 
 /** Asks one node for its role over and over. The promotion itself kills the connection (CLIENT KILL TYPE normal). */
@@ -14,11 +14,7 @@ export class RoleWatch {
 
   async isMaster(): Promise<boolean> {
     try {
-      this.line ??= await connect({
-        ...dial(this.node),
-        ...this.ctx.access,
-        deadlineMs: COMMAND_DEADLINE_MS,
-      });
+      this.line ??= await connectNode(this.ctx, this.node, COMMAND_DEADLINE_MS);
       const role = await this.line.call("ROLE");
       return Array.isArray(role) && String(role[0]) === "master";
     } catch {

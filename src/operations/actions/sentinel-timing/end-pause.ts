@@ -3,7 +3,7 @@ import { afterPauseDownAfter } from "../../../cluster/pause.ts";
 import { explain } from "../../../errors.ts";
 import { lasts } from "../../../topology/span.ts";
 import type { NodeId, Topology } from "../../../topology/model.ts";
-import type { Context } from "../../context.ts";
+import { tellHistory, type Context } from "../../context.ts";
 import { look } from "../../look.ts";
 import { setDownAfter } from "./down-after.ts";
 import { setPeriods, setTiming } from "./sentinel-periods.ts";
@@ -46,9 +46,7 @@ async function putBack(ctx: Context, record: PauseRecord, by: string): Promise<s
   const left = await tellTiming(ctx, alive);
   if (left.length > 0) return left;
   const early = record.cut === true;
-  await ctx.runtime.store.tell({
-    time: ctx.clock.now(),
-    kind: "resume",
+  await tellHistory(ctx, { kind: "resume",
     cause: early ? "ended on request" : "its time was over",
     by,
   });

@@ -2,7 +2,7 @@ import { until } from "../../../clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { explain, VedetteError } from "../../../errors.ts";
 import { findNode, type NodeId } from "../../../topology/model.ts";
-import { requireNode, underLease, withNode, type Context } from "../../context.ts";
+import { requireNode, underLease, withNode, askNode, type Context } from "../../context.ts";
 import { look } from "../../look.ts";
 import { judgeSwitchover } from "./judge-switchover.ts";
 import { setPeriods } from "../sentinel-timing/sentinel-periods.ts";
@@ -86,7 +86,7 @@ async function follow(ctx: Context, from: NodeId, master: NodeId, snapshot: Snap
   if (seen?.state !== "up") return false;
   if (seen.role !== "master") return true;
   const { host, port } = requireNode(ctx.topology, master);
-  const [followed] = await withNode(ctx, requireNode(ctx.topology, from), (redis) =>
+  const [followed] = await withNode(ctx, from, (redis) =>
     redis.callAll([
       ["REPLICAOF", host, String(port)],
       ["CLIENT", "KILL", "TYPE", "normal"],
@@ -98,7 +98,7 @@ async function follow(ctx: Context, from: NodeId, master: NodeId, snapshot: Snap
 
 /** Of a server that is none of ours, which the Sentinels demote in their time. One that does not answer is lost to us. */
 async function isMaster(ctx: Context, address: string): Promise<boolean> {
-  const role = await withNode(ctx, partyNamed(ctx.topology, address), (redis) => redis.call("ROLE")).catch(
+  const role = await askNode(ctx, partyNamed(ctx.topology, address), "ROLE").catch(
     () => null,
   );
   return Array.isArray(role) && String(role[0]) === "master";
@@ -107,7 +107,7 @@ async function isMaster(ctx: Context, address: string): Promise<boolean> {
 /** A pause ends by itself; there is no need to let clients wait for it. */
 async function unpause(ctx: Context, from: NodeId, snapshot: Snapshot): Promise<void> {
   if (snapshot.nodes.find((each) => each.node === from)?.state !== "up") return;
-  await withNode(ctx, requireNode(ctx.topology, from), (redis) => redis.call("CLIENT", "UNPAUSE"));
+  await askNode(ctx, from, "CLIENT", "UNPAUSE");
 }
 
 /**
