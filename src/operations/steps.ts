@@ -78,6 +78,7 @@ export type Step =
   | { do: "promote-only"; node: NodeId }
   | { do: "follow"; node: NodeId; master: Address | null }
   | { do: "prefer"; node: NodeId }
+  /** `from`: a node, or `HOST:PORT` of a master that is none of ours. `pauseMs`: Redis ends the pause by itself after so long. */
   | { do: "move-master"; from: NodeId; to: NodeId; pauseMs: number }
   | { do: "restore-settings" }
   | { do: "await"; condition: Condition; patienceMs: number }

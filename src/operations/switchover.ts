@@ -35,6 +35,7 @@ export interface SwitchoverResult extends Moved {
 
 /** Of those who ask whether a switchover is allowed. */
 interface Asker {
+  expect?: SwitchoverWish["expect"];
   /** The operation that is under way is their own. */
   leased?: boolean;
   /** They do not mean to move anything now: how long ago the last move was does not matter. */
@@ -45,9 +46,24 @@ interface Asker {
 export async function beforeSwitchover(
   ctx: Context,
   to: NodeId | null,
-  asker: Asker = {},
+  { expect, leased = false, onlyAsks = false }: Asker = {},
 ): Promise<SwitchoverPlan> {
-  return allowedPlan(ctx, { to, reason: null }, asker);
+  const doing = `switching over ${ctx.topology.name}`;
+  const seen = await look(ctx);
+  const snapshot = leased ? withoutOwnOperation(seen) : seen;
+  const lastMoveAt = onlyAsks ? null : await lastMove(ctx);
+  assertCan(ctx, snapshot, { operation: "switchover", to, lastMoveAt }, doing);
+  const master = masterName(snapshot);
+  if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
+    throw new VedetteError(
+      `${doing}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now; nothing was touched`,
+      { next: "look again: vedette status" },
+    );
+  }
+  const plan = planSwitchover(ctx.topology, snapshot, to);
+  if (plan === null) throw new VedetteError(`${doing}: there is nobody to move it to; nothing was touched`);
+  await refuseFullDisk(ctx, plan, doing);
+  return plan;
 }
 
 export const switchoverVerb: Verb<Pick<SwitchoverWish, "to" | "reason">, SwitchoverPlan, SwitchoverResult> = {
@@ -73,13 +89,8 @@ export async function switchover(
   wish: SwitchoverWish,
   signal: AbortSignal,
 ): Promise<SwitchoverResult> {
-  return underLease(
-    ctx,
-    "switchover",
-    "move-master",
-    (lease) => switchoverLeased(ctx, wish, lease, signal),
-    signal,
-  );
+  const move = (lease: Lease) => switchoverLeased(ctx, wish, lease, signal);
+  return underLease(ctx, "switchover", "move-master", move, signal);
 }
 
 /** As `switchover`, for whoever holds the lease already. */
@@ -91,10 +102,9 @@ export async function switchoverLeased(
 ): Promise<SwitchoverResult> {
   const ctx = await withGuest(own);
   await concludeLast(ctx);
-  const plan = await allowedPlan(ctx, wish, { leased: true });
+  const plan = await beforeSwitchover(ctx, wish.to, { expect: wish.expect, leased: true });
   const begun = ctx.clock.monotonic();
-  const record = newRecord(ctx, plan, wish.reason);
-  await ctx.runtime.store.write(SWITCHOVER, record);
+  await ctx.runtime.store.write(SWITCHOVER, newRecord(ctx, plan, wish.reason));
   try {
     await run(ctx, "switchover", lease, plan.steps, ({ do: step }) => {
       if (step === "prefer" || step === "move-master") signal.throwIfAborted();
@@ -115,30 +125,6 @@ async function concludeLast(ctx: Context): Promise<void> {
   if (last?.state !== "running") return;
   const as = await concludeSwitchover(ctx);
   ctx.report(`the last switchover, from ${last.from} to ${last.to}, was cut short; it is ${as} now`);
-}
-
-async function allowedPlan(
-  ctx: Context,
-  wish: SwitchoverWish,
-  { leased = false, onlyAsks = false }: Asker,
-): Promise<SwitchoverPlan> {
-  const doing = `switching over ${ctx.topology.name}`;
-  const seen = await look(ctx);
-  const snapshot = leased ? withoutOwnOperation(seen) : seen;
-  const lastMoveAt = onlyAsks ? null : await lastMove(ctx);
-  assertCan(ctx, snapshot, { operation: "switchover", to: wish.to, lastMoveAt }, doing);
-  const { expect } = wish;
-  const master = masterName(snapshot);
-  if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
-    throw new VedetteError(
-      `${doing}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now; nothing was touched`,
-      { next: "look again: vedette status" },
-    );
-  }
-  const plan = planSwitchover(ctx.topology, snapshot, wish.to);
-  if (plan === null) throw new VedetteError(`${doing}: there is nobody to move it to; nothing was touched`);
-  await refuseFullDisk(ctx, plan, doing);
-  return plan;
 }
 
 /** Less than this is soon written, and a master that cannot write refuses its clients: bytes. */

@@ -1,17 +1,11 @@
 import type { Context } from "../context.ts";
-import {
-  awaitCompanions,
-  prepareCompanions,
-  releaseProxy,
-  reloadCompanion,
-  startCompanion,
-} from "../actions/companions.ts";
+import { awaitCompanions, prepareCompanions, releaseProxy, reloadCompanion, startCompanion } from "../actions/companions.ts";
 import { settleDownAfter } from "../actions/sentinel-timing/end-pause.ts";
 import { endScript, keepData } from "../actions/keep-data.ts";
 import { flushDatabases } from "../actions/flush.ts";
 import { restoreSettings } from "../actions/switchover/conclude-switchover.ts";
 import { moveMaster } from "../actions/switchover/move-master.ts";
-import { preferReplica } from "../actions/switchover/prefer-replica.ts";
+import { preferReplica } from "../actions/switchover/switchover-settings.ts";
 import { cutPause, endPauseStep, raiseDownAfter, timePause } from "../actions/sentinel-timing/pause-steps.ts";
 import { follow } from "../actions/promotion/pending-demotion.ts";
 import { forcePromotion } from "../actions/promotion/force-promotion.ts";

@@ -5,15 +5,14 @@ import { explain, VedetteError } from "../../../errors.ts";
 import { requireNode, withNode, connectNode, type Context } from "../../context.ts";
 import { parseEvent } from "../../../redis/events.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../topology/model.ts";
-import { RoleWatch } from "./role-watch.ts";
-import { COMMAND_DEADLINE_MS, spread } from "./spread.ts";
+import { RoleWatch, COMMAND_DEADLINE_MS, spread } from "./spread.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 
 /** What a hastened failover did: times are ms since it was asked for. */
 export interface Promotion {
   promoted: NodeId;
   epoch: number;
-  /** Wall clock ms. */
+  /** When the Sentinel was asked: wall clock ms. */
   askedAt: number;
   durationsMs: { asked: number; promoted: number; spread: number };
 }

@@ -1,6 +1,7 @@
 import { explain } from "../../../errors.ts";
 import type { ClusterNode, RedisNode } from "../../../topology/model.ts";
-import { withNode, type Context } from "../../context.ts";
+import { withNode, connectNode, type Context } from "../../context.ts";
+import type { RedisConnection } from "../../../redis/client.ts";
 
 /** One command to one node, which is up or refuses at once: ms. */
 export const COMMAND_DEADLINE_MS = 500;
@@ -42,5 +43,31 @@ async function tell(ctx: Context, node: ClusterNode, commands: [string, ...strin
     await withNode(ctx, node, (redis) => redis.callAll(commands), COMMAND_DEADLINE_MS);
   } catch (error) {
     ctx.report(`${node.id} was not told of the failover: ${explain(error)}`);
+  }
+}
+
+/** Asks one node for its role over and over. The promotion itself kills the connection (CLIENT KILL TYPE normal). */
+export class RoleWatch {
+  private line: RedisConnection | null = null;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly node: RedisNode,
+  ) {}
+
+  async isMaster(): Promise<boolean> {
+    try {
+      this.line ??= await connectNode(this.ctx, this.node, COMMAND_DEADLINE_MS);
+      const role = await this.line.call("ROLE");
+      return Array.isArray(role) && String(role[0]) === "master";
+    } catch {
+      this.close(); // killed by the promotion, or the node has ended, too: the next attempt tells
+      return false;
+    }
+  }
+
+  close(): void {
+    this.line?.close();
+    this.line = null;
   }
 }

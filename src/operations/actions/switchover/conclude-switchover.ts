@@ -4,9 +4,9 @@ import { explain, VedetteError } from "../../../errors.ts";
 import { findNode, type NodeId } from "../../../topology/model.ts";
 import { requireNode, underLease, withNode, askNode, type Context } from "../../context.ts";
 import { look } from "../../look.ts";
-import { judgeSwitchover } from "./judge-switchover.ts";
 import { setPeriods } from "../sentinel-timing/sentinel-periods.ts";
 import { partyNamed, SWITCHOVER, type Changed, type SwitchoverRecord } from "./switchover-record.ts";
+import { masterName } from "../../../cluster/view.ts";
 
 /** How a switchover ended. */
 export type Conclusion = "undone" | "finished";
@@ -58,7 +58,7 @@ export async function concludeAbandoned(ctx: Context, snapshot: Snapshot): Promi
 }
 
 /** Puts everything back if the time has come: null when it has not. */
-export async function concludeNow(
+async function concludeNow(
   ctx: Context,
   record: SwitchoverRecord,
   snapshot: Snapshot,
@@ -147,4 +147,42 @@ async function restoreServer(ctx: Context, id: string, changed: readonly Changed
       next: "the steward, `vedette up` and the next switchover try again",
     });
   }
+}
+
+/**
+ * What has become of a switchover that is under way, or was cut short:
+ *
+ * `undo` the master has not moved and nothing is under way: everything goes back to what it was;
+ * `finish` the Sentinels have moved it: the old master follows the new one, settings go back;
+ * `wait` the Sentinels have not brought it to an end, or too few of them tell.
+ */
+export type Verdict = { do: "undo" } | { do: "finish"; master: string } | { do: "wait"; why: string };
+
+/**
+ * Judges by what the Sentinels and the nodes say, never by how far we believe to have come: whoever carried it out may
+ * have died between a request and its answer.
+ */
+export function judgeSwitchover(record: SwitchoverRecord, snapshot: Snapshot): Verdict {
+  const named = masterName(snapshot);
+  if (named === null) return { do: "wait", why: "no majority of the Sentinels names a master" };
+  const heard = snapshot.sentinels.filter((each) => each.up);
+  const busy = heard.find((each) => each.flags.includes("failover_in_progress"));
+  if (named !== record.from) return finish(named, snapshot);
+  if (busy !== undefined) return { do: "wait", why: `${busy.node} says that a failover is under way` };
+  // A request that waits in the socket of a Sentinel that hangs is carried out when it goes on.
+  const asked = snapshot.sentinels.find((each) => each.node === record.asked);
+  if (asked !== undefined && !asked.up && asked.pid !== null) {
+    return { do: "wait", why: `${asked.node} was asked for the failover and does not answer` };
+  }
+  const other = snapshot.nodes.find((each) => each.role === "master" && each.node !== record.from);
+  if (other !== undefined) {
+    return { do: "wait", why: `${other.node} is master, too, and the Sentinels still name ${record.from}` };
+  }
+  return { do: "undo" };
+}
+
+function finish(named: string, snapshot: Snapshot): Verdict {
+  const seen = snapshot.nodes.find((each) => each.node === named);
+  if (seen?.state === "up" && seen.role === "master") return { do: "finish", master: named };
+  return { do: "wait", why: `${named} is named and is not master yet` };
 }

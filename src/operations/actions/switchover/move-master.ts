@@ -17,16 +17,11 @@ import { glance, look } from "../../look.ts";
 import { behindProxy } from "../../inspect/proxied.ts";
 import { requestFailover } from "../promotion/request-failover.ts";
 import { COMMAND_DEADLINE_MS as TELL_MS } from "../promotion/spread.ts";
-import { fenceAgainstDetachment, fenceIfLate } from "./old-master-fence.ts";
+import { fenceAgainstDetachment, fenceIfLate } from "./switchover-settings.ts";
 import { change, ownSwitchover, SWITCHOVER, type Moved } from "./switchover-record.ts";
+import type { StepOf } from "../../steps.ts";
 
-export interface Move {
-  /** A node, or `HOST:PORT` of a master that is none of ours. */
-  from: string;
-  to: NodeId;
-  /** Redis ends the pause by itself after so long: ms. */
-  pauseMs: number;
-}
+type Move = StepOf<"move-master">;
 
 /** One command to one node on an idle connection: ms. */
 const COMMAND_DEADLINE_MS = 1_000;
@@ -126,27 +121,23 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
   const late = new AbortController();
   const fencing = fenceIfLate(ctx, from, pauseMs - since(), late.signal);
   let demotion = { at: since(), written: stopped };
+  const demoteFor = async (chosen: RedisNode) => {
+    const at = since();
+    try {
+      if (isProxied) {
+        late.abort();
+        await untilProxyMoved(ctx, line);
+      }
+      demotion = { written: await demote(line, chosen), at };
+    } catch (error) {
+      // A Sentinel was quicker: it tells the old master whom to follow, and ends its clients, us too (sentinelSendSlaveOf).
+      if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
+      const anew = await open();
+      demotion = { written: await demote(anew, chosen).finally(() => anew.close()), at };
+    }
+  };
   try {
-    const { promoted, epoch, askedAt, durationsMs } = await requestFailover(
-      ctx,
-      sentinel,
-      now,
-      async (chosen) => {
-        const at = since();
-        try {
-          if (isProxied) {
-            late.abort();
-            await untilProxyMoved(ctx, line);
-          }
-          demotion = { written: await demote(line, chosen), at };
-        } catch (error) {
-          // A Sentinel was quicker: it tells the old master whom to follow, and ends its clients, us too (sentinelSendSlaveOf).
-          if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
-          const anew = await open();
-          demotion = { written: await demote(anew, chosen).finally(() => anew.close()), at };
-        }
-      },
-    );
+    const { promoted, epoch, askedAt, durationsMs } = await requestFailover(ctx, sentinel, now, demoteFor);
     const lost = unwritten(stopped, demotion.written) ? 0 : null;
     return {
       promoted,

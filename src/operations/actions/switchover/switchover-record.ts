@@ -4,6 +4,7 @@ import type { Note } from "../../../runtimes/cluster-store.ts";
 import { findNode, type Dialled, type NodeId, type Topology } from "../../../topology/model.ts";
 import type { Candidate } from "../../../runtimes/history.ts";
 import { withNode, type Context } from "../../context.ts";
+import type { Promotion } from "../promotion/request-failover.ts";
 
 /** A setting as it was before a switchover changed it. */
 export interface Changed {
@@ -32,11 +33,7 @@ export interface SwitchoverRecord {
 }
 
 /** What the move itself has shown. */
-export interface Moved {
-  promoted: NodeId;
-  epoch: number;
-  /** When the Sentinel was asked: wall clock ms. */
-  askedAt: number;
+export interface Moved extends Promotion {
   candidates: Candidate[];
   /** How long the old master held writes back, ms. */
   pausedMs: number;
@@ -46,12 +43,15 @@ export interface Moved {
   /** 0 when nothing was written in between; null when that could not be shown. */
   lost: 0 | null;
   /** From the pause: the candidate has every byte; a Sentinel has accepted; it is master; others know. ms. */
-  durationsMs: { caughtUp: number; asked: number; promoted: number; spread: number };
+  durationsMs: { caughtUp: number } & Promotion["durationsMs"];
 }
+
+/** What it takes to end one: a record that lacks anything else still has settings to give back. */
+const ESSENTIALS = z.object({ from: z.string(), to: z.string(), state: z.string(), changed: z.array(z.unknown()) });
 
 export const SWITCHOVER: Note<SwitchoverRecord> = {
   name: "plans/switchover",
-  shape: z.custom<SwitchoverRecord>(isRecord),
+  shape: z.custom<SwitchoverRecord>((value) => ESSENTIALS.safeParse(value).success),
 };
 
 /** The record of the switchover that this process carries out. */
@@ -89,16 +89,4 @@ export async function change(ctx: Context, id: string, name: string, value: stri
     }
     await redis.call("CONFIG", "SET", name, value);
   });
-}
-
-function isRecord(value: unknown): value is SwitchoverRecord {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "from" in value &&
-    "to" in value &&
-    "state" in value &&
-    "changed" in value &&
-    Array.isArray(value.changed)
-  );
 }

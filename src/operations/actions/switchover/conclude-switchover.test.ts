@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { cluster, seedCluster } from "../../../../test/kit/cluster.ts";
-import { judgeSwitchover } from "./judge-switchover.ts";
+import { judgeSwitchover } from "./conclude-switchover.ts";
 import type { SwitchoverRecord } from "./switchover-record.ts";
 
 type Built = ReturnType<typeof cluster>;
