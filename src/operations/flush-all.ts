@@ -6,10 +6,10 @@ import type { NodeId } from "../topology/model.ts";
 import { assertCan, withoutOwnOperation, namedMaster } from "./preconditions.ts";
 import { underLease, tellHistory, type Context } from "./context.ts";
 import { look } from "./look.ts";
-import { keysOnMaster, planFlush } from "./actions/flush.ts";
 import { run } from "./run/runner.ts";
 import type { Verb } from "./verb.ts";
 import { KEYS } from "../runtimes/notes.ts";
+import type { Step } from "./steps.ts";
 
 export interface FlushSight {
   master: NodeId;
@@ -32,8 +32,7 @@ const FOLLOW_DEADLINE_MS = 30_000;
 
 /** What would be deleted. Throws when flushing is not allowed now. */
 export async function beforeFlush(ctx: Context): Promise<FlushSight> {
-  const snapshot = await look(ctx);
-  return sight(ctx, snapshot);
+  return sight(ctx, await look(ctx));
 }
 
 export const flushVerb: Verb<null, FlushSight, Flush> = {
@@ -83,6 +82,16 @@ function sight(ctx: Context, snapshot: Snapshot): FlushSight {
   const doing = `flushing ${ctx.topology.name}`;
   assertCan(ctx, snapshot, { operation: "flushAll" }, doing);
   return { master: namedMaster(ctx, snapshot, doing).id, keys: keysOnMaster(snapshot) };
+}
+
+/** Keys per database on the master, for the user to see before anything is asked. */
+export function keysOnMaster(snapshot: Snapshot): Record<string, number> {
+  return snapshot.nodes.find((each) => each.node === snapshot.master?.node)?.keys ?? {};
+}
+
+export function planFlush(master: NodeId, keys: Record<string, number>): Step[] {
+  const databases = Object.keys(keys);
+  return databases.length === 0 ? [] : [{ do: "flush", node: master, databases }];
 }
 
 /**

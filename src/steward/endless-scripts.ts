@@ -1,6 +1,6 @@
 import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
-import { persist } from "../operations/actions/persist.ts";
+import { persist } from "../operations/actions/set-settings.ts";
 import { requireNode, withNode, type Context } from "../operations/context.ts";
 import { NO_SCRIPTS } from "../runtimes/for-now.ts";
 import { SCRIPTS_REFUSED } from "../runtimes/notes.ts";

@@ -2,7 +2,7 @@ import { unsettled } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { takesWrites, hasMaster } from "../cluster/view.ts";
 import { explain } from "../errors.ts";
-import { persist } from "../operations/actions/persist.ts";
+import { persist } from "../operations/actions/set-settings.ts";
 import { requireNode, withNode, type Context } from "../operations/context.ts";
 import { KEPT_OUT } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";

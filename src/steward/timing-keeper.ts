@@ -6,7 +6,7 @@ import { applyTiming } from "../operations/actions/sentinel-timing/sentinel-peri
 import { timingNow, timingSentence, timingSteps } from "../cluster/sentinel-timing.ts";
 import type { NodeId, SentinelNode, Topology } from "../topology/model.ts";
 import { pauseInForce } from "../cluster/pause.ts";
-import { endPause } from "../operations/actions/sentinel-timing/end-pause.ts";
+import { endPause } from "../operations/actions/sentinel-timing/pause-timing.ts";
 import { PAUSE } from "../runtimes/notes.ts";
 
 /** ms. */

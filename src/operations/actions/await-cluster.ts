@@ -11,7 +11,6 @@ export interface Awaited {
   missing: (snapshot: Snapshot) => string[];
   /** How long nothing may move: ms. Loading, copying and saving take as long as they come further. */
   patienceMs: number;
-  everyMs?: number;
   signal?: AbortSignal;
   /** True ends the waiting at once: what is missing will not come by itself. */
   hopeless?: (snapshot: Snapshot, missing: readonly string[]) => boolean;
@@ -24,7 +23,7 @@ export interface Awaited {
 /** Waits until nothing is missing. Returns what still is when nothing has moved for too long. */
 export async function awaitCluster(ctx: Context, awaited: Awaited): Promise<string[]> {
   const { clock } = ctx;
-  const { patienceMs, everyMs = 100, signal, hopeless, tell = false, inShort } = awaited;
+  const { patienceMs, signal, hopeless, tell = false, inShort } = awaited;
   const pool = ctx.pool ?? new ConnectionPool();
   const pace = new Pace();
   const teller = tell ? new WaitTeller(ctx, pace) : null;
@@ -39,7 +38,7 @@ export async function awaitCluster(ctx: Context, awaited: Awaited): Promise<stri
   };
   const progress = () => pace.advances;
   try {
-    await until(over, { deadlineMs: patienceMs, everyMs, clock, progress, ...(signal && { signal }) });
+    await until(over, { deadlineMs: patienceMs, everyMs: 100, clock, progress, ...(signal && { signal }) });
     return missing;
   } finally {
     if (pool !== ctx.pool) pool.close();

@@ -7,7 +7,7 @@ import type { ConfChange } from "../../render/merge-conf.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { isSensitive } from "../../topology/owned-directives.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
-import { persist } from "./persist.ts";
+import { persist } from "./set-settings.ts";
 import { PAUSE } from "../../runtimes/notes.ts";
 
 /** What SENTINEL SET may change on a running Sentinel. */

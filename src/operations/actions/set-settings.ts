@@ -1,11 +1,12 @@
 import { inSafeOrder } from "../../cluster/eviction.ts";
 import { RedisError } from "../../redis/redis-error.ts";
-import type { NodeId } from "../../topology/model.ts";
+import type { NodeId, ClusterNode } from "../../topology/model.ts";
 import { requireNode, withNode, askNode, type Context } from "../context.ts";
-import { persist } from "./persist.ts";
 import { authLines } from "../../runtimes/auth-lines.ts";
 import { NO_SCRIPTS } from "../../runtimes/for-now.ts";
 import { SCRIPTS_REFUSED } from "../../runtimes/notes.ts";
+import { ASKED } from "../../render/tls-lines.ts";
+import type { RedisConnection } from "../../redis/client.ts";
 
 /** Sets what a running node should have, and writes it down: what its file has lost would be lost again at its next start. */
 export async function setConfig(
@@ -49,4 +50,26 @@ export async function setUsers(ctx: Context, id: NodeId): Promise<void> {
     await persist(redis, node);
   });
   ctx.report(`${id}: its users are as vedette.yaml says`);
+}
+
+/**
+ * Has a data node read its certificate and key from their files again. Connections that are open stay as they are.
+ *
+ * Setting it to what it is does that (VOLATILE_CONFIG in config.c: applied although the value is the same).
+ */
+export async function readCertificate(ctx: Context, id: NodeId): Promise<void> {
+  const { tls } = ctx.topology.security;
+  await withNode(ctx, id, async (redis) => {
+    // Began with older settings, it would ask others for theirs, and the new one may be for servers alone.
+    if (tls?.own != null) await redis.call("CONFIG", "SET", "tls-auth-clients", ASKED[tls.clients]);
+    const [, file] = (await redis.call("CONFIG", "GET", "tls-cert-file")) as string[];
+    await redis.call("CONFIG", "SET", "tls-cert-file", file ?? "");
+  });
+  ctx.report(`${id} shows its new certificate`);
+}
+
+/** Has a node write down what it runs with, so that it finds it at its next start. */
+export async function persist(redis: RedisConnection, { kind }: Pick<ClusterNode, "kind">): Promise<void> {
+  if (kind === "redis") await redis.call("CONFIG", "REWRITE");
+  else await redis.call("SENTINEL", "FLUSHCONFIG");
 }

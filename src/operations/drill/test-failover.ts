@@ -1,7 +1,7 @@
 import { masterName } from "../../cluster/view.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { endPause } from "../actions/sentinel-timing/end-pause.ts";
+import { endPause } from "../actions/sentinel-timing/pause-timing.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { votersOf } from "../events/sentinel-events.ts";

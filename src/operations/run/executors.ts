@@ -1,31 +1,28 @@
-import type { Context } from "../context.ts";
+import { withNode, type Context } from "../context.ts";
 import { awaitCompanions, prepareCompanions, releaseProxy, reloadCompanion, startCompanion } from "../actions/companions.ts";
-import { settleDownAfter } from "../actions/sentinel-timing/end-pause.ts";
+import { settleDownAfter, cutPause, endPauseStep, raiseDownAfter, timePause } from "../actions/sentinel-timing/pause-timing.ts";
 import { endScript, keepData } from "../actions/keep-data.ts";
-import { flushDatabases } from "../actions/flush.ts";
 import { restoreSettings } from "../actions/switchover/conclude-switchover.ts";
 import { moveMaster } from "../actions/switchover/move-master.ts";
 import { preferReplica } from "../actions/switchover/switchover-settings.ts";
-import { cutPause, endPauseStep, raiseDownAfter, timePause } from "../actions/sentinel-timing/pause-steps.ts";
 import { follow } from "../actions/promotion/pending-demotion.ts";
 import { forcePromotion } from "../actions/promotion/force-promotion.ts";
 import { reconfigure } from "../actions/reconfigure.ts";
-import { setConfig, setSentinel, setUsers } from "../actions/set-settings.ts";
-import { awaitSynced } from "../actions/await-synced.ts";
-import { readCertificate } from "../actions/read-certificate.ts";
-import { acceptPasswords, retirePasswords } from "../actions/rotation/accept.ts";
-import { usePasswords } from "../actions/rotation/use.ts";
+import { setConfig, setSentinel, setUsers, readCertificate } from "../actions/set-settings.ts";
+import { awaitSynced, awaitStarted, waitFor } from "./wait-for.ts";
+import { acceptPasswords, retirePasswords, usePasswords } from "../actions/passwords.ts";
 import { endOldWay } from "../actions/new-way/old-way.ts";
 import { beginNewWay, endNewWay, goOver, newWayOf } from "../actions/new-way/take-new-way.ts";
 import { tellProgress } from "../actions/wait-teller.ts";
 import { resetSentinel } from "../actions/reset-sentinel.ts";
 import { shortenInfoPeriod, setPeriods } from "../actions/sentinel-timing/sentinel-periods.ts";
 import { resourceName, type StepKind, type StepOf } from "../steps.ts";
-import { awaitStarted } from "./await-started.ts";
-import { waitFor } from "./wait-for.ts";
 import { PAUSE } from "../../runtimes/notes.ts";
 
 type Executors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<void> };
+
+/** Freed in the background (ASYNC), but the command itself still walks the keyspace once: ms. */
+const FLUSH_DEADLINE_MS = 60_000;
 
 /** Who carries out each kind of step. The compiler asks for the missing one. */
 export const executors: Executors = {
@@ -121,5 +118,9 @@ export const executors: Executors = {
     await ctx.runtime.delete(step.what);
     ctx.report(`deleted ${resourceName(step.what)}`);
   },
-  flush: async (ctx, step) => flushDatabases(ctx, step.node, step.databases),
+  // Its replicas follow by replication.
+  flush: async (ctx, { node, databases }) => {
+    await withNode(ctx, node, (redis) => redis.call("FLUSHALL", "ASYNC"), FLUSH_DEADLINE_MS);
+    ctx.report(`deleted all keys of ${databases.join(", ")} through ${node}`);
+  },
 };

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { explain, VedetteError } from "../../errors.ts";
 import type { Lease, ClusterStore, Note } from "../../runtimes/cluster-store.ts";
 import type { Context } from "../context.ts";
-import { endPause } from "../actions/sentinel-timing/end-pause.ts";
+import { endPause } from "../actions/sentinel-timing/pause-timing.ts";
 import { executors } from "./executors.ts";
 import { onlyWaits, sentence, type Step, type StepKind, type StepOf } from "../steps.ts";
 
@@ -93,18 +93,19 @@ async function attempt<K extends StepKind>(ctx: Context, operation: string, step
 }
 
 /** What an operation set out to do and how far it came: for the next command, and for people. */
-interface Journal {
-  operation: string;
-  token: number;
+const journalShape = z.object({
+  operation: z.string(),
+  token: z.number(),
   /** Wall clock ms. */
-  startedAt: number;
-  state: "running" | "done" | "failed";
-  error: string | null;
-  steps: (Step & { done: boolean })[];
-}
+  startedAt: z.number(),
+  state: z.enum(["running", "done", "failed"]),
+  error: z.nullable(z.string()),
+  steps: z.array(z.custom<Step & { done: boolean }>()),
+});
+type Journal = z.infer<typeof journalShape>;
 
 /** The last operation's: it tells a story, it decides nothing. */
-const JOURNAL: Note<Journal> = { name: "plans/last", shape: z.custom<Journal>(isJournal) };
+const JOURNAL: Note<Journal> = { name: "plans/last", shape: journalShape };
 
 /**
  * Only the first and the last word of an operation are brought to the disk itself. Between them a restart has little time
@@ -113,15 +114,4 @@ const JOURNAL: Note<Journal> = { name: "plans/last", shape: z.custom<Journal>(is
 async function writeJournal(store: ClusterStore, journal: Journal): Promise<void> {
   const underWay = journal.state === "running" && journal.steps.some((step) => step.done);
   await store.write(JOURNAL, journal, { synced: !underWay });
-}
-
-function isJournal(value: unknown): value is Journal {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "operation" in value &&
-    "state" in value &&
-    "steps" in value &&
-    Array.isArray(value.steps)
-  );
 }

@@ -1,11 +1,14 @@
 import { findings } from "../../cluster/findings.ts";
 import { mentions, settling, unsettled } from "../../cluster/settled.ts";
-import type { RedisSeen, Snapshot } from "../../cluster/snapshot.ts";
+import type { RedisSeen, Snapshot, SentinelSeen } from "../../cluster/snapshot.ts";
 import { isUnread, troubleOf } from "../../cluster/trouble.ts";
 import { VedetteError } from "../../errors.ts";
 import { awaitCluster } from "../actions/await-cluster.ts";
-import type { Context } from "../context.ts";
+import { requireNode, type Context } from "../context.ts";
 import type { Condition } from "../steps.ts";
+import { until } from "../../clock.ts";
+import { nodeAt, type NodeId } from "../../topology/model.ts";
+import { look } from "../look.ts";
 
 const LOOK_YOURSELF = "type `vedette status` for the whole picture, `vedette logs NODE` for one node's story";
 
@@ -68,4 +71,80 @@ function isHopeless({ nodes, sentinels }: Snapshot, missing: readonly string[]):
   const failing = [...nodes.filter(fails), ...sentinels.filter(({ gaveUp }) => gaveUp)];
   const names = failing.map(({ node }) => node);
   return nodes.every(fails) || missing.every((line) => mentions(line, names));
+}
+
+/** A server that cannot start says so within a moment, once the Sentinels have told it what to start as: ms. */
+const STARTED_WITHIN_MS = 5_000;
+
+/**
+ * Waits until a node that was started is on its way, or has ended.
+ *
+ * @throws VedetteError with its last words
+ */
+export async function awaitStarted(ctx: Context, id: NodeId): Promise<void> {
+  const decided = async () => {
+    const snapshot = await look(ctx);
+    const seen = nodeIn(snapshot, id);
+    return seen === undefined || isOnItsWay(seen) || hasEnded(seen) ? { snapshot, seen } : null;
+  };
+  const found = await until(decided, { deadlineMs: STARTED_WITHIN_MS, everyMs: 50, clock: ctx.clock });
+  if (found === null) return tellOfWaiting(ctx, await look(ctx), id);
+  if (found.seen === undefined || !hasEnded(found.seen)) return;
+  const { reason } = found.seen;
+  throw new VedetteError(`starting ${id}: it has ended again: ${reason}`, {
+    next: adviceFor(ctx, found.snapshot, id) ?? `vedette logs ${id}`,
+  });
+}
+
+/** Whoever typed `start` would take it for started. */
+function tellOfWaiting(ctx: Context, snapshot: Snapshot, id: NodeId): void {
+  const seen = nodeIn(snapshot, id);
+  if (seen === undefined || "up" in seen || seen.state !== "waiting") return;
+  const advice = adviceFor(ctx, snapshot, id);
+  ctx.report(
+    `${id} still waits: ${seen.reason ?? "nobody knows why"}${advice === null ? "" : ` → ${advice}`}`,
+  );
+}
+
+function adviceFor({ topology }: Context, snapshot: Snapshot, id: NodeId): string | null {
+  return findings(topology, snapshot).find(({ node }) => node === id)?.action ?? null;
+}
+
+function nodeIn({ nodes, sentinels }: Snapshot, id: NodeId): RedisSeen | SentinelSeen | undefined {
+  return [...nodes, ...sentinels].find(({ node }) => node === id);
+}
+
+/** One that waits for the Sentinels has not begun yet, and most do for a moment. */
+function isOnItsWay(seen: RedisSeen | SentinelSeen): boolean {
+  return "up" in seen ? seen.up : seen.state === "up" || seen.state === "loading";
+}
+
+function hasEnded({ pid, complaints }: RedisSeen | SentinelSeen): boolean {
+  return pid === null && complaints.end !== undefined;
+}
+
+/** Waits until a node that was started has its master's data and may be promoted again. */
+export async function awaitSynced(ctx: Context, id: NodeId, patienceMs: number): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  const priority = node.kind === "redis" ? node.priority : 0;
+  const [missing] = await awaitCluster(ctx, {
+    missing: (snapshot) => [lacking(ctx, snapshot, id, priority)].filter((line) => line !== null),
+    patienceMs,
+    tell: true,
+  });
+  if (missing === undefined) return;
+  throw new VedetteError(`waiting for ${id}: ${missing}, and for ${patienceMs / 1000} s nothing has moved`, {
+    next: `vedette logs ${id}`,
+  });
+}
+
+function lacking(ctx: Context, { nodes, master }: Snapshot, id: NodeId, priority: number): string | null {
+  const seen = nodes.find((each) => each.node === id);
+  if (seen === undefined) return `${id} is not there`;
+  if (seen.state !== "up") return `${id} is ${seen.state}${seen.reason ? `: ${seen.reason}` : ""}`;
+  const follows = seen.follows === null ? null : nodeAt(ctx.topology, seen.follows.host, seen.follows.port);
+  if (seen.role !== "replica" || follows?.id !== master?.node) return `${id} does not follow the master yet`;
+  if (seen.link === "sync") return `${id} copies the data set`;
+  if (seen.link !== "up") return `${id} has no link to its master yet`;
+  return seen.priority === priority ? null : `${id} may not be promoted yet`;
 }

@@ -2,7 +2,7 @@ import { allNodes, type NodeId } from "../../topology/model.ts";
 import { PROXY_CLIENT } from "../../topology/proxy.ts";
 import type { User } from "../../topology/users.ts";
 import { withNode, type Context } from "../context.ts";
-import { nameOf } from "../actions/rotation/accept.ts";
+import { nameOf } from "../actions/passwords.ts";
 import { OLD_WAY } from "../../runtimes/old-way.ts";
 import { usersNow } from "../actions/new-way/old-way.ts";
 

@@ -5,7 +5,7 @@ import { closed, OLD_CLIENTS, OLD_WAY } from "../../../runtimes/old-way.ts";
 import { allNodes, type ClusterNode } from "../../../topology/model.ts";
 import { withNode, type Context } from "../../context.ts";
 import { renewProxy } from "../companions.ts";
-import { persist } from "../persist.ts";
+import { persist } from "../set-settings.ts";
 
 /** The users of the topology with their rules, as `ACL SETUSER` takes them; the first is always `default`. */
 export async function usersNow(ctx: Context, kind: ClusterNode["kind"]): Promise<string[][]> {

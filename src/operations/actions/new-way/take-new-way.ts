@@ -11,7 +11,7 @@ import type { NodeId, RedisNode } from "../../../topology/model.ts";
 import { asInForce } from "../../as-it-runs.ts";
 import { requireNode, withNode, connectNode, PATIENT_MS, type Context } from "../../context.ts";
 import type { StepOf } from "../../steps.ts";
-import { persist } from "../persist.ts";
+import { persist } from "../set-settings.ts";
 import { assertObeyed } from "../promotion/pending-demotion.ts";
 import { valuesOf } from "../reconfigure.ts";
 import { usersNow } from "./old-way.ts";

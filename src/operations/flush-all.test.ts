@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { cluster } from "../../../test/kit/cluster.ts";
-import { keysOnMaster, planFlush } from "./flush.ts";
+import { cluster } from "../../test/kit/cluster.ts";
+import { keysOnMaster, planFlush } from "./flush-all.ts";
 
 describe("flush", () => {
   const { snapshot } = cluster()

@@ -1,13 +1,14 @@
 import { until } from "../../../clock.ts";
 import { afterPauseDownAfter } from "../../../cluster/pause.ts";
-import { explain } from "../../../errors.ts";
+import { explain, VedetteError } from "../../../errors.ts";
 import { lasts } from "../../../topology/span.ts";
 import type { NodeId, Topology } from "../../../topology/model.ts";
-import { tellHistory, type Context } from "../../context.ts";
+import { tellHistory, withNode, type Context } from "../../context.ts";
 import { look } from "../../look.ts";
-import { setDownAfter } from "./down-after.ts";
 import { setPeriods, setTiming } from "./sentinel-periods.ts";
 import { PAUSE, type PauseRecord } from "../../../runtimes/notes.ts";
+import type { RedisConnection } from "../../../redis/client.ts";
+import { parseMaster } from "../../../redis/sentinel-replies.ts";
 
 /**
  * Puts back what a pause changed once its time is over, and forgets it then. Does nothing while it lasts.
@@ -39,17 +40,16 @@ async function putBack(ctx: Context, record: PauseRecord, by: string): Promise<s
   const since = ctx.clock.now() - record.until; // below 0 where the clock was set back: nobody knows how long it is over
   const patient = since >= 0 && since < afterPauseDeadlineMs(ctx.topology);
   const bridge = patient ? afterPauseDownAfter(ctx.topology, snapshot) : null;
-  if (bridge !== null) await setDownAfter(ctx, bridge);
-  if (bridge !== null) return ["the master died in the pause: waiting until the Sentinels have replaced it"];
+  if (bridge !== null) {
+    await setDownAfter(ctx, bridge);
+    return ["the master died in the pause: waiting until the Sentinels have replaced it"];
+  }
   // One without a process gets its down-after when it is started.
   const alive = new Set(snapshot.sentinels.filter((each) => each.pid !== null).map((each) => each.node));
   const left = await tellTiming(ctx, alive);
   if (left.length > 0) return left;
-  const early = record.cut === true;
-  await tellHistory(ctx, { kind: "resume",
-    cause: early ? "ended on request" : "its time was over",
-    by,
-  });
+  const cause = record.cut === true ? "ended on request" : "its time was over";
+  await tellHistory(ctx, { kind: "resume", cause, by });
   // Last: who waits for the end of a pause waits for this, and finds it in the history.
   await ctx.runtime.store.write(PAUSE, null);
   return [];
@@ -74,4 +74,64 @@ async function tellTiming(ctx: Context, alive: ReadonlySet<NodeId>): Promise<str
 export async function settleDownAfter(ctx: Context, by: string): Promise<void> {
   await endPause(ctx, by);
   await setPeriods(ctx);
+}
+
+/** The steward and every operation put a pause back as well: without its own timer it is no less bounded. */
+export async function timePause(ctx: Context): Promise<void> {
+  try {
+    await ctx.runtime.timePause();
+  } catch (error) {
+    ctx.report(
+      `the pause has no timer of its own (${explain(error)}): the steward or the next command ends it`,
+    );
+  }
+}
+
+/** Raises the down-after of every Sentinel that lives. One that lives and is not raised could go on failing over. */
+export async function raiseDownAfter(ctx: Context, ms: number): Promise<void> {
+  const untold = await setDownAfter(ctx, ms);
+  const processes = await ctx.runtime.inspect();
+  for (const { node, problem } of untold) {
+    const alive = processes.some((each) => each.node === node && each.pid !== null);
+    if (alive) throw new VedetteError(`pausing: ${node} was not told: ${problem}`);
+    ctx.report(`${node} is not running; it is told when it starts`);
+  }
+}
+
+/** Ends the noted pause now, in writing: from here on anybody may put back what it changed. */
+export async function cutPause(ctx: Context): Promise<void> {
+  const record = await ctx.runtime.store.read(PAUSE);
+  const now = ctx.clock.now();
+  if (record !== null && lasts(record, now))
+    await ctx.runtime.store.write(PAUSE, { ...record, until: now, cut: true });
+}
+
+export async function endPauseStep(ctx: Context): Promise<void> {
+  await endPause(ctx, "vedette resume", afterPauseDeadlineMs(ctx.topology));
+}
+
+/**
+ * Brings the down-after of every Sentinel to `ms`, and asks each whether it took. Never throws for one that does not answer: returns
+ * who does not have it now, and why.
+ */
+export async function setDownAfter(ctx: Context, ms: number): Promise<{ node: NodeId; problem: string }[]> {
+  const told = ctx.topology.sentinel.nodes.map(async (node) => {
+    try {
+      await withNode(ctx, node, (redis) => setDownAfterAt(redis, ctx.topology.name, ms));
+      return [];
+    } catch (error) {
+      return [{ node: node.id, problem: explain(error) }];
+    }
+  });
+  return (await Promise.all(told)).flat();
+}
+
+/** Does not touch what is right already: SENTINEL SET rewrites the file, with an fsync. */
+async function setDownAfterAt(redis: RedisConnection, master: string, ms: number): Promise<void> {
+  const ask = async () => parseMaster(await redis.call("SENTINEL", "MASTER", master))?.downAfterMs;
+  if ((await ask()) === ms) return;
+  await redis.call("SENTINEL", "SET", master, "down-after-milliseconds", ms);
+  const now = await ask();
+  if (now === ms) return;
+  throw new VedetteError(`it was told down-after-milliseconds ${ms} and has ${now ?? "none"}`);
 }
