@@ -96,7 +96,7 @@ function siblingAllowed(from: string, target: string, typeOnly: boolean): boolea
 
 // Within operations, too: whoever looks for a thing reads downward from the verb. Files beside the rooms are verbs, but for
 // the ground that everything stands on.
-const ground = /^(context|look|as-it-runs|reasons|steps|preconditions|programs|verb|write-files)\.ts$/;
+const ground = /^(context|look|reasons|steps|preconditions|programs|verb|write-files)\.ts$/;
 // ARCHITECTURE.md has the same floors.
 const verbs = 8;
 const rooms: Record<string, number> = {

@@ -1,6 +1,5 @@
 import { statSync } from "node:fs";
-import { asItRuns } from "../operations/as-it-runs.ts";
-import { context, type Context } from "../operations/context.ts";
+import { asItRuns, context, type Context } from "../operations/context.ts";
 import { VedetteError } from "../errors.ts";
 import type { Secrets } from "../runtimes/secrets.ts";
 import { makeSecrets, readSecrets, secretsAtHand } from "../runtimes/state/secrets.ts";

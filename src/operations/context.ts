@@ -9,9 +9,18 @@ import { GUEST } from "../runtimes/notes.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { accessOf, type Secrets } from "../runtimes/secrets.ts";
 import { companions } from "../topology/companions.ts";
-import { dial, findNode, allNodes, type ClusterNode, type Dialled, type NodeId, type Topology } from "../topology/model.ts";
+import {
+  dial,
+  findNode,
+  mapNodes,
+  type ClusterNode,
+  type Dialled,
+  type NodeId,
+  type Topology,
+} from "../topology/model.ts";
 import type { User } from "../topology/users.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
+import type { InForce } from "../runtimes/way-in.ts";
 
 /** What every operation works with. */
 export interface Context {
@@ -55,7 +64,11 @@ export function askWithinMs({ access, pool }: Context): number {
 }
 
 /** A connection to a node that the caller keeps, and has to close. */
-export function connectNode({ access }: Pick<Context, "access">, node: Dialled, deadlineMs: number): Promise<RedisConnection> {
+export function connectNode(
+  { access }: Pick<Context, "access">,
+  node: Dialled,
+  deadlineMs: number,
+): Promise<RedisConnection> {
   return connect({ ...dial(node), ...access, deadlineMs });
 }
 
@@ -78,7 +91,12 @@ export async function withNode<T>(
 }
 
 /** One command to one node, and its reply. */
-export function askNode(ctx: Context, node: Dialled | NodeId, command: string, ...args: RedisArgument[]): Promise<unknown> {
+export function askNode(
+  ctx: Context,
+  node: Dialled | NodeId,
+  command: string,
+  ...args: RedisArgument[]
+): Promise<unknown> {
   return withNode(ctx, node, (redis) => redis.call(command, ...args));
 }
 
@@ -115,7 +133,7 @@ export async function withGuest(ctx: Context): Promise<Context> {
 export function requireNode(topology: Topology, id: NodeId): ClusterNode {
   const node = findNode(topology, id);
   if (node !== null) return node;
-  const names = allNodes(topology).map((each) => each.id).join(", ");
+  const names = [...topology.redis.nodes, ...topology.sentinel.nodes].map((each) => each.id).join(", ");
   if (companions(topology).some((companion) => companion.id === id))
     throw new UsageError(`looking for node ${id}: it stands beside the cluster, and is none of its nodes`, {
       next: `the steward restarts it when it ends; vedette up takes over what has changed; vedette logs ${id}`,
@@ -145,4 +163,21 @@ export async function underLease<T>(
   } finally {
     await lease.release();
   }
+}
+
+/**
+ * The same cluster at the addresses, and with the way in, with which its nodes run: the topology file may have been edited since.
+ * For whoever has to ask a running node before it is stopped.
+ *
+ * @param of whose way in it is, where nodes may have several; else that of the first that runs
+ */
+export async function asItRuns(ctx: Context, of?: NodeId): Promise<Context> {
+  return asInForce(ctx, await ctx.runtime.inForce(of));
+}
+
+/** The same by what the runtime has told before. */
+export function asInForce(ctx: Context, inForce: InForce | null): Context {
+  if (inForce === null) return ctx;
+  const topology = mapNodes(ctx.topology, (node) => ({ ...node, ...inForce.nodes.get(node.id) }));
+  return { ...ctx, access: inForce.access, topology };
 }

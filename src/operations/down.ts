@@ -6,6 +6,7 @@ import { keptBy, planDown, refuseLoss } from "./plans/plan-down.ts";
 import { run } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
 import type { Verb } from "./verb.ts";
+import type { Lease } from "../runtimes/cluster-store.ts";
 
 /** `force`: kills instead of stopping cleanly. */
 export const downVerb: Verb<
@@ -46,7 +47,8 @@ export const cleanVerb: Verb<{ wasStarted: boolean }, CleanPlan, { deleted: Owne
     };
   },
   run: async (ctx, _, { things }) => {
-    if (things.length > 0) await clean(ctx, things);
+    const clean = async (lease: Lease) => run(ctx, "clean", lease, await stepsClean(ctx, things));
+    if (things.length > 0) await underLease(ctx, "clean", "stop", clean);
     return { deleted: things };
   },
 };
@@ -55,13 +57,11 @@ export const cleanVerb: Verb<{ wasStarted: boolean }, CleanPlan, { deleted: Owne
 export async function stepsDown(ctx: Context, force: boolean): Promise<Step[]> {
   const snapshot = await lookToStop(ctx);
   assertOursToStop(ctx, snapshot);
-  if (!force && ctx.runtime.runsHere) refuseLoss(ctx.topology, snapshot, await ctx.runtime.records());
-  if (!force)
-    await assertKept(
-      ctx,
-      snapshot,
-      ctx.topology.redis.nodes.map(({ id }) => id),
-    );
+  if (!force) {
+    if (ctx.runtime.runsHere) refuseLoss(ctx.topology, snapshot, await ctx.runtime.records());
+    const stopping = ctx.topology.redis.nodes.map(({ id }) => id);
+    await assertKept(ctx, snapshot, stopping);
+  }
   return planDown(ctx.topology, snapshot, await ctx.runtime.droppedNodes(), force);
 }
 
@@ -75,14 +75,7 @@ export async function down(ctx: Context, force: boolean): Promise<Step[]> {
 }
 
 /** What `clean` would do now: it deletes `things`, which are ours whoever answers at our addresses. */
-export async function stepsClean(ctx: Context, things: readonly OwnedResource[]): Promise<Step[]> {
+async function stepsClean(ctx: Context, things: readonly OwnedResource[]): Promise<Step[]> {
   const stops = planDown(ctx.topology, await look(ctx), await ctx.runtime.droppedNodes(), true);
   return [...stops, ...things.map((what): Step => ({ do: "delete", what }))];
-}
-
-/** Stops everything and deletes what `clean` showed. */
-export async function clean(ctx: Context, things: readonly OwnedResource[]): Promise<void> {
-  await underLease(ctx, "clean", "stop", async (lease) =>
-    run(ctx, "clean", lease, await stepsClean(ctx, things)),
-  );
 }

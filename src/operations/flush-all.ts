@@ -67,7 +67,8 @@ export async function flushAll(ctx: Context, expected: NodeId): Promise<Flush> {
     const replicas = await followed(ctx, before);
     const ms = Math.round(ctx.clock.monotonic() - begun);
     const total = Object.values(keys).reduce((sum, count) => sum + count, 0);
-    await tellHistory(ctx, { kind: "flush",
+    await tellHistory(ctx, {
+      kind: "flush",
       node: master,
       epoch: before.epoch,
       cause: `all ${total} keys deleted`,

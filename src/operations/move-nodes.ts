@@ -6,21 +6,21 @@ import { lookedForInBoth } from "../render/proxied-places.ts";
 import { BETWEEN_WAYS, OLD_WAY, type OldWay } from "../runtimes/old-way.ts";
 import type { PlacesAtStart } from "../runtimes/runtime.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
-import { findNode, isBridged, type NodeId, type Topology } from "../topology/model.ts";
+import { findNode, isBridged, allNodes, type NodeId, type Topology } from "../topology/model.ts";
 import { PROXY } from "../topology/proxy.ts";
-import { asInForce } from "./as-it-runs.ts";
-import { underLease, type Context } from "./context.ts";
+import { asInForce, underLease, requireNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { leadsToMaster } from "./inspect/proxied.ts";
-import { atRest, shutsOut, stepsToNewWay } from "./new-way.ts";
+import { atRest, shutsOut, stepsToNewWay, needsRestart, type WayOptions } from "./new-way.ts";
 import { Doors } from "./doors.ts";
 import { handOver, whole } from "./one-by-one.ts";
-import { afterChange, beforeStop, STOP_DEADLINE_MS } from "./plans/plan-down.ts";
+import { afterChange, beforeStop, STOP_DEADLINE_MS, stopStep } from "./plans/plan-down.ts";
 import { doorsLeft, isCircle, nextToMove, nodesToMove, withMoved } from "./plans/plan-moves.ts";
 import { planNewWay, whyNotBothTls, whyNotNow } from "./plans/plan-new-way.ts";
 import { assertRoomToMove } from "./preconditions.ts";
 import { run } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
+import { planStart } from "./plans/plan-up.ts";
 
 /** How long the proxy may need to find the master after its start: ms. */
 const PROXY_DEADLINE_MS = 10_000;
@@ -44,7 +44,7 @@ export interface Moves {
  */
 export async function planMoves(
   ctx: Context,
-  { steward, finish = false }: { steward: boolean; finish?: boolean },
+  { steward, finish = false }: WayOptions,
 ): Promise<Moves | null> {
   const { topology, runtime, clock } = ctx;
   const { newWay, store } = runtime;
@@ -65,10 +65,7 @@ export async function planMoves(
     (await newWay.obstacle()) ??
     (topology.redis.nodes.length === 1 ? "its only data node has to be started anew for it" : null) ??
     (isCircle(topology, running, snapshot) ? "nodes take one another's places" : null);
-  if (why !== null)
-    throw new UsageError(`${doing}; they cannot get them one after the other: ${why}; nothing was touched`, {
-      next: "vedette restart --all-at-once applies the change (nobody reads or writes for some seconds); to keep what runs, undo the edit",
-    });
+  if (why !== null) throw needsRestart(doing, `they cannot get them one after the other: ${why}`);
   const moved = at({ ...topology, security });
   for (const { node, pid } of [...snapshot.nodes, ...snapshot.sentinels])
     if (pid !== null && changesWayIn(await moved.pending(node)))
@@ -105,15 +102,12 @@ export async function planMoves(
 }
 
 function isNobodys(topology: Topology, { port }: OldWay["doors"][number]): boolean {
-  return [...topology.redis.nodes, ...topology.sentinel.nodes].every((node) => node.port !== port);
+  return allNodes(topology).every((node) => node.port !== port);
 }
 
 /** What `moveNodes` would do, as people are shown it. */
 export function stepsOf({ nodes }: Moves): Step[] {
-  return nodes.flatMap((node): Step[] => [
-    { do: "stop", node, mode: "graceful", deadlineMs: STOP_DEADLINE_MS },
-    { do: "start", node, force: false },
-  ]);
+  return nodes.flatMap((node): Step[] => [stopStep(node), { do: "start", node, force: false }]);
 }
 
 /**
@@ -140,11 +134,7 @@ export async function moveNodes(ctx: Context, moves: Moves, signal: AbortSignal)
 }
 
 /** What switches TLS of nodes that have moved for that. */
-export async function stepsAfter(
-  ctx: Context,
-  { afterwards }: Moves,
-  options: { steward: boolean; finish?: boolean },
-): Promise<Step[]> {
+export async function stepsAfter(ctx: Context, { afterwards }: Moves, options: WayOptions): Promise<Step[]> {
   try {
     return afterwards.length === 0 ? [] : await stepsToNewWay(ctx, options);
   } catch (cause) {
@@ -198,20 +188,9 @@ function doorsOfSentinels({ oldWay }: Moves, { sentinel }: Topology): OldWay["do
 
 async function moveNode(now: Context, next: Context, snapshot: Snapshot, id: NodeId): Promise<void> {
   await underLease(now, `move ${id}`, "new-way", async (lease) => {
-    await run(now, `stop ${id}`, lease, [
-      ...beforeStop(snapshot, id),
-      { do: "stop", node: id, mode: "graceful", deadlineMs: STOP_DEADLINE_MS },
-    ]);
+    await run(now, `stop ${id}`, lease, [...beforeStop(snapshot, id), stopStep(id)]);
     await next.runtime.newWay?.done();
-    await run(next, `start ${id}`, lease, [
-      { do: "prepare", node: id, first: null },
-      { do: "want", nodes: [id], up: true },
-      { do: "start", node: id, force: false },
-      { do: "await-started", node: id },
-      ...(next.topology.sentinel.nodes.some((node) => node.id === id)
-        ? [{ do: "set-periods" } as const]
-        : []),
-    ]);
+    await run(next, `start ${id}`, lease, planStart(requireNode(next.topology, id), null));
   });
 }
 

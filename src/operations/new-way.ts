@@ -7,10 +7,16 @@ import { ROTATION } from "../runtimes/rotation-record.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
 import type { ClusterNode, Dialled } from "../topology/model.ts";
 import { usersNow } from "./actions/new-way/old-way.ts";
-import { asInForce } from "./as-it-runs.ts";
-import { askNode, type Context } from "./context.ts";
+import { asInForce, askNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
-import { oldWayBeside, planNewWay, whatIsMissing, whyNotRunning, type NotBoth, type OldWayFacts } from "./plans/plan-new-way.ts";
+import {
+  oldWayBeside,
+  planNewWay,
+  whatIsMissing,
+  whyNotRunning,
+  type NotBoth,
+  type OldWayFacts,
+} from "./plans/plan-new-way.ts";
 import { assertRoomToMove } from "./preconditions.ts";
 import type { Step } from "./steps.ts";
 
@@ -19,16 +25,19 @@ const QUIET_MS = 600_000;
 /** ms. */
 const REST_MS = 15_000;
 
+export interface WayOptions {
+  steward: boolean;
+  /** Ends the way in which clients came before it was changed, though some may still do. */
+  finish?: boolean;
+}
+
 /**
  * What has a running cluster take the addresses, users and TLS of the topology while clients go on. Empty where it has them, or nothing
  * runs.
  *
  * @throws UsageError when nodes cannot take them as they run, or clients would be shut out whom nobody has asked
  */
-export async function stepsToNewWay(
-  ctx: Context,
-  { steward, finish = false }: { steward: boolean; finish?: boolean },
-): Promise<Step[]> {
+export async function stepsToNewWay(ctx: Context, { steward, finish = false }: WayOptions): Promise<Step[]> {
   const { topology, runtime, clock, report } = ctx;
   const change = runtime.newWay === null ? null : await whatChanged(ctx);
   if (change === null) return [];
@@ -71,14 +80,18 @@ export async function stepsToNewWay(
     now: clock.now(),
   };
   const why = whyNotRunning(topology, facts) ?? (await runtime.newWay?.obstacle()) ?? null;
-  if (why !== null)
-    throw new UsageError(`${doing}; they cannot take that while they run: ${why}; nothing was touched`, {
-      next: "vedette restart --all-at-once applies the change (nobody reads or writes for some seconds); to keep what runs, undo the edit",
-    });
+  if (why !== null) throw needsRestart(doing, `they cannot take that while they run: ${why}`);
   await assertRoomToMove(ctx);
   const oldWay = finish ? closed(before) : oldWayBeside(topology, facts);
   if (oldWay !== null && "not" in oldWay) throw shutsOut(ctx, doing, oldWay);
   return planNewWay(topology, facts, oldWay);
+}
+
+/** The refusal of a change that cannot be made while clients go on. */
+export function needsRestart(doing: string, why: string): UsageError {
+  return new UsageError(`${doing}; ${why}; nothing was touched`, {
+    next: "vedette restart --all-at-once applies the change (nobody reads or writes for some seconds); to keep what runs, undo the edit",
+  });
 }
 
 /** The refusal of a change after which clients would not come in as before. */

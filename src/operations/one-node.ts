@@ -11,19 +11,17 @@ import {
   lookToStop,
   refuseNeedlessForce,
 } from "./preconditions.ts";
-import { asItRuns } from "./as-it-runs.ts";
-import { requireNode, underLease, type Context } from "./context.ts";
+import { asItRuns, requireNode, underLease, type Context } from "./context.ts";
 import { look } from "./look.ts";
-import { keepOthers } from "./plans/plan-up.ts";
-import { refuseLoss, beforeStop, STOP_DEADLINE_MS } from "./plans/plan-down.ts";
-import { refuseUnread } from "./plans/refuse-unread.ts";
+import { keepOthers, planStart } from "./plans/plan-up.ts";
+import { refuseLoss, beforeStop, stopStep } from "./plans/plan-down.ts";
 import { assertReadable } from "./readable-data.ts";
 import { assertRehearsed } from "./rehearsal/rehearse.ts";
 import { run } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
 import type { Verb } from "./verb.ts";
 import type { Wish } from "../runtimes/runtime.ts";
-import type { ClusterNode, NodeId } from "../topology/model.ts";
+import type { NodeId } from "../topology/model.ts";
 
 /** Starts one node, which is meant to be up from then on. */
 export async function startNode(ctx: Context, id: NodeId, force: boolean): Promise<void> {
@@ -37,11 +35,7 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
     await run(ctx, `start ${id}`, lease, [
       { do: "claim-state" },
       ...keepOthers({ force: forced, records, now: ctx.clock.now() }),
-      { do: "prepare", node: id, first: isRefused(first) ? null : first },
-      { do: "want", nodes: [id], up: true },
-      { do: "start", node: id, force },
-      { do: "await-started", node: id },
-      ...timing(node),
+      ...planStart(node, isRefused(first) ? null : first, force),
     ]);
   });
 }
@@ -94,11 +88,7 @@ export async function restartNode(ctx: Context, id: NodeId): Promise<void> {
     const first = firstMaster(ctx.topology, await ctx.runtime.records(), null);
     await run(ctx, `restart ${id}`, lease, [
       ...(await planStop(ctx, await lookToStop(ctx), id, false, "down-for-now")),
-      { do: "prepare", node: id, first: isRefused(first) ? null : first },
-      { do: "want", nodes: [id], up: true },
-      { do: "start", node: id, force: false },
-      { do: "await-started", node: id },
-      ...timing(node),
+      ...planStart(node, isRefused(first) ? null : first),
     ]);
   });
 }
@@ -114,22 +104,12 @@ async function assertPlace(ctx: Context, id: NodeId): Promise<void> {
   await assertWhole(ctx);
   await assertOurs(ctx, `starting ${id}`);
   const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
-  const others = processes.filter(({ node, pid }) => node !== id && pid !== null);
+  const others = processes.filter(({ node, pid }) => node !== id && pid !== null).map(({ node }) => node);
   // With another way in than the others have it could neither follow them nor be followed.
-  await assertWayInStays(
-    ctx,
-    `starting ${id}`,
-    others.map(({ node }) => node),
-  );
+  await assertWayInStays(ctx, `starting ${id}`, others);
   const process = processes.find(({ node }) => node === id);
   if (process?.state === "stopped") await assertRoomFor(ctx, [id]);
-  refuseUnread(ctx.topology, { records, processes }, [id]);
-  await assertReadable(ctx, records, [id]);
-}
-
-/** A Sentinel starts with its stock periods. */
-function timing({ kind }: ClusterNode): Step[] {
-  return kind === "sentinel" ? [{ do: "set-periods" }] : [];
+  await assertReadable(ctx, { records, processes }, [id]);
 }
 
 async function planStop(
@@ -147,6 +127,6 @@ async function planStop(
   return [
     { do: "want", nodes: [id], up },
     ...(force ? [] : beforeStop(snapshot, id)),
-    { do: "stop", node: id, mode: force ? "kill" : "graceful", deadlineMs: STOP_DEADLINE_MS },
+    stopStep(id, force ? "kill" : "graceful"),
   ];
 }

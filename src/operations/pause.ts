@@ -37,7 +37,7 @@ export interface PausedAnswer {
 export const pauseVerb: Verb<PauseRequest, { steps: Step[] }, PausedAnswer> = {
   doing: ({ name }) => `pausing ${name}`,
   propose: async (ctx, request, isShown) => ({
-    plan: { steps: isShown ? (await beforePause(ctx, request)).steps : [] },
+    plan: { steps: isShown ? (await plan(ctx, await look(ctx), request)).steps : [] },
     question: null,
   }),
   run: async (ctx, request) => {
@@ -70,11 +70,6 @@ export const resumeVerb: Verb<ResumeRequest, { steps: Step[] }, { paused: boolea
     return { paused: left !== null, left: left ?? [] };
   },
 };
-
-/** What `pause` would do now. Throws when it is not allowed; nothing was touched then. */
-export async function beforePause(ctx: Context, request: PauseRequest): Promise<Paused> {
-  return plan(ctx, await look(ctx), request);
-}
 
 /** Holds failover and the steward for a while. A pause that lasts is replaced. */
 export async function pause(ctx: Context, request: PauseRequest): Promise<Paused> {
@@ -112,6 +107,7 @@ async function resumeExpired(ctx: Context): Promise<string[] | null> {
   );
 }
 
+/** What `pause` would do now. Throws when it is not allowed; nothing was touched then. */
 async function plan(ctx: Context, snapshot: Snapshot, request: PauseRequest): Promise<Paused> {
   const { topology, clock, runtime } = ctx;
   assertCan(ctx, snapshot, { operation: "pause" }, `pausing ${topology.name}`);

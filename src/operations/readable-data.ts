@@ -6,22 +6,24 @@ import { explain } from "../errors.ts";
 import type { Records } from "../runtimes/records.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { Context } from "./context.ts";
-import { isStrange, refuseNewer, type Reader } from "./plans/refuse-newer.ts";
+import { isStrange, refuseNewer, refuseUnread, type Reader } from "./plans/refuse-start.ts";
 import { runProgram } from "./programs.ts";
 import { installedServer } from "./inspect/installed.ts";
+import type { NodeProcess } from "../cluster/snapshot.ts";
 
 /**
- * Refuses to start nodes whose data their server could not read, since a newer one has written it. Asks the server's own
+ * Refuses to start nodes that would not read their data: since a setting was changed, or a newer server has written it. Asks the server's own
  * redis-check-rdb, once for each format and server: nobody else knows what forks and versions to come can read.
  *
- * @throws VedetteError with what to install; nothing was touched
+ * @throws VedetteError with what cures it; nothing was touched
  */
 export async function assertReadable(
   ctx: Context,
-  { redis }: Records,
+  found: { records: Records; processes: readonly NodeProcess[] },
   starting: readonly NodeId[],
 ): Promise<void> {
-  const held = redis.filter(({ node, format }) => starting.includes(node) && format !== null);
+  refuseUnread(ctx.topology, found, starting);
+  const held = found.records.redis.filter(({ node, format }) => starting.includes(node) && format !== null);
   if (held.length === 0) return;
   const stage = await ctx.runtime.stage();
   const formats = [...new Set(held.flatMap(({ format }) => format?.rdb ?? []))].toSorted();
@@ -35,7 +37,7 @@ export async function assertReadable(
   if (sure) stage.remember(mark, formats.join(" "));
 }
 
-/** Those of these nodes that `assertReadable` would refuse to start. */
+/** Those of these nodes whose data is too new for their server. */
 export async function unreadable(ctx: Context, among: readonly NodeId[]): Promise<NodeId[]> {
   const { redis } = await ctx.runtime.records();
   const held = redis.flatMap(({ node, format }) =>

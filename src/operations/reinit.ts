@@ -5,7 +5,7 @@ import type { NodeId } from "../topology/model.ts";
 import { assertCan, withoutOwnOperation } from "./preconditions.ts";
 import { requireNode, underLease, type Context } from "./context.ts";
 import { look } from "./look.ts";
-import { refuseUnread } from "./plans/refuse-unread.ts";
+import { refuseUnread } from "./plans/refuse-start.ts";
 import { costsOfReinit, planReinit, tooLittleRoom, type ReinitRequest } from "./plans/plan-reinit.ts";
 import { assertRehearsed } from "./rehearsal/rehearse.ts";
 import { run } from "./run/runner.ts";
@@ -19,21 +19,16 @@ export interface ReinitPlan {
   costs: string[];
 }
 
-/** What `reinit` would do now. Throws when it is not allowed; nothing was touched then. */
-export async function beforeReinit(ctx: Context, request: ReinitRequest): Promise<ReinitPlan> {
-  return plan(ctx, request, await look(ctx));
-}
-
 export const reinitVerb: Verb<
   ReinitRequest,
   ReinitPlan,
   { node: NodeId; state: "in-sync"; seconds: number }
 > = {
   doing: (_, { node }) => `rebuilding ${node}`,
-  propose: async (ctx, request) => {
-    const plan = await beforeReinit(ctx, request);
-    return { plan, question: { text: `Rebuild ${request.node}?`, answer: "yes" } };
-  },
+  propose: async (ctx, request) => ({
+    plan: await plan(ctx, request, await look(ctx)),
+    question: { text: `Rebuild ${request.node}?`, answer: "yes" },
+  }),
   run: async (ctx, request) => {
     const begun = ctx.clock.monotonic();
     await reinit(ctx, request);
@@ -54,6 +49,7 @@ export async function reinit(ctx: Context, request: ReinitRequest): Promise<void
   });
 }
 
+/** What `reinit` would do now. Throws when it is not allowed; nothing was touched then. */
 async function plan(ctx: Context, request: ReinitRequest, snapshot: Snapshot): Promise<ReinitPlan> {
   const doing = `rebuilding ${request.node}`;
   const node = requireNode(ctx.topology, request.node);

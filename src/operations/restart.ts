@@ -6,12 +6,10 @@ import { masterName } from "../cluster/view.ts";
 import { VedetteError } from "../errors.ts";
 import { allNodes, type NodeId, type Topology } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
-import { asItRuns } from "./as-it-runs.ts";
-import { requireNode, type Context } from "./context.ts";
+import { asItRuns, requireNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { down } from "./down.ts";
-import { evictionCost } from "./eviction-cost.ts";
-import { whyLongStart } from "./load-time.ts";
+import { evictionCost, whyLongStart } from "./start-costs.ts";
 import { assertNodeComesBack, restartNode } from "./one-node.ts";
 import { handOver, oneByOne } from "./one-by-one.ts";
 import { planOneByOne, type RestartPlan } from "./plans/plan-restart.ts";
@@ -153,12 +151,12 @@ async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPla
     handsOver: null,
     costs: evicted === null ? [] : [evicted],
   };
+  const question = askWhere(plan.costs, `Restart ${id}?`);
   const serves =
     snapshot.master?.node === id && snapshot.nodes.some(({ node, state }) => node === id && state === "up");
-  if (!serves) return { plan, question: askWhere(plan.costs, `Restart ${id}?`) };
+  if (!serves) return { plan, question };
   const refusal = can(ctx.topology, await look(ctx), { operation: "switchover", to: null, lastMoveAt: null });
-  if (refusal === null)
-    return { plan: { ...plan, handsOver: id }, question: askWhere(plan.costs, `Restart ${id}?`) };
+  if (refusal === null) return { plan: { ...plan, handsOver: id }, question };
   const long = await whyLongStart(ctx, snapshot, id);
   const costs = [
     `the master is ${id}, and nobody can take over from it now: ${refusal.reason}`,

@@ -231,7 +231,8 @@ async function remember(
 ): Promise<SwitchoverResult> {
   const { from, to, reason } = record;
   const lost = moved.lost === 0 ? "0 acknowledged writes lost" : "that no write was lost could not be shown";
-  await tellHistory(ctx, { kind: "switchover",
+  await tellHistory(ctx, {
+    kind: "switchover",
     from,
     to: moved.promoted,
     epoch: moved.epoch,

@@ -18,10 +18,9 @@ import { concludeSwitchover } from "./actions/switchover/conclude-switchover.ts"
 import { underLease, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { Doors } from "./doors.ts";
-import { evictionCost } from "./eviction-cost.ts";
-import { isOldWayOver, stepsToNewWay } from "./new-way.ts";
+import { evictionCost } from "./start-costs.ts";
+import { isOldWayOver, stepsToNewWay, type WayOptions } from "./new-way.ts";
 import { moveNodes, planMoves, stepsAfter, stepsOf, type Moves } from "./move-nodes.ts";
-import { refuseUnread } from "./plans/refuse-unread.ts";
 import { planUp } from "./plans/plan-up.ts";
 import { assertReadable } from "./readable-data.ts";
 import { assertRehearsed } from "./rehearsal/rehearse.ts";
@@ -29,11 +28,8 @@ import { run } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
 import { askWhere, type Question, type Verb } from "./verb.ts";
 
-export interface UpOptions {
+export interface UpOptions extends WayOptions {
   force: NodeId | null;
-  steward: boolean;
-  /** Ends the way in which clients came before it was changed, though some may still do. */
-  finish?: boolean;
   /** Goes on for one that was cut short, and that nobody has typed again: a cluster that a person has stopped since stays down. */
   standIn?: boolean;
 }
@@ -68,8 +64,7 @@ export async function stepsFromHere(ctx: Context, options: UpOptions): Promise<S
     await assertWayIn(ctx, `bringing cluster ${topology.name} up`, inForce);
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
   await assertRoomFor(ctx, stopped); // first: records that belong to somebody else say nothing of our master
-  refuseUnread(topology, { records, processes }, stopped);
-  await assertReadable(ctx, records, stopped);
+  await assertReadable(ctx, { records, processes }, stopped);
   return planUp(topology, {
     processes,
     companions,
@@ -112,8 +107,7 @@ export async function assertComesBack(ctx: Context, rebuilt: readonly NodeId[] =
   await assertRoomToMove(ctx);
   const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
   const all = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
-  refuseUnread(ctx.topology, { records, processes }, all);
-  await assertReadable(ctx, records, all);
+  await assertReadable(ctx, { records, processes }, all);
 }
 
 /** Brings the cluster up, or what is missing of it. Returns what that took. */

@@ -161,6 +161,17 @@ export function allNodes(topology: Topology): ClusterNode[] {
   return [...topology.redis.nodes, ...topology.sentinel.nodes];
 }
 
+/** The same cluster with what `change` makes of each of its nodes. */
+export function mapNodes(topology: Topology, change: <T extends ClusterNode>(node: T) => T): Topology {
+  const [redis, ...replicas] = topology.redis.nodes;
+  const [sentinel, ...sentinels] = topology.sentinel.nodes;
+  return {
+    ...topology,
+    redis: { nodes: [change(redis), ...replicas.map(change)] },
+    sentinel: { ...topology.sentinel, nodes: [change(sentinel), ...sentinels.map(change)] },
+  };
+}
+
 export function findNode(topology: Topology, id: NodeId): ClusterNode | null {
   return allNodes(topology).find((node) => node.id === id) ?? null;
 }

@@ -46,11 +46,7 @@ async function startMended(ctx: Context, id: NodeId): Promise<{ pid: number; alr
     if (place === null) continue;
     const cause = `could not read ${part} of its data, which is now in ${place}`;
     ctx.report(`${id} ${cause}`);
-    await tellHistory(ctx, { kind: "config",
-      node: id,
-      cause,
-      by: "vedette",
-    });
+    await tellHistory(ctx, { kind: "config", node: id, cause, by: "vedette" });
   }
   return companions.start(id);
 }

@@ -3,8 +3,7 @@ import { VedetteError } from "../../errors.ts";
 import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { persistenceInfo, type PersistenceInfo } from "../../redis/info.ts";
 import { findNode, type NodeId } from "../../topology/model.ts";
-import { asItRuns } from "../as-it-runs.ts";
-import { withNode, type Context } from "../context.ts";
+import { asItRuns, withNode, type Context } from "../context.ts";
 import { tellProgress } from "./wait-teller.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 

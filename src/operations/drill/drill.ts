@@ -7,7 +7,15 @@ import { requireNode, underLease, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { endPause } from "../actions/sentinel-timing/pause-timing.ts";
 import { leadsToMaster } from "../inspect/proxied.ts";
-import { timelineRecord, longestGap, lostThoughReplicated, promotions, secondMasterWrites, tally, throughput } from "./figures.ts";
+import {
+  timelineRecord,
+  longestGap,
+  lostThoughReplicated,
+  promotions,
+  secondMasterWrites,
+  tally,
+  throughput,
+} from "./figures.ts";
 import type { DrillEvent, DrillRun, NodeAudit, ReadFigures, Through, WriteFigures, Check } from "./record.ts";
 import type { Scenario } from "./scenario.ts";
 import type { DrillObserver } from "./observer.ts";

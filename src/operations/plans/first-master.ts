@@ -2,6 +2,7 @@ import type { Address } from "../../cluster/snapshot.ts";
 import type { Records, RedisRecord } from "../../runtimes/records.ts";
 import type { InitialMaster } from "../../runtimes/node-host.ts";
 import { majority, nodeAt, type NodeId, type RedisNode, type Topology } from "../../topology/model.ts";
+import { nameAt } from "../../cluster/view.ts";
 
 /** Why no master can be chosen without a person, with every node's record as evidence. */
 export interface NoFirstMaster {
@@ -125,11 +126,11 @@ export function highestEpoch(records: Records): number {
 function evidence(topology: Topology, records: Records): string[] {
   const sentinels = records.sentinels.map((each) =>
     each.known && each.master !== null
-      ? `${each.node}: names ${name(topology, each.master)} at config epoch ${each.epoch}`
+      ? `${each.node}: names ${nameAt(topology, each.master)} at config epoch ${each.epoch}`
       : `${each.node}: has no state`,
   );
   const nodes = records.redis.map((each) => {
-    const role = each.follows === null ? "was master" : `followed ${name(topology, each.follows)}`;
+    const role = each.follows === null ? "was master" : `followed ${nameAt(topology, each.follows)}`;
     const data = each.hasData ? "has data" : "has no data";
     const at = records.positions?.nodes[each.node];
     const position =
@@ -139,10 +140,6 @@ function evidence(topology: Topology, records: Records): string[] {
       : `${each.node}: has no record, ${data}${position}`;
   });
   return [...sentinels, ...nodes];
-}
-
-function name(topology: Topology, address: Address): string {
-  return nodeAt(topology, address.host, address.port)?.id ?? `${address.host}:${address.port}`;
 }
 
 function recordAt(topology: Topology, records: Records, address: Address): RedisRecord | undefined {

@@ -6,9 +6,14 @@ import { PROXY } from "../../topology/proxy.ts";
 import type { Step } from "../steps.ts";
 import { VedetteError } from "../../errors.ts";
 import type { Records } from "../../runtimes/records.ts";
+import type { StopMode } from "../../runtimes/node-host.ts";
 
 /** A node may take this long to save and end before it is killed: ms. */
 export const STOP_DEADLINE_MS = 60_000;
+
+export function stopStep(node: NodeId, mode: StopMode = "graceful"): Step {
+  return { do: "stop", node, mode, deadlineMs: STOP_DEADLINE_MS };
+}
 
 /**
  * The steps from a running cluster to none, with all data kept.
@@ -24,8 +29,7 @@ export function planDown(
   droppedNodes: NodeId[],
   force: boolean,
 ): Step[] {
-  const mode = force ? "kill" : "graceful";
-  const stop = (node: NodeId): Step => ({ do: "stop", node, mode, deadlineMs: STOP_DEADLINE_MS });
+  const stop = (node: NodeId) => stopStep(node, force ? "kill" : "graceful");
   const alive = new Set(
     [...snapshot.nodes, ...snapshot.sentinels].filter((each) => each.pid !== null).map((each) => each.node),
   );
@@ -34,14 +38,9 @@ export function planDown(
     .sort((a, b) => Number(masters.includes(b.id)) - Number(masters.includes(a.id)))
     .filter((node) => alive.has(node.id));
   const sentinels = topology.sentinel.nodes.filter((node) => alive.has(node.id));
+  const everything = [...topology.sentinel.nodes, ...topology.redis.nodes, ...companions(topology)];
   return [
-    {
-      do: "want",
-      nodes: [...topology.sentinel.nodes, ...topology.redis.nodes, ...companions(topology)].map(
-        ({ id }) => id,
-      ),
-      up: false,
-    },
+    { do: "want", nodes: everything.map(({ id }) => id), up: false },
     { do: "stop-steward", deadlineMs: 10_000 },
     // First, so that nobody is told of a failure.
     ...snapshot.companions.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
@@ -69,7 +68,7 @@ export function afterChange({ id, how }: CompanionChange): Step[] {
 export function startAnew(node: NodeId): Step[] {
   return [
     ...(node === PROXY ? [{ do: "retire-proxy" } as const] : []),
-    { do: "stop", node, mode: "graceful", deadlineMs: STOP_DEADLINE_MS },
+    stopStep(node),
     { do: "start-companion", node },
   ];
 }

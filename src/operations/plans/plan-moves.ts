@@ -1,7 +1,7 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { OldWay } from "../../runtimes/old-way.ts";
 import { companions } from "../../topology/companions.ts";
-import { allNodes, findNode, isBridged, type NodeId, type Topology } from "../../topology/model.ts";
+import { allNodes, findNode, isBridged, mapNodes, type NodeId, type Topology } from "../../topology/model.ts";
 import { bindAddress, isWildcard } from "../../topology/names.ts";
 import { restartOrder } from "./plan-restart.ts";
 
@@ -15,17 +15,7 @@ export function nodesToMove(topology: Topology, running: Topology): NodeId[] {
 
 /** The running cluster with one of its nodes where the topology has it. */
 export function withMoved(running: Topology, topology: Topology, id: NodeId): Topology {
-  const placed = <T extends { id: NodeId }>(node: T): T => {
-    if (node.id !== id) return node;
-    return { ...node, ...findNode(topology, id) };
-  };
-  const [redis, ...replicas] = running.redis.nodes;
-  const [sentinel, ...sentinels] = running.sentinel.nodes;
-  return {
-    ...running,
-    redis: { nodes: [placed(redis), ...replicas.map(placed)] },
-    sentinel: { ...running.sentinel, nodes: [placed(sentinel), ...sentinels.map(placed)] },
-  };
+  return mapNodes(running, (node) => (node.id === id ? { ...node, ...findNode(topology, id) } : node));
 }
 
 /**

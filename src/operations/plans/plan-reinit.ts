@@ -1,9 +1,9 @@
 import prettyBytes from "pretty-bytes";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { DataRoom } from "../../runtimes/node-data.ts";
-import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
-import { STOP_DEADLINE_MS } from "./plan-down.ts";
+import type { NodeId, Topology } from "../../topology/model.ts";
 import type { Step } from "../steps.ts";
+import { stopStep } from "./plan-down.ts";
 
 export interface ReinitRequest {
   node: NodeId;
@@ -21,7 +21,7 @@ export function planReinit({ node, keep }: ReinitRequest, stamp: number, appendO
     { do: "want", nodes: [node], up: true },
     // An append-only file has everything already. Whoever is asked to end saves an RDB beside it that nobody reads, and where
     // that cannot be written does not end at all.
-    { do: "stop", node, mode: appendOnly ? "kill" : "graceful", deadlineMs: STOP_DEADLINE_MS },
+    stopStep(node, appendOnly ? "kill" : "graceful"),
     { do: "set-aside", node, stamp },
     ...(keep ? [] : [{ do: "delete-aside", node } as const]),
     { do: "start", node, force: false },
@@ -51,7 +51,7 @@ export function costsOfReinit(topology: Topology, snapshot: Snapshot, id: NodeId
       ? []
       : ["no other replica could be promoted: if the master dies meanwhile, nobody takes over"];
   const master = snapshot.nodes.find((each) => each.node === snapshot.master?.node);
-  const needed = nodeOf(topology, snapshot.master?.node)?.minReplicas.toWrite ?? 0;
+  const needed = topology.redis.nodes.find((each) => each.id === master?.node)?.minReplicas.toWrite ?? 0;
   const left = (master?.connectedReplicas ?? 0) - 1;
   if (master && left < needed)
     costs.push(
@@ -63,8 +63,4 @@ export function costsOfReinit(topology: Topology, snapshot: Snapshot, id: NodeId
 /** Bytes of data that a replica has to copy, as the master holds them in memory. */
 function dataOf(snapshot: Snapshot): number {
   return snapshot.nodes.find((each) => each.node === snapshot.master?.node)?.memoryBytes ?? 0;
-}
-
-function nodeOf(topology: Topology, id: NodeId | null | undefined): RedisNode | null {
-  return topology.redis.nodes.find((each) => each.id === id) ?? null;
 }

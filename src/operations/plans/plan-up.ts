@@ -6,7 +6,7 @@ import type { Records } from "../../runtimes/records.ts";
 import type { InitialMaster } from "../../runtimes/node-host.ts";
 import { nodeAt, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { firstMaster, isRefused } from "./first-master.ts";
-import { afterChange, STOP_DEADLINE_MS } from "./plan-down.ts";
+import { afterChange, stopStep } from "./plan-down.ts";
 import { planReset } from "./plan-reset.ts";
 import type { Step } from "../steps.ts";
 
@@ -71,12 +71,7 @@ export function planUp(topology: Topology, facts: UpFacts): Step[] {
     { do: "await", condition: "sentinels-answer", patienceMs: 15_000 },
     { do: "hurry-sentinels" },
     ...starts(redis, forced === null ? facts.force : null),
-    ...facts.droppedNodes.map((node): Step => ({
-      do: "stop",
-      node,
-      mode: "graceful",
-      deadlineMs: STOP_DEADLINE_MS,
-    })),
+    ...facts.droppedNodes.map((node) => stopStep(node)),
     ...(changed.length > 0 ? [{ do: "reconfigure", nodes: changed } as const] : []),
     ...promotion(forced),
     // Before the cluster is whole: one that does not become so is what one wants to watch.
@@ -93,6 +88,17 @@ export function planUp(topology: Topology, facts: UpFacts): Step[] {
         )
       : []),
     ...(able.length > 0 ? [{ do: "await-companions", deadlineMs: 10_000 } as const] : []),
+  ];
+}
+
+/** One node, which is meant to be up from then on. A Sentinel starts with its stock periods. */
+export function planStart({ id, kind }: ClusterNode, first: InitialMaster | null, force = false): Step[] {
+  return [
+    { do: "prepare", node: id, first },
+    { do: "want", nodes: [id], up: true },
+    { do: "start", node: id, force },
+    { do: "await-started", node: id },
+    ...(kind === "sentinel" ? [{ do: "set-periods" } as const] : []),
   ];
 }
 
@@ -160,12 +166,10 @@ function stillOurs(topology: Topology, first: InitialMaster, { processes, guest 
 /** Under force, nodes that remember later failovers than the Sentinels do would wait for ever. */
 function overruled(facts: UpFacts): NodeId[] {
   if (facts.force === null) return [];
-  const epoch = Math.max(
-    0,
-    ...facts.records.sentinels.filter((each) => each.known).map((each) => each.epoch),
-  );
-  const kept = facts.records.sentinels.some((each) => each.known);
-  return facts.records.redis.filter((each) => kept && each.epoch > epoch).map((each) => each.node);
+  const known = facts.records.sentinels.filter((each) => each.known);
+  if (known.length === 0) return [];
+  const epoch = Math.max(0, ...known.map((each) => each.epoch));
+  return facts.records.redis.filter((each) => each.epoch > epoch).map((each) => each.node);
 }
 
 function isFirstOfSentinels(topology: Topology, facts: UpFacts): boolean {

@@ -1,6 +1,18 @@
 import { withNode, type Context } from "../context.ts";
-import { awaitCompanions, prepareCompanions, releaseProxy, reloadCompanion, startCompanion } from "../actions/companions.ts";
-import { settleDownAfter, cutPause, endPauseStep, raiseDownAfter, timePause } from "../actions/sentinel-timing/pause-timing.ts";
+import {
+  awaitCompanions,
+  prepareCompanions,
+  releaseProxy,
+  reloadCompanion,
+  startCompanion,
+} from "../actions/companions.ts";
+import {
+  settleDownAfter,
+  cutPause,
+  endPauseStep,
+  raiseDownAfter,
+  timePause,
+} from "../actions/sentinel-timing/pause-timing.ts";
 import { endScript, keepData } from "../actions/keep-data.ts";
 import { restoreSettings } from "../actions/switchover/conclude-switchover.ts";
 import { moveMaster } from "../actions/switchover/move-master.ts";

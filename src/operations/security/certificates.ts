@@ -2,7 +2,7 @@ import { UsageError, VedetteError } from "../../errors.ts";
 import type { CertificateSeen } from "../../runtimes/runtime.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
-import { planRenew, secretReaders } from "../plans/plan-renew.ts";
+import { planRenew, secretReaders } from "../plans/plan-secrets.ts";
 import { run } from "../run/runner.ts";
 import type { Step } from "../steps.ts";
 import type { Verb } from "../verb.ts";

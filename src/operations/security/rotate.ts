@@ -6,11 +6,17 @@ import { allNodes } from "../../topology/model.ts";
 import type { User } from "../../topology/users.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
-import { secretReaders, type Readers } from "../plans/plan-renew.ts";
+import {
+  secretReaders,
+  planAccept,
+  planRetire,
+  planSettle,
+  planUse,
+  type Readers,
+} from "../plans/plan-secrets.ts";
 import { run } from "../run/runner.ts";
 import type { Step } from "../steps.ts";
 import type { Verb } from "../verb.ts";
-import { planAccept, planRetire, planSettle, planUse } from "../plans/plan-rotate.ts";
 import { ROTATION, type RotationRecord } from "../../runtimes/rotation-record.ts";
 import { turnedAway, usersLeft, type UserLeft } from "./users-left.ts";
 

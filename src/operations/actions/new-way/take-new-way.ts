@@ -8,8 +8,7 @@ import type { NewWay } from "../../../runtimes/runtime.ts";
 import { BETWEEN_WAYS, OLD_WAY, usersLetIn, wayOf, type OldWay } from "../../../runtimes/old-way.ts";
 import { isWay } from "../../../runtimes/way-in.ts";
 import type { NodeId, RedisNode } from "../../../topology/model.ts";
-import { asInForce } from "../../as-it-runs.ts";
-import { requireNode, withNode, connectNode, PATIENT_MS, type Context } from "../../context.ts";
+import { asInForce, requireNode, withNode, connectNode, PATIENT_MS, type Context } from "../../context.ts";
 import type { StepOf } from "../../steps.ts";
 import { persist } from "../set-settings.ts";
 import { assertObeyed } from "../promotion/pending-demotion.ts";
@@ -88,7 +87,9 @@ async function takeNewWay(ctx: Context, id: NodeId, oldLine: RedisConnection): P
  * whoever says that he is master still is.
  */
 async function followAnew(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
-  const roles = await Promise.all(nodes.map(async (id) => [id, (await withNode(ctx, id, replicationOf)).role] as const));
+  const roles = await Promise.all(
+    nodes.map(async (id) => [id, (await withNode(ctx, id, replicationOf)).role] as const),
+  );
   const [master, another] = roles.flatMap(([id, role]) => (role === "master" ? [id] : []));
   if (master === undefined || another !== undefined)
     throw new VedetteError(

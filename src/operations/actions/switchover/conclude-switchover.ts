@@ -98,9 +98,7 @@ async function follow(ctx: Context, from: NodeId, master: NodeId, snapshot: Snap
 
 /** Of a server that is none of ours, which the Sentinels demote in their time. One that does not answer is lost to us. */
 async function isMaster(ctx: Context, address: string): Promise<boolean> {
-  const role = await askNode(ctx, partyNamed(ctx.topology, address), "ROLE").catch(
-    () => null,
-  );
+  const role = await askNode(ctx, partyNamed(ctx.topology, address), "ROLE").catch(() => null);
   return Array.isArray(role) && String(role[0]) === "master";
 }
 

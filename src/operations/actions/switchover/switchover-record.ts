@@ -47,7 +47,12 @@ export interface Moved extends Promotion {
 }
 
 /** What it takes to end one: a record that lacks anything else still has settings to give back. */
-const ESSENTIALS = z.object({ from: z.string(), to: z.string(), state: z.string(), changed: z.array(z.unknown()) });
+const ESSENTIALS = z.object({
+  from: z.string(),
+  to: z.string(),
+  state: z.string(),
+  changed: z.array(z.unknown()),
+});
 
 export const SWITCHOVER: Note<SwitchoverRecord> = {
   name: "plans/switchover",

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import type { DataFormat } from "../../runtimes/data-format.ts";
-import { refuseNewer, type Reader } from "./refuse-newer.ts";
+import { refuseNewer, type Reader } from "./refuse-start.ts";
 
 const { topology } = seedCluster();
 const HERE: Reader = { version: "7.0.15", refuses: new Set(["REDIS0012", "VALKEY080"]) };

@@ -1,9 +1,8 @@
 import { expect, it } from "vitest";
 import { companionSeen } from "../../../test/kit/cluster.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { restartSecretReaders, secretReaders } from "./plan-renew.ts";
+import { restartSecretReaders, secretReaders, planAccept, planRetire, planUse } from "./plan-secrets.ts";
 import type { Step } from "../steps.ts";
-import { planAccept, planRetire, planUse } from "./plan-rotate.ts";
 
 const { topology } = parseTopology("security: { auth: acl }", "/srv/vedette.yaml", "vedette.yaml");
 const NODES = [...topology.redis.nodes, ...topology.sentinel.nodes].map(({ id }) => id);

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { cluster } from "../../test/kit/cluster.ts";
 import type { RedisSeen } from "../cluster/snapshot.ts";
-import { longStart } from "./load-time.ts";
+import { longStart } from "./start-costs.ts";
 
 function said(lastMs: number, seen: Partial<RedisSeen> = {}, delay = "0"): string | null {
   const built = cluster()
