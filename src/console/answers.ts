@@ -1,4 +1,5 @@
 import type { Context as Request, Hono } from "hono";
+import { streamSSE, type SSEStreamingApi } from "hono/streaming";
 import { statusJson } from "../cluster/status-json.ts";
 import { eventJson } from "../operations/events/cluster-event.ts";
 import { isMove } from "../operations/history/failover-sources.ts";
@@ -8,8 +9,7 @@ import { servingChecks, writesJson } from "../operations/inspect/writes.ts";
 import type { Topology } from "../topology/model.ts";
 import { parseSize } from "../topology/units.ts";
 import { openApi } from "./openapi.ts";
-import { valueOf } from "./paced.ts";
-import { streamed } from "./streamed.ts";
+import { valueOf } from "./beside.ts";
 import type { Seen, Watch } from "./watch.ts";
 
 const BEING_READ = "it is being read: ask again\n";
@@ -74,4 +74,24 @@ export function answers(app: Hono, topology: Topology, watch: Omit<Watch, "close
     const isFit = node?.role === "replica" && node.link === "up" && (node.lagBytes ?? 0) <= most;
     return coded(isFit, isFit ? "follows" : "does not follow the master closely enough", request);
   });
+}
+
+/**
+ * Server-sent events until `work` ends, or nobody listens any more: `left` aborts then. What fails ends the stream, and the browser asks
+ * anew: hono would print its stack otherwise.
+ */
+export function streamed(
+  request: Request,
+  work: (stream: SSEStreamingApi, left: AbortSignal) => Promise<void>,
+): Response | Promise<Response> {
+  if (request.req.method === "HEAD") return request.body(null, 200, { "content-type": "text/event-stream" });
+  const left = new AbortController();
+  return streamSSE(
+    request,
+    async (stream) => {
+      stream.onAbort(() => left.abort());
+      await work(stream, left.signal);
+    },
+    async () => {},
+  );
 }

@@ -7,24 +7,34 @@ import { secureHeaders } from "hono/secure-headers";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
-import { isPrivate } from "../topology/console.ts";
+import { isPrivate, type ConsoleSettings } from "../topology/console.ts";
 import { isLoopback } from "../topology/names.ts";
-import { answers, NO_MONTH } from "./answers.ts";
+import { answers, NO_MONTH, streamed } from "./answers.ts";
 import { LIVE, STYLE, STYLE_HASH } from "./assets.ts";
-import { clusters } from "./clusters-page.ts";
+import { clusters, findingPage, memory } from "./still-pages.ts";
 import { entrance, guard } from "./entrance.ts";
-import { memory } from "./figures-page.ts";
-import { findingPage } from "./finding-page.ts";
-import type { House } from "./house.ts";
-import { plainPage } from "./html-page.ts";
+import { plainPage, type Html } from "./html.ts";
 import { monthReport } from "./month-report.ts";
 import { orderRoutes } from "./order-routes.ts";
 import { page, pageOf, PAGES } from "./page.ts";
 import { PAGE_STYLE } from "./page-style.ts";
-import type { Html } from "./sheet.ts";
-import { streamed } from "./streamed.ts";
 import { Visitors } from "./visitors.ts";
 import type { Watch } from "./watch.ts";
+import type { Ask } from "./beside.ts";
+import type { Desk } from "./orders.ts";
+
+/** What the console has of its surroundings, which only those who choose a runtime know. */
+export interface House {
+  place: ConsoleSettings;
+  /** PEM; null for plain HTTP, which stays on this machine. Asked again: certificates are renewed. */
+  tls: (() => { cert: string; key: string }) | null;
+  /** With which one may give orders. Asked each time: it may be renewed meanwhile. */
+  password: () => string;
+  desk: Desk;
+  ask: Ask;
+  /** docs/findings.md */
+  findings: () => string;
+}
 
 type Surroundings = Pick<Context, "topology" | "clock">;
 

@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import type { Html } from "./sheet.ts";
+import type { Html } from "./html.ts";
 import { clock, day } from "./times.ts";
 
 /** The time axis that all charts of one story share. Lengths are SVG units. */

@@ -5,7 +5,7 @@ import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { nameAt } from "../cluster/view.ts";
 import { isBridged, type NodeId, type Topology } from "../topology/model.ts";
 import { noAnswer, type Late } from "./looks.ts";
-import type { Html } from "./sheet.ts";
+import type { Html } from "./html.ts";
 
 /** Beyond so many beside each other names would be too small to be read. */
 const MANY = 5;

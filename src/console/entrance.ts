@@ -3,8 +3,9 @@ import { html } from "hono/html";
 import type { Clock } from "../clock.ts";
 import type { Context } from "../operations/context.ts";
 import { isPrivate, type ConsoleSettings } from "../topology/console.ts";
-import { plainPage } from "./html-page.ts";
+import { plainPage } from "./html.ts";
 import type { Visitor, Visitors } from "./visitors.ts";
+import { typedLine } from "./orders.ts";
 
 /** Load balancers and probes have no password; the rest is what the login page is made of. */
 const OPEN =
@@ -92,14 +93,8 @@ function ownPath(to: unknown): string {
   return typeof to === "string" && /^\/(?![/\\])[\w/.?=&%-]*$/.test(to) ? to : "/";
 }
 
-/** As the history takes it: one line, and no longer than a name. */
 function nameIn(given: unknown): string {
-  return typeof given === "string"
-    ? given
-        .replaceAll(/[\s\p{Cc}]+/gu, " ")
-        .trim()
-        .slice(0, 60)
-    : "";
+  return typeof given === "string" ? typedLine(given, 60) : "";
 }
 
 function loginPage(cluster: string, to: string, name: string, wrong: boolean) {

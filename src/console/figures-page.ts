@@ -1,13 +1,12 @@
 import { html } from "hono/html";
-import prettyBytes from "pretty-bytes";
 import prettyMs from "pretty-ms";
 import { fullAfterMs } from "../cluster/memory-trend.ts";
-import type { Prefixes } from "../operations/examine/key-sample.ts";
 import type { Topology } from "../topology/model.ts";
 import { lineChart } from "./line-chart.ts";
-import type { Html } from "./sheet.ts";
+import { number, row, table, type Html } from "./html.ts";
 import type { Seen } from "./watch.ts";
 import { HOUR_MS } from "../topology/units.ts";
+import type { SlowSum } from "../operations/examine/clients.ts";
 
 /** Of slow commands. */
 const MOST = 10;
@@ -51,46 +50,12 @@ export function figures({ redis }: Topology, { snapshot, figures: read }: Seen):
       </p>
       ${slow.length === 0 ? html`<p>No command was slow in the last hour.</p>` : null}
       ${slow.length === 0 ? null : html`<h3>Slow commands of the last hour</h3>`}
-      <div class="scroll">
-        <table>
-          ${slow.slice(0, MOST).map(
-            ({ node, command, count, totalMs, longestMs }) =>
-              html`<tr>
-                <td>${command}</td>
-                <td>${node}</td>
-                <td class="number">${count === 1 ? "once" : `${count} times`}</td>
-                <td class="number">${prettyMs(totalMs)} in all</td>
-                <td class="number">${prettyMs(longestMs)} at most</td>
-              </tr>`,
-          )}
-        </table>
-      </div>
+      ${table(slow.slice(0, MOST).map(slowRow))}
     </section>`;
 }
 
-/** Which keys take the memory, as a sample tells. */
-export function memory({ node, sampled, prefixes }: Prefixes): Html {
-  const all = prefixes.reduce((sum, { bytes }) => sum + bytes, 0);
-  return html`<section class="card">
-    <h1 class="title">What takes the memory</h1>
-    ${prefixes.length === 0 ? html`<p>There are no keys.</p>` : null}
-    <div class="scroll">
-      <table>
-        ${prefixes.map(
-          ({ prefix, keys, bytes }) =>
-            html`<tr>
-              <td>${prefix === null ? "others" : html`<code>${prefix}*</code>`}</td>
-              <td class="number">${Math.round((bytes / all) * 100)} %</td>
-              <td class="number">about ${prettyBytes(bytes)}</td>
-              <td class="number">${keys} keys</td>
-            </tr>`,
-        )}
-      </table>
-    </div>
-    <p class="soft">
-      By how names begin, up to the first colon, from a sample of ${sampled} keys of ${node}. Beginnings that
-      few keys share are not named. <code>vedette metrics --prefixes</code> tells the same.
-    </p>
-    <p><a href="/figures">Back to the figures</a></p>
-  </section>`;
+function slowRow({ node, command, count, totalMs, longestMs }: SlowSum): Html {
+  const often = count === 1 ? "once" : `${count} times`;
+  const amounts = [often, `${prettyMs(totalMs)} in all`, `${prettyMs(longestMs)} at most`];
+  return row(command, node, ...amounts.map(number));
 }

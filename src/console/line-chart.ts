@@ -2,7 +2,7 @@ import { html } from "hono/html";
 import prettyBytes from "pretty-bytes";
 import type { Graph, Line } from "../operations/monitoring/graphs.ts";
 import { byClock, fitting, nice, round, timeGrid, x, type Axis } from "./axis.ts";
-import type { Html } from "./sheet.ts";
+import type { Html } from "./html.ts";
 
 const WIDTH = 440;
 const LEFT = 58;

@@ -3,8 +3,8 @@ import { factsOf, type Failover } from "../operations/history/failovers.ts";
 import { gapMs, gapsInWords, lengthInWords, longest, type Gap } from "../operations/history/gaps.ts";
 import { percentOf, type Month } from "../operations/history/month.ts";
 import { byClock } from "./axis.ts";
-import { roleChart } from "./role-chart.ts";
-import { sheet, tile, type Html } from "./sheet.ts";
+import { clientsLane, roleChart } from "./role-chart.ts";
+import { eventTable, row, sheet, styled, tile, type Html } from "./html.ts";
 import { stamp } from "./times.ts";
 
 /** A month on one page, to print or to send. */
@@ -12,6 +12,9 @@ export function monthReport(month: Month): Promise<string> {
   const { cluster, span, known, availability, gaps, roles } = month;
   const name = new Date(span.fromMs).toLocaleDateString("en-GB", { month: "long", year: "numeric" });
   const isWhole = known.fromMs <= span.fromMs && known.toMs >= span.toMs;
+  const lanes = [clientsLane(gaps), ...[...roles].map(([node, stretches]) => ({ node, stretches }))];
+  const moves = month.failovers.map((failover) => moveRow(failover, gaps));
+  const drills = month.drills.map(drillRow);
   return sheet(
     `${cluster}, ${name}`,
     html`<header>
@@ -32,43 +35,27 @@ export function monthReport(month: Month): Promise<string> {
           : html`<section class="card">
               ${tiles(month)}
               <p>${gapsInWords(gaps)}</p>
-              <div class="scroll">
-                ${roleChart(
-                  [
-                    {
-                      node: "clients",
-                      stretches: gaps.map((gap) => ({ ...gap, state: "gap", told: gap.why })),
-                    },
-                    ...[...roles].map(([node, stretches]) => ({ node, stretches })),
-                  ],
-                  byClock(span.fromMs, span.toMs),
-                  [],
-                )}
-              </div>
+              <div class="scroll">${roleChart(lanes, byClock(span.fromMs, span.toMs), [])}</div>
             </section>`
       }
-      ${table(
-        "Moves of the master",
-        month.failovers.map((failover) => {
-          const ms = waitedMs(failover, gaps);
-          return [
-            stamp(failover.time),
-            html`${failover.kind}<small>${failover.from ?? "?"} → ${failover.to ?? "?"}</small>`,
-            factsOf(failover)[0]?.[1] ?? "",
-            ms === null ? "–" : `no writes for ${lengthInWords({ fromMs: 0, toMs: ms })}`,
-          ];
-        }),
-      )}
-      ${table(
-        "Drills",
-        month.drills.map(({ time, what, ok }) => [
-          stamp(time),
-          html`<span class="badge ${ok ? "good" : "bad"}">${ok ? "passed" : "failed"}</span>`,
-          what,
-        ]),
-      )}`,
+      ${card("Moves of the master", moves)} ${card("Drills", drills)}`,
     "Made by Vedette from the cluster's own history. Times in which it was stopped by name count for nothing. A gap was measured, or seen by the steward, which looks every two seconds: shorter ones that nobody measured are not in it.",
   );
+}
+
+function moveRow(failover: Failover, gaps: readonly Gap[]): Html {
+  const ms = waitedMs(failover, gaps);
+  return row(
+    styled("when", stamp(failover.time)),
+    html`${failover.kind}<small>${failover.from ?? "?"} → ${failover.to ?? "?"}</small>`,
+    factsOf(failover)[0]?.[1] ?? "",
+    ms === null ? "–" : `no writes for ${lengthInWords({ fromMs: 0, toMs: ms })}`,
+  );
+}
+
+function drillRow({ time, what, ok }: Month["drills"][number]): Html {
+  const badge = html`<span class="badge ${ok ? "good" : "bad"}">${ok ? "passed" : "failed"}</span>`;
+  return row(styled("when", stamp(time)), badge, what);
 }
 
 /** All that clients waited, of which the move itself may be the last part: ms. */
@@ -89,20 +76,10 @@ function tiles({ gaps, failovers, drills, backups, lostWrites }: Month): Html {
   </div>`;
 }
 
-function table(title: string, rows: readonly (readonly (string | Html)[])[]): Html | null {
+function card(title: string, rows: readonly Html[]): Html | null {
   if (rows.length === 0) return null;
   return html`<section class="card">
     <h2>${title}</h2>
-    <div class="scroll">
-      <table class="events">
-        ${rows.map(
-          ([when, ...cells]) =>
-            html`<tr>
-              <td class="when">${when}</td>
-              ${cells.map((cell) => html`<td>${cell}</td>`)}
-            </tr>`,
-        )}
-      </table>
-    </div>
+    ${eventTable(rows)}
   </section>`;
 }

@@ -83,16 +83,21 @@ export const Status = z.strictObject({
 
 const plain = { "text/plain": { schema: { type: "string" } } };
 
-const coded = (summary: string, parameters: object[] = []) => ({
-  get: {
-    summary,
-    parameters,
-    responses: {
-      200: { description: "It is so", content: plain },
-      503: { description: "It is not, and why", content: plain },
-    },
-  },
+const get = (summary: string, responses: object, parameters?: object[]) => ({
+  get: { summary, ...(parameters && { parameters }), responses },
 });
+
+const current = (schema: object) => ({
+  description: "As it is now",
+  content: { "application/json": { schema } },
+});
+
+const CODES = {
+  200: { description: "It is so", content: plain },
+  503: { description: "It is not, and why", content: plain },
+};
+
+const coded = (summary: string, parameters: object[] = []) => get(summary, CODES, parameters);
 
 const inPath = { name: "node", in: "path", required: true, schema: { type: "string" } };
 const lag = {
@@ -116,16 +121,12 @@ const AS_JSON = {
 
 const month = { name: "month", in: "query", description: "Such as 2026-12", schema: { type: "string" } };
 
-const sent = (path: string, summary: string) => ({
-  get: {
-    summary,
-    parameters: path === "/api/report" ? [month] : [],
-    responses: {
-      200: { description: "As it is now", content: { "application/json": { schema: { type: "object" } } } },
-      503: { description: "It cannot be read, or not yet", content: plain },
-    },
-  },
-});
+const SENT = {
+  200: current({ type: "object" }),
+  503: { description: "It cannot be read, or not yet", content: plain },
+};
+
+const sent = (path: string, summary: string) => get(summary, SENT, path === "/api/report" ? [month] : []);
 
 /** What programs may ask the console, for whoever makes a client of it. */
 export function openApi(cluster: string) {
@@ -135,22 +136,12 @@ export function openApi(cluster: string) {
     openapi: "3.1.0",
     info: { title: `Vedette's console of ${cluster}`, version: "1" },
     paths: {
-      "/api/status": {
-        get: {
-          summary: "The whole cluster, as `vedette status --json` has it",
-          responses: {
-            200: { description: "As it is now", content: { "application/json": { schema: status } } },
-          },
-        },
-      },
+      "/api/status": get("The whole cluster, as `vedette status --json` has it", { 200: current(status) }),
       ...Object.fromEntries(Object.entries(AS_JSON).map(([path, summary]) => [path, sent(path, summary)])),
-      "/api/events": {
-        get: {
-          summary:
-            "What happens from now on, as `vedette events --follow --json` has it: each `data` is one such object",
-          responses: { 200: { description: "Server-sent events", content: stream } },
-        },
-      },
+      "/api/events": get(
+        "What happens from now on, as `vedette events --follow --json` has it: each `data` is one such object",
+        { 200: { description: "Server-sent events", content: stream } },
+      ),
       "/readiness": coded("Clients can write, a majority of the Sentinels answers and a replica is in sync"),
       "/liveness": coded("The console runs"),
       "/primary/{node}": coded("That node is the master and takes writes", [inPath]),

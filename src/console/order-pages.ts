@@ -1,9 +1,15 @@
 import { html } from "hono/html";
 import { allNodes, type Topology } from "../topology/model.ts";
-import type { OrderSeen, Proposed } from "./house.ts";
-import { FOLLOWS, htmlPage, plainPage } from "./html-page.ts";
-import { kindOf, ORDERS, orderLink, type Given, type OrderName } from "./orders.ts";
-import type { Html } from "./sheet.ts";
+import {
+  kindOf,
+  orderLink,
+  ORDERS,
+  type Given,
+  type OrderName,
+  type OrderSeen,
+  type Proposed,
+} from "./orders.ts";
+import { FOLLOWS, htmlPage, plainPage, type Html } from "./html.ts";
 import { stamp } from "./times.ts";
 
 /** For the pages that show the cluster: what can be ordered. The browser itself opens and closes it. */

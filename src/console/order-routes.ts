@@ -4,11 +4,10 @@ import { html } from "hono/html";
 import { explain, VedetteError } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import { actor, loginFor } from "./entrance.ts";
-import type { Desk, Proposed } from "./house.ts";
-import { plainPage } from "./html-page.ts";
+import { FIELDS, isOrder, kindOf, orderOf, type Desk, type Given, type Proposed } from "./orders.ts";
+import { plainPage } from "./html.ts";
 import { orderForm, orderList, orderPage, progress, proposal } from "./order-pages.ts";
-import { isOrder, kindOf, orderOf, type Given } from "./orders.ts";
-import { streamed } from "./streamed.ts";
+import { streamed } from "./answers.ts";
 import type { Visitors } from "./visitors.ts";
 
 /** Between two looks at what a command has said: ms. */
@@ -102,12 +101,7 @@ function whyNot({ shown, sure }: Record<string, unknown>, mark: string, cluster:
 }
 
 function givenIn(form: Record<string, unknown>): Given {
-  const text = (value: unknown) => (typeof value === "string" ? value : undefined);
-  const all = {
-    to: text(form["to"]),
-    node: text(form["node"]),
-    for: text(form["for"]),
-    reason: text(form["reason"]),
-  };
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+  const given: Given = {};
+  for (const field of FIELDS) if (typeof form[field] === "string") given[field] = form[field];
+  return given;
 }

@@ -1,8 +1,10 @@
-import { allNodes, type Topology } from "../topology/model.ts";
+import { findNode, type Topology } from "../topology/model.ts";
 import { parseDuration } from "../topology/units.ts";
+import type { Question } from "../operations/verb.ts";
 
 /** What a page asks for an order. */
-type Field = "to" | "node" | "for" | "reason";
+export const FIELDS = ["to", "node", "for", "reason"] as const;
+type Field = (typeof FIELDS)[number];
 
 interface OrderKind {
   title: string;
@@ -73,19 +75,18 @@ export interface Order {
 }
 
 /** The order that a form has, or all that is wrong with it, a sentence each. */
-export function orderOf({ redis, ...topology }: Topology, name: OrderName, given: Given): Order | string[] {
+export function orderOf(topology: Topology, name: OrderName, given: Given): Order | string[] {
   const { asks, takesReason } = kindOf(name);
   const [node, to, duration] = [given.node ?? "", given.to ?? "", given.for ?? ""];
-  const isNode = (id: string) => allNodes({ redis, ...topology }).some((each) => each.id === id);
-  const reason = (given.reason ?? "")
-    .replaceAll(/[\s\p{Cc}]+/gu, " ")
-    .trim()
-    .slice(0, 200);
+  const isNode = (id: string) => findNode(topology, id) !== null;
+  const reason = typedLine(given.reason ?? "", 200);
   const problems = [
     ...(asks.includes("node") && (node === "" ? name !== "restart" : !isNode(node))
       ? [node === "" ? "Choose a node." : `There is no node ${node}.`]
       : []),
-    ...(to !== "" && !redis.nodes.some(({ id }) => id === to) ? [`There is no data node ${to}.`] : []),
+    ...(to !== "" && !topology.redis.nodes.some(({ id }) => id === to)
+      ? [`There is no data node ${to}.`]
+      : []),
     ...(asks.includes("for") && parseDuration(duration) === null
       ? ["Say for how long, with the unit: 30m or 2h."]
       : []),
@@ -101,6 +102,12 @@ export function orderOf({ redis, ...topology }: Topology, name: OrderName, given
   return { name, words, reason };
 }
 
+/** What somebody has typed as the history takes it: one line of so many characters at most. */
+export function typedLine(text: string, most: number): string {
+  const line = text.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
+  return line.slice(0, most);
+}
+
 /** The page where the command of a finding can be ordered; null where it is none of these. */
 export function orderLink(action: string): string | null {
   const found = /^vedette ([a-z]+)(?: (--to )?([a-z][\w-]*))?(?=$|[;,:.])/.exec(action);
@@ -109,4 +116,42 @@ export function orderLink(action: string): string | null {
   if (node === undefined) return `/order/${name}`;
   const field = to === undefined ? "node" : "to";
   return kindOf(name).asks.includes(field) ? `/order/${name}?${field}=${node}` : null;
+}
+
+/** What an order would do now. */
+export interface Proposed {
+  /** As a terminal has it. */
+  words: string;
+  /** Null where nobody loses anything by it. */
+  question: Question | null;
+}
+
+/** An order that was given, whether its command still runs or not. */
+export interface OrderSeen {
+  id: string;
+  /** What stood behind `vedette`. */
+  words: string[];
+  by: string;
+  reason: string;
+  /** Wall clock ms. */
+  at: number;
+  /** `cut`: its command was killed, or the machine went. */
+  state: "running" | "done" | "failed" | "cut";
+  /** The end of what the command has said. */
+  said: string;
+}
+
+/** Has orders carried out by commands of their own, which go on whatever becomes of the console. */
+export interface Desk {
+  /** Reads only. Throws with the command's own words where it is not allowed now. */
+  propose(order: Order): Promise<Proposed>;
+  /**
+   * Returns the id of the order once its command runs.
+   *
+   * @param isSure what the command asks was answered; otherwise it refuses should it have to ask by now
+   */
+  begin(order: Order, by: string, isSure: boolean): string;
+  find(id: string): OrderSeen | null;
+  /** The newest first. */
+  last(): OrderSeen[];
 }

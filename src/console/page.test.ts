@@ -10,7 +10,7 @@ import { GRAPHS, graphOf } from "../operations/monitoring/graphs.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { BesideSeen } from "./beside.ts";
 import { outlook } from "../cluster/outlook.ts";
-import { findingPage } from "./finding-page.ts";
+import { findingPage } from "./still-pages.ts";
 import { monthReport } from "./month-report.ts";
 import { page, pageOf } from "./page.ts";
 import type { Seen } from "./watch.ts";

@@ -7,9 +7,8 @@ import { clientsCard, safetyCard } from "./cards.ts";
 import { clusterDrawing } from "./drawings.ts";
 import { outlook } from "../cluster/outlook.ts";
 import { figures } from "./figures-page.ts";
-import { FOLLOWS, htmlPage } from "./html-page.ts";
+import { FOLLOWS, htmlPage, type Html } from "./html.ts";
 import { orderMenu, orderThis } from "./order-pages.ts";
-import type { Html } from "./sheet.ts";
 import { story } from "./story.ts";
 import { clock, moment } from "./times.ts";
 import type { Seen } from "./watch.ts";
@@ -128,25 +127,17 @@ function findingsCard(todo: readonly Finding[], notes: readonly Finding[]): Html
     html`<ul class="findings">
       ${all.map(item)}
     </ul>`;
-  if (todo.length === 0)
-    return notes.length === 0
-      ? null
-      : html`<section class="card tasks">
-          <h2>Good to know</h2>
-          ${list(notes)}
-        </section>`;
-  return html`<section class="card tasks">
-    <h2>What to do</h2>
-    ${list(todo)}
-    ${
-      notes.length === 0
-        ? null
-        : html`<details>
-            <summary>${notes.length} more to know</summary>
-            ${list(notes)}
-          </details>`
-    }
-  </section>`;
+  const card = (title: string, first: readonly Finding[], more: Html | null) =>
+    html`<section class="card tasks">
+      <h2>${title}</h2>
+      ${list(first)} ${more}
+    </section>`;
+  if (todo.length === 0) return notes.length === 0 ? null : card("Good to know", notes, null);
+  const more = html`<details>
+    <summary>${notes.length} more to know</summary>
+    ${list(notes)}
+  </details>`;
+  return card("What to do", todo, notes.length === 0 ? null : more);
 }
 
 function item({ code, severity, message, action }: Finding): Html {

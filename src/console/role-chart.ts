@@ -2,7 +2,8 @@ import { html } from "hono/html";
 import type { Stretch } from "../operations/history/lanes.ts";
 import type { ObservedRole } from "../operations/drill/record.ts";
 import { fitting, round, timeGrid, x, type Axis } from "./axis.ts";
-import type { Html } from "./sheet.ts";
+import type { Html } from "./html.ts";
+import type { Gap } from "../operations/history/gaps.ts";
 
 const TOP = 8;
 const LANE = 26;
@@ -31,6 +32,11 @@ export interface Lane {
   node: string;
   /** `told`: what it was, where the state alone does not say it. */
   stretches: readonly (Stretch<State> & { told?: string })[];
+}
+
+/** When clients could not write, and why. */
+export function clientsLane(gaps: readonly Gap[]): Lane {
+  return { node: "clients", stretches: gaps.map((gap) => ({ ...gap, state: "gap", told: gap.why })) };
 }
 
 /**
@@ -72,12 +78,18 @@ function laneOf({ node, stretches }: Lane, axis: Axis, y: number): Html {
 function legend(lanes: readonly Lane[]): Html {
   const used = new Set(lanes.flatMap((lane) => lane.stretches.map((each) => each.state)));
   const entries = Object.entries(NAMES).filter(([state]) => [...used].some((each) => each === state));
+  return legendOf(entries.map(([state, name]) => [`lane ${state}`, name]));
+}
+
+/** What the colours of a chart stand for, each by its class. */
+export function legendOf(entries: readonly (readonly [style: string, name: string])[]): Html {
+  const items = entries.map(
+    ([style, name]) =>
+      html`<li>
+        <svg viewBox="0 0 14 14"><rect class="${style}" width="14" height="14" rx="2" /></svg>${name}
+      </li>`,
+  );
   return html`<ul class="legend">
-    ${entries.map(
-      ([state, name]) =>
-        html`<li>
-          <svg viewBox="0 0 14 14"><rect class="lane ${state}" width="14" height="14" rx="2" /></svg>${name}
-        </li>`,
-    )}
+    ${items}
   </ul>`;
 }

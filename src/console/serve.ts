@@ -5,8 +5,7 @@ import { errorCode, VedetteError } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import { consoleUrl } from "../topology/console.ts";
 import { isWildcard } from "../topology/names.ts";
-import { consoleApp } from "./app.ts";
-import type { House } from "./house.ts";
+import { consoleApp, type House } from "./app.ts";
 import { Watch } from "./watch.ts";
 
 /** A certificate is renewed weeks before its end: ms. */

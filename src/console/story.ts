@@ -7,9 +7,9 @@ import { happenings, inWords, worthReading, type Happening } from "../operations
 import { lanes, stops } from "../operations/history/lanes.ts";
 import type { Topology } from "../topology/model.ts";
 import { byClock, ON_PHONE } from "./axis.ts";
-import { valueOf } from "./paced.ts";
-import { roleChart, type Lane } from "./role-chart.ts";
-import type { Html } from "./sheet.ts";
+import { valueOf } from "./beside.ts";
+import { clientsLane, roleChart, type Lane } from "./role-chart.ts";
+import { eventTable, row, styled, type Html } from "./html.ts";
 import { clock, day } from "./times.ts";
 import type { Seen } from "./watch.ts";
 
@@ -38,14 +38,7 @@ export function story(topology: Topology, seen: Seen, since: number, most: numbe
   const told = worthReading(topology, history).filter((event) => !isMove(event));
   const shown = happenings(failovers, told, since).filter(({ time }) => time <= now);
   const all: Lane[] = [
-    ...(gaps.length === 0
-      ? []
-      : [
-          {
-            node: "clients",
-            stretches: gaps.map((gap) => ({ ...gap, state: "gap" as const, told: gap.why })),
-          },
-        ]),
+    ...(gaps.length === 0 ? [] : [clientsLane(gaps)]),
     ...[...roles].map(([node, stretches]) => ({
       node,
       stretches: stretches.map((each) => (each.toMs === now ? { ...each, toMs: to } : each)),
@@ -59,7 +52,7 @@ export function story(topology: Topology, seen: Seen, since: number, most: numbe
     </p>
     <div class="scroll roomy">${roleChart(all, byClock(from, to), moves)}</div>
     <div class="phone">${roleChart(all, byClock(from, to, ON_PHONE), moves)}</div>
-    ${table(shown.toReversed(), most, now)}`;
+    ${happened(shown.toReversed(), most, now)}`;
 }
 
 /** @param count entries that lie ahead of the clock */
@@ -90,25 +83,21 @@ function mark(happening: Happening): Lane["stretches"] {
   return [{ fromMs: time, toMs: time, state: "event", told }];
 }
 
-function table(shown: readonly Happening[], most: number, now: number): Html {
+function happened(shown: readonly Happening[], most: number, now: number): Html {
   if (shown.length === 0) return html`<p class="soft">Nothing happened in this time.</p>`;
   const isToday = (time: number) => new Date(time).toDateString() === new Date(now).toDateString();
   const rows = shown.slice(0, most).map((happening) => {
     const { time } = happening;
     const { what, where, why } = inWords(happening);
-    return html`<tr>
-      <td class="when">${isToday(time) ? "" : `${day(time)} `}${clock(time)}</td>
-      <td class="who">${what}<small>${where}</small></td>
-      <td>${"failover" in happening ? stepByStep(happening.failover) : why}</td>
-    </tr>`;
+    return row(
+      styled("when", `${isToday(time) ? "" : `${day(time)} `}${clock(time)}`),
+      styled("who", html`${what}<small>${where}</small>`),
+      "failover" in happening ? stepByStep(happening.failover) : why,
+    );
   });
   const left = shown.length - rows.length;
-  return html`<div class="scroll">
-      <table class="events">
-        ${rows}
-      </table>
-    </div>
-    ${left > 0 ? html`<p class="soft">${left} more: <code>vedette history</code></p>` : null}`;
+  return html`${eventTable(rows)}
+  ${left > 0 ? html`<p class="soft">${left} more: <code>vedette history</code></p>` : null}`;
 }
 
 /** Why, why that replica, and when what happened. */

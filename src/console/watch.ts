@@ -9,7 +9,7 @@ import { ConnectionPool } from "../redis/pool.ts";
 import { historyFile, type HistoryEvent } from "../runtimes/history.ts";
 import type { Topology } from "../topology/model.ts";
 import { Beside, type Ask, type BesideSeen } from "./beside.ts";
-import { Clusters, type ClusterHere } from "./clusters-page.ts";
+import { Clusters, type ClusterHere } from "./still-pages.ts";
 import { Looks, noAnswer, type Late, type Look } from "./looks.ts";
 
 /** All that the pages are made of, of one moment. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { drillRun, drillSuite, HOSTILE } from "../../../test/kit/drill-suite.ts";
 import { byClock, sinceFault, x } from "../axis.ts";
-import { turningPoints } from "./events.ts";
+import { turningPoints } from "./run.ts";
 import { drillReport } from "./report.ts";
 
 const ESCAPED = "&lt;script&gt;alert(&quot;x&quot;)&lt;/script&gt;&#39;&amp;";

@@ -1,10 +1,9 @@
 import { html } from "hono/html";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
 import { amount, FIGURES } from "../../operations/drill/figures.ts";
-import { sheet, type Html } from "../sheet.ts";
+import { headings, number, row, sheet, styled, table, type Html } from "../html.ts";
 import { stamp } from "../times.ts";
-import type { Told } from "./events.ts";
-import { runReport } from "./run.ts";
+import { runReport, type Told } from "./run.ts";
 
 /** A drill's report, of the same record that `--json` prints. */
 export function drillReport(suite: DrillSuite, told: Told, version: string): Promise<string> {
@@ -41,36 +40,33 @@ function header({ cluster, ok, startedAt, scenarios, sandbox, through, slo }: Dr
   </header>`;
 }
 
+const OVERVIEW_HEADINGS = headings(
+  "Failure",
+  "Verdict",
+  number("Write gap"),
+  number("Lost"),
+  styled("wide", "Promoted"),
+  number("Whole after"),
+);
+
 function overview({ scenarios }: DrillSuite): Html {
   const rows = scenarios.map((each) => {
     const name = each.runs.length > 0 ? html`<a href="#${each.id}">${each.title}</a>` : html`${each.title}`;
     const why = each.failed ?? each.skipped ?? unjudgedLoss(each);
     const promoted = [...new Set(each.runs.flatMap((run) => run.promoted))].join(", ");
-    return html`<tr>
-      <td>${name}${why === null ? null : html`<small>${why}</small>`}</td>
-      <td>${badge(each)}</td>
-      <td class="number">${median("writeGapMs", each)}</td>
-      <td class="number">${median("lost", each)}</td>
-      <td class="wide">${promoted || "–"}</td>
-      <td class="number">${median("backMs", each)}</td>
-    </tr>`;
+    return row(
+      html`${name}${why === null ? null : html`<small>${why}</small>`}`,
+      badge(each),
+      number(median("writeGapMs", each)),
+      number(median("lost", each)),
+      styled("wide", promoted || "–"),
+      number(median("backMs", each)),
+    );
   });
   return html`<section class="card">
     <div class="top"><h2>Overview</h2></div>
     ${scenarios.some((each) => each.runs.length > 1) ? html`<p class="soft">Figures are medians.</p>` : null}
-    <div class="scroll">
-      <table>
-        <tr>
-          <th>Failure</th>
-          <th>Verdict</th>
-          <th class="number">Write gap</th>
-          <th class="number">Lost</th>
-          <th class="wide">Promoted</th>
-          <th class="number">Whole after</th>
-        </tr>
-        ${rows}
-      </table>
-    </div>
+    ${table(OVERVIEW_HEADINGS, rows)}
   </section>`;
 }
 
@@ -108,28 +104,11 @@ function medians({ summary, runs }: ScenarioResult): Html {
   const rows = FIGURES.flatMap(({ id: figure, name }) => {
     const spread = summary[figure] ?? null;
     if (spread === null) return [];
-    const cells = [spread.median, spread.min, spread.max].map(
-      (value) => html`<td class="number">${amount(figure, value)}</td>`,
-    );
-    return [
-      html`<tr>
-        <td>${name}</td>
-        ${cells}
-      </tr>`,
-    ];
+    const amounts = [spread.median, spread.min, spread.max].map((value) => amount(figure, value));
+    return [row(name, ...amounts.map(number))];
   });
   return html`<h3>${runs.length} runs</h3>
-    <div class="scroll">
-      <table>
-        <tr>
-          <th></th>
-          <th class="number">Median</th>
-          <th class="number">Least</th>
-          <th class="number">Most</th>
-        </tr>
-        ${rows}
-      </table>
-    </div>`;
+    ${table(headings("", number("Median"), number("Least"), number("Most")), rows)}`;
 }
 
 function badge({ ok, skipped }: ScenarioResult): Html {

@@ -1,10 +1,9 @@
 import { html } from "hono/html";
-import type { Check, DrillRun } from "../../operations/drill/record.ts";
+import type { Check, DrillEvent, DrillRun } from "../../operations/drill/record.ts";
 import { amount, figureRows } from "../../operations/drill/figures.ts";
 import { sinceFault } from "../axis.ts";
 import { roleChart } from "../role-chart.ts";
-import { tile, type Html } from "../sheet.ts";
-import { timeline, type Told } from "./events.ts";
+import { eventTable, headings, number, row, styled, table, tile, type Html } from "../html.ts";
 import { throughputChart } from "./throughput.ts";
 
 /** Everything about one run: figures, charts, story, checks. */
@@ -49,72 +48,88 @@ function tiles(run: DrillRun): Html {
 function checkTable(checks: readonly Check[]): Html {
   const rows = checks.map(({ ok, what, measured, expected }) => {
     const [style, mark] = ok === null ? ["told", "·"] : ok ? ["good", "✓"] : ["bad", "✗"];
-    return html`<tr>
-      <td class="mark ${style ?? ""}">${mark ?? ""}</td>
-      <td>${what}</td>
-      <td class="expected">${expected}</td>
-      <td class="number">${measured}</td>
-    </tr>`;
+    return row(styled(`mark ${style}`, mark), what, styled("expected", expected), number(measured));
   });
-  return html`<div class="scroll">
-    <table>
-      <tr>
-        <th></th>
-        <th></th>
-        <th>Expected</th>
-        <th class="number">Measured</th>
-      </tr>
-      ${rows}
-    </table>
-  </div>`;
+  return table(headings("", "", "Expected", number("Measured")), rows);
 }
 
 function figureTable(run: DrillRun): Html {
   const { writes, reads, before, after } = run;
   const failed = Object.entries(writes.failed).map(([reason, count]) => `${count} ${reason}`);
-  const rows: [string, string][] = [
-    ...figureRows(run),
-    ["config epoch", `${before.epoch ?? "?"} → ${after.epoch ?? "?"}`],
-    [`writes acknowledged to ${writes.writers} clients`, String(writes.acknowledged)],
-    ["attempts that failed since the fault", failed.join(", ") || "none"],
-    ["reads of the newest write, stale ones", `${reads.reads}, ${reads.stale}`],
-    ["reads without an answer", String(reads.unanswered)],
-  ];
-  const cells = rows.map(
-    ([name, value]) =>
-      html`<tr>
-        <td>${name}</td>
-        <td class="number">${value}</td>
-      </tr>`,
+  return table(
+    figureRows(run).map(([name, value]) => row(name, number(value))),
+    row("config epoch", number(`${before.epoch ?? "?"} → ${after.epoch ?? "?"}`)),
+    row(`writes acknowledged to ${writes.writers} clients`, number(writes.acknowledged)),
+    row("attempts that failed since the fault", number(failed.join(", ") || "none")),
+    row("reads of the newest write, stale ones", number(`${reads.reads}, ${reads.stale}`)),
+    row("reads without an answer", number(reads.unanswered)),
   );
-  return html`<div class="scroll">
-    <table>
-      ${cells}
-    </table>
-  </div>`;
 }
 
 function nodeTable({ nodes, before }: DrillRun): Html {
-  const rows = nodes.map(
-    ({ node, role, link, missing }) =>
-      html`<tr>
-        <td>${node}</td>
-        <td>${node === before.master ? "master" : "replica"}</td>
-        <td>${role ?? "no answer"}</td>
-        <td>${link ?? "–"}</td>
-        <td class="number">${missing ?? "?"}</td>
+  const rows = nodes.map(({ node, role, link, missing }) => {
+    const was = node === before.master ? "master" : "replica";
+    return row(node, was, role ?? "no answer", link ?? "–", number(missing ?? "?"));
+  });
+  return table(headings("Node", "Was", "Is", "Link", number("Acknowledged writes it lacks")), rows);
+}
+
+/** An event as a sentence without its node. */
+export type Told = (event: DrillEvent) => string;
+
+/** What a Sentinel says that belongs to the story of a failover; the first to say it is enough. */
+const TURNING_POINTS = [
+  "+sdown",
+  "+odown",
+  "+elected-leader",
+  "+selected-slave",
+  "+promoted-slave",
+  "+switch-master",
+  "-failover-abort-no-good-slave",
+  "-failover-abort-not-elected",
+];
+
+/** The turning points at once, and everything that was noted on demand. */
+function timeline(told: Told, { events }: DrillRun): Html {
+  return html`<h3>What happened</h3>
+    ${eventList(told, turningPoints(events))}
+    <details>
+      <summary>Every event (${events.length})</summary>
+      ${eventList(told, events)}
+    </details>`;
+}
+
+export function turningPoints(events: readonly DrillEvent[]): DrillEvent[] {
+  const told = new Set<string>();
+  return events.filter((event) => {
+    if (event.kind === "state") return event.text === "master";
+    if (event.kind !== "sentinel") return true;
+    const channel = event.channel ?? "";
+    const subject = `${channel} ${event.text.split(" ").slice(0, 2).join(" ")}`;
+    if (!TURNING_POINTS.includes(channel) || told.has(subject)) return false;
+    told.add(subject);
+    return true;
+  });
+}
+
+function eventList(told: Told, events: readonly DrillEvent[]): Html {
+  const rows = events.map(
+    (event) =>
+      html`<tr class="${tone(event)}">
+        <td class="when">${when(event.ms)}</td>
+        <td class="who">${event.node ?? ""}</td>
+        <td>${told(event)}</td>
       </tr>`,
   );
-  return html`<div class="scroll">
-    <table>
-      <tr>
-        <th>Node</th>
-        <th>Was</th>
-        <th>Is</th>
-        <th>Link</th>
-        <th class="number">Acknowledged writes it lacks</th>
-      </tr>
-      ${rows}
-    </table>
-  </div>`;
+  return eventTable(rows);
+}
+
+function tone({ kind, text }: DrillEvent): string {
+  if (kind === "fault" || kind === "heal") return kind;
+  if (kind === "client") return text.startsWith("no write") ? "fault" : "good";
+  return kind === "state" ? "good" : "";
+}
+
+function when(ms: number): string {
+  return `${ms < 0 ? "−" : "+"}${(Math.abs(ms) / 1_000).toFixed(2)} s`;
 }

@@ -1,7 +1,8 @@
-import type { Throughput, WriteFigures } from "../../operations/drill/record.ts";
 import { html } from "hono/html";
+import type { Throughput, WriteFigures } from "../../operations/drill/record.ts";
 import { CHART_WIDTH, nice, round, timeGrid, x, type Axis } from "../axis.ts";
-import type { Html } from "../sheet.ts";
+import type { Html } from "../html.ts";
+import { legendOf } from "../role-chart.ts";
 
 const TOP = 26;
 const UP = 120;
@@ -49,15 +50,10 @@ export function throughputChart(throughput: Throughput, writes: WriteFigures, ax
     ${lost ? LEGEND : null}`;
 }
 
-const LEGEND = html`<ul class="legend">
-  <li>
-    <svg viewBox="0 0 14 14"><rect class="acknowledged" width="14" height="14" rx="2" /></svg>acknowledged and
-    kept
-  </li>
-  <li>
-    <svg viewBox="0 0 14 14"><rect class="lost" width="14" height="14" rx="2" /></svg>acknowledged and lost
-  </li>
-</ul>`;
+const LEGEND = legendOf([
+  ["acknowledged", "acknowledged and kept"],
+  ["lost", "acknowledged and lost"],
+]);
 
 function gap(axis: Axis, fromMs: number, toMs: number): Html {
   const from = x(axis, fromMs);
