@@ -1,4 +1,4 @@
-import { tlsArguments } from "../src/render/cli-arguments.ts";
+import { tlsArguments } from "../src/render/start-facts.ts";
 import { tlsFilesOf } from "../src/topology/security.ts";
 import { figure, type Figure } from "./figures.ts";
 import { Managed } from "./managed.ts";

@@ -21,7 +21,7 @@ const EVERY_MS = 2_000;
 
 const say = (line: string) => void process.stdout.write(`${harmless(line)}\n`);
 
-/** On Kubernetes: leads clients to the master while the steward does not, whose machine may be lost. render/kubernetes/guide.ts has why. */
+/** On Kubernetes: leads clients to the master while the steward does not, whose machine may be lost. render/kubernetes/steward.ts has why. */
 async function main(namespace: string): Promise<void> {
   const { topology } = loadTopology(join(POD_STATE, TOPOLOGY_FILE), POD_STATE, "kubernetes");
   const pods = new Pods(topology, namespace);

@@ -2,7 +2,7 @@ import { until } from "../clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain, UsageError, VedetteError } from "../errors.ts";
 import type { Access } from "../redis/access.ts";
-import { lookedForInBoth } from "../render/proxied-places.ts";
+import { lookedForInBoth } from "../render/haproxy-checks.ts";
 import { BETWEEN_WAYS, OLD_WAY, type OldWay } from "../runtimes/old-way.ts";
 import type { PlacesAtStart } from "../runtimes/runtime.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";

@@ -38,16 +38,8 @@ export function alertRules(topology: Topology, monitoring: Monitoring): AlertRul
       keepsKeys: topology.redis.nodes.some(keepsKeys),
     };
     const hold = holdMs(monitoring, settings.forMs);
-    return [
-      {
-        alert,
-        expr: expr(facts),
-        severity: ALERTS[alert].severity,
-        for: hold < 1 ? null : promDuration(hold),
-        summary,
-        description,
-      },
-    ];
+    const held = hold < 1 ? null : promDuration(hold);
+    return [{ alert, expr: expr(facts), severity: ALERTS[alert].severity, for: held, summary, description }];
   });
 }
 

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { Document } from "yaml";
+import { encodeBase64, hashSync } from "bcryptjs";
 import { isLoopback } from "../topology/names.ts";
 import type { AlertmanagerSettings } from "../topology/monitoring.ts";
-import { bcrypt } from "./bcrypt.ts";
 import { promDuration } from "./rule-spans.ts";
 
 /** Where Alertmanager finds files with secrets: on this machine where the topology says, elsewhere in a container. */
@@ -118,4 +118,15 @@ function slack({ channel, urlFile }: NonNullable<AlertmanagerSettings["slack"]>,
     title: "{{ .CommonLabels.alertname }} ({{ .CommonLabels.cluster }}, {{ .Status }})",
     text: "{{ range .Alerts }}{{ .Annotations.summary }}\n{{ .Annotations.runbook_url }}\n{{ end }}",
   };
+}
+
+/** 16 rounds, for long passwords that are generated: too little for one that a person has thought of. */
+const COST = "04";
+
+/**
+ * A password as Prometheus' programs want it in their web configuration. The salt (16 bytes) comes from the caller, so that the same
+ * password gives the same file.
+ */
+export function bcrypt(password: string, salt: Uint8Array): string {
+  return hashSync(password, `$2b$${COST}$${encodeBase64([...salt], salt.length)}`);
 }

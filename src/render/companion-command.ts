@@ -3,6 +3,7 @@ import type { Monitoring } from "../topology/monitoring.ts";
 import type { TlsFiles } from "../topology/security.ts";
 import type { Companion, Watcher } from "../topology/companions.ts";
 import { lookbackMs, promDuration, scrapeTimeoutMs } from "./rule-spans.ts";
+import { authority } from "../topology/names.ts";
 
 /** Where a companion's files are and where it listens: absolute paths, on this machine or in its container. */
 export interface CompanionPlace {
@@ -90,12 +91,11 @@ function exporterTls({ ca, cert, key }: TlsFiles): string[] {
  * @param login `user:password`, encoded for a URL; null where nobody asks
  */
 export function exporterAddress(
-  { host, port }: { host: string; port: number },
+  node: { host: string; port: number },
   tls: boolean,
   login: string | null = null,
 ): string {
-  const at = `${host.includes(":") ? `[${host}]` : host}:${port}`;
-  return `${tls ? "rediss" : "redis"}://${login === null ? "" : `${login}@`}${at}`;
+  return `${tls ? "rediss" : "redis"}://${login === null ? "" : `${login}@`}${authority(node)}`;
 }
 
 /** As whom an exporter goes to its node: the part of a login before the colon. */

@@ -51,7 +51,7 @@ async function grafanaFiles(place: GrafanaPlace): Promise<CompanionFile[]> {
   const { dashboards } = await import("./dashboards/build.ts");
   return [
     { path: "grafana.ini", content: renderGrafanaIni(place) },
-    ...renderProvisioning(place).map(({ path, content }) => ({ path: `provisioning/${path}`, content })),
+    ...renderProvisioning(place),
     ...dashboards().map(({ file, json }) => ({ path: `dashboards/${file}`, content: json })),
   ];
 }

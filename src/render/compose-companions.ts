@@ -1,5 +1,5 @@
-import { TLS_INSIDE } from "../topology/container-view.ts";
 import { relative } from "node:path";
+import { TLS_INSIDE } from "../topology/container-view.ts";
 import { containerName, volumeName } from "../topology/docker.ts";
 import { isBridged, type Topology } from "../topology/model.ts";
 import type { Monitoring } from "../topology/monitoring.ts";
@@ -15,6 +15,7 @@ import {
 import { companionArgs, EXPORTER_ADDRESS, exporterAddress, exporterUser } from "./companion-command.ts";
 import {
   CONFIG_DIR,
+  confined,
   escaped,
   hasPassword,
   hasUsers,
@@ -138,10 +139,7 @@ export function besideNodes(topology: Topology, { id, kind }: Contained, user: s
     container_name: containerName(topology.name, id),
     user,
     restart: "unless-stopped",
-    read_only: true,
-    tmpfs: ["/tmp"],
-    cap_drop: ["ALL"],
-    security_opt: ["no-new-privileges:true"],
+    ...confined(),
     ...(isBridged(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
     logging: logging(topology),
     labels: { [LABELS.cluster]: topology.name, [LABELS.node]: id },

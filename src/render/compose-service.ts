@@ -19,11 +19,10 @@ import {
   type RedisNode,
   type Topology,
 } from "../topology/model.ts";
-import { bindAddress, isWildcard } from "../topology/names.ts";
+import { authority, bindAddress, isWildcard } from "../topology/names.ts";
 import { addressOf } from "../topology/subnet.ts";
 import { formatSize } from "../topology/units.ts";
-import { cliArguments } from "./cli-arguments.ts";
-import { reachableBind, startFacts, tlsFacts } from "./start-facts.ts";
+import { reachableBind, startFacts, tlsArguments, tlsFacts } from "./start-facts.ts";
 
 export type Mapping = Record<string, unknown>;
 
@@ -70,14 +69,16 @@ export function commonService(topology: Topology): Mapping {
     restart: "unless-stopped",
     stop_signal: "SIGTERM",
     stop_grace_period: STOP_GRACE,
-    read_only: true,
-    tmpfs: ["/tmp"],
-    cap_drop: ["ALL"],
-    security_opt: ["no-new-privileges:true"],
+    ...confined(),
     ...(hasPassword(topology) && { secrets: [SECRET.name] }),
     ...(!isBridged(topology) && { network_mode: "host" }),
     logging: logging(topology),
   };
+}
+
+/** Of each container. Made anew each time: lists that are shared would be written as aliases. */
+export function confined(): Mapping {
+  return { read_only: true, tmpfs: ["/tmp"], cap_drop: ["ALL"], security_opt: ["no-new-privileges:true"] };
 }
 
 /** Rotated by the engine. */
@@ -213,16 +214,21 @@ function environment(topology: Topology, node: ClusterNode): Record<string, stri
 export function publish(entry: string, port: number): string {
   const address = bindAddress(entry);
   const host = isWildcard(address) ? (address.includes(":") ? "::" : "0.0.0.0") : address;
-  return `${host.includes(":") ? `[${host}]` : host}:${port}:${port}`;
+  return `${authority({ host, port })}:${port}`;
 }
 
+/** The password of redis-cli is in its environment: everybody may read arguments. */
 function healthcheck(topology: Topology, node: ClusterNode): Mapping {
+  const options = [
+    ...(hasUsers(topology) ? ["--user", "operator"] : []),
+    ...(topology.security.tls === null ? [] : tlsArguments(TLS_INSIDE)),
+  ];
   const auth = hasPassword(topology) ? `REDISCLI_AUTH=$$(cat ${SECRET.file}) ` : "";
   return {
     test: healthTest(topology, node, {
       before: hasPassword(topology) ? afterStart(topology) : "",
       auth,
-      options: cliArguments(topology, TLS_INSIDE),
+      options,
     }),
     // Each starts a process in the container, which costs the engine far more than Redis' answer.
     interval: "10s",

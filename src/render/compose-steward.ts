@@ -3,10 +3,11 @@ import { containerName } from "../topology/docker.ts";
 import { INSIDE_STATE } from "../topology/container-view.ts";
 import { isBridged, type Topology } from "../topology/model.ts";
 import {
+  confined,
   hasPassword,
   LABELS,
-  loginFacts,
   logging,
+  loginFacts,
   SECRET,
   tlsMount,
   type Mapping,
@@ -32,10 +33,7 @@ export function stewardService(topology: Topology, dir: string): Mapping {
     user: STEWARD_USER,
     init: true,
     restart: "unless-stopped",
-    read_only: true,
-    tmpfs: ["/tmp"],
-    cap_drop: ["ALL"],
-    security_opt: ["no-new-privileges:true"],
+    ...confined(),
     ...(isBridged(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
     ...(hasPassword(topology) && { secrets: [SECRET.name] }),
     ...(Object.keys(environment).length > 0 && { environment }),

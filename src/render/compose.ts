@@ -120,7 +120,7 @@ export function renderComposeOverride(
 ): string {
   const labels = { [LABELS.owner]: owner };
   const within = containerView(topology);
-  const nodes = [...within.redis.nodes, ...within.sentinel.nodes].map((node): [string, Mapping] => [
+  const nodes = allNodes(within).map((node): [string, Mapping] => [
     node.id,
     {
       labels,

@@ -1,10 +1,9 @@
 import { containerView } from "../topology/container-view.ts";
-import type { ClusterNode, Topology } from "../topology/model.ts";
-import type { Monitoring } from "../topology/monitoring.ts";
+import { allNodes, type ClusterNode, type Topology } from "../topology/model.ts";
 import { contained, type Contained } from "../topology/companions.ts";
 import type { Through } from "./alertmanager.ts";
 import type { RenderedFile } from "./bundle.ts";
-import { companionFiles, type CompanionFile, type CompanionView } from "./companion-files.ts";
+import { companionFiles, type CompanionFile } from "./companion-files.ts";
 import { alertSecretInside, DASHBOARDS_DIR, grafanaInside, reachInside } from "./compose-companions.ts";
 import { proxyInside } from "./compose-proxy.ts";
 import { renderCompose } from "./compose.ts";
@@ -40,15 +39,18 @@ export async function renderDockerBundle(
   { script, secret, dir, stewardHost, through = STRAIGHT, loginByFile = false }: BundleParts,
 ): Promise<RenderedFile[]> {
   const within = containerView(topology);
-  const nodes: ClusterNode[] = [...within.redis.nodes, ...within.sentinel.nodes];
+  const ofCompanion = async ({ kind }: Contained) => {
+    const all = await filesInside(topology, kind, stewardHost, through);
+    return all.map((file) => ({ path: placeOf(kind, file), content: file.content }));
+  };
   return [
     { path: "docker-compose.yml", content: renderCompose(topology, { secret, dir, loginByFile }) },
     { path: `${CONFIG_DIR}/node-start.sh`, content: script },
-    ...nodes.map((node) => ({
+    ...allNodes(within).map((node) => ({
       path: `${CONFIG_DIR}/${configName(node)}`,
       content: renderInside(within, node),
     })),
-    ...(await companionsInside(topology, stewardHost, through)),
+    ...(await Promise.all(contained(topology).map(ofCompanion))).flat(),
   ];
 }
 
@@ -57,34 +59,6 @@ export function renderInside(topology: Topology, node: ClusterNode): string {
   return node.kind === "redis"
     ? renderRedisConf(topology, node, { paths: "container" })
     : renderSentinelConf(topology, node, { paths: "container" });
-}
-
-/** How companions see the world from their containers. */
-function viewInside(
-  topology: Topology,
-  monitoring: Monitoring,
-  stewardHost: string | null,
-  through: Through,
-): CompanionView {
-  return {
-    reach: reachInside(topology, stewardHost),
-    secret: (file) => alertSecretInside(monitoring, file),
-    link: (file) => ({ url_file: alertSecretInside(monitoring, file) }),
-    through,
-    grafana: grafanaInside(topology, monitoring),
-  };
-}
-
-async function companionsInside(
-  topology: Topology,
-  stewardHost: string | null,
-  through: Through,
-): Promise<RenderedFile[]> {
-  const files = contained(topology).map(async ({ kind }) => {
-    const all = await filesInside(topology, kind, stewardHost, through);
-    return all.map((file) => ({ path: placeOf(kind, file), content: file.content }));
-  });
-  return (await Promise.all(files)).flat();
 }
 
 /** What a companion reads in its container; the names of its own files. */
@@ -97,7 +71,13 @@ export async function filesInside(
   const { monitoring } = topology;
   if (kind === "proxy") return proxyFiles(topology, proxyInside(topology));
   if (monitoring === null) return [];
-  return companionFiles(topology, monitoring, kind, viewInside(topology, monitoring, stewardHost, through));
+  return companionFiles(topology, monitoring, kind, {
+    reach: reachInside(topology, stewardHost),
+    secret: (file) => alertSecretInside(monitoring, file),
+    link: (file) => ({ url_file: alertSecretInside(monitoring, file) }),
+    through,
+    grafana: grafanaInside(topology, monitoring),
+  });
 }
 
 function placeOf(kind: string, { path }: CompanionFile): string {

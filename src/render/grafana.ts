@@ -1,4 +1,4 @@
-import { Document } from "yaml";
+import { stringify } from "yaml";
 
 /** Where Grafana finds what, in its own words. */
 export interface GrafanaPlace {
@@ -39,42 +39,27 @@ level = warn
 `;
 }
 
-/** provisioning/datasources/prometheus.yml and provisioning/dashboards/vedette.yml. */
-export function renderProvisioning(
-  place: Pick<GrafanaPlace, "dashboards" | "prometheusUrl">,
-): { path: string; content: string }[] {
+/** Where its figures and its dashboards come from. */
+export function renderProvisioning(place: GrafanaPlace): { path: string; content: string }[] {
+  const source = {
+    name: "Prometheus",
+    uid: "vedette-prometheus",
+    type: "prometheus",
+    access: "proxy",
+    url: place.prometheusUrl,
+    isDefault: true,
+    editable: false,
+  };
+  const provider = {
+    name: "vedette",
+    folder: "Redis",
+    type: "file",
+    allowUiUpdates: false,
+    options: { path: place.dashboards },
+  };
+  const yaml = (content: object) => stringify({ apiVersion: 1, ...content }, { lineWidth: 0 });
   return [
-    {
-      path: "datasources/prometheus.yml",
-      content: new Document({
-        apiVersion: 1,
-        datasources: [
-          {
-            name: "Prometheus",
-            uid: "vedette-prometheus",
-            type: "prometheus",
-            access: "proxy",
-            url: place.prometheusUrl,
-            isDefault: true,
-            editable: false,
-          },
-        ],
-      }).toString({ lineWidth: 0 }),
-    },
-    {
-      path: "dashboards/vedette.yml",
-      content: new Document({
-        apiVersion: 1,
-        providers: [
-          {
-            name: "vedette",
-            folder: "Redis",
-            type: "file",
-            allowUiUpdates: false,
-            options: { path: place.dashboards },
-          },
-        ],
-      }).toString({ lineWidth: 0 }),
-    },
+    { path: "provisioning/datasources/prometheus.yml", content: yaml({ datasources: [source] }) },
+    { path: "provisioning/dashboards/vedette.yml", content: yaml({ providers: [provider] }) },
   ];
 }

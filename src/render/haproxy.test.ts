@@ -8,9 +8,8 @@ import { parseTopology } from "../topology/load.ts";
 import type { Topology } from "../topology/model.ts";
 import { USERS, type Passwords } from "../topology/users.ts";
 import { renderHaproxy, type ProxyPlace } from "./haproxy.ts";
-import { lookedForInBoth } from "./proxied-places.ts";
+import { lookedForInBoth, renderServerStates } from "./haproxy-checks.ts";
 import { renderProxyAuth, withOpenGate } from "./proxy-files.ts";
-import { renderServerStates } from "./haproxy-checks.ts";
 
 const HAPROXY = lookUp("haproxy", process.env);
 const PLAIN: ProxyPlace = { bind: null, tls: null, gate: "gate.sock", states: "servers.state" };

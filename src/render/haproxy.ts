@@ -1,5 +1,5 @@
 import { COMPANION_HOST } from "../topology/companions.ts";
-import { bindAddress, isWildcard } from "../topology/names.ts";
+import { authority, bindAddress, isWildcard } from "../topology/names.ts";
 import {
   allNodes,
   majority,
@@ -11,13 +11,14 @@ import {
 import { checkPatienceMs, type ProxySettings } from "../topology/proxy.ts";
 import {
   answerCheck,
+  asProxied,
   backendAsking,
   backendHearing,
   gateCheck,
   gateRules,
   hearingCheck,
+  nameToVerify,
 } from "./haproxy-checks.ts";
-import { asProxied, nameToVerify } from "./proxied-places.ts";
 
 const HEADER =
   "# Rendered from the topology file: changes are made there. docs/proxy.md tells what everything is.";
@@ -69,71 +70,57 @@ export function renderHaproxy(
     ...(proxy.readPort === null ? [] : [gated("replicas", "balance leastconn", topology, place)]),
     ...allNodes(topology).map((node) => hearing(topology, node, place, auth)),
   ];
-  return `${[HEADER, ...sections.map(section)].join("\n\n")}\n`;
+  return `${[HEADER, ...sections].join("\n\n")}\n`;
 }
 
-interface Section {
-  head: string;
-  lines: string[];
-}
-
-function section({ head, lines }: Section): string {
+function section(head: string, lines: readonly string[]): string {
   return [head, ...lines.map((line) => `  ${line}`)].join("\n");
 }
 
-function globals({ tls, states }: ProxyPlace): Section {
-  return {
-    head: "global",
-    lines: [
-      "log stdout format iso daemon notice",
-      ENDS_BY_ITSELF,
-      // Nobody is led anywhere before the first checks, which HAProxy would spread over a whole `proxy.check`.
-      "max-spread-checks 500ms",
-      `server-state-file ${quoted(states)}`,
-      ...(tls === null
-        ? []
-        : [
-            "ssl-load-extra-del-ext", // tls.key beside tls.crt
-            "ssl-default-bind-options ssl-min-ver TLSv1.2",
-            "ssl-default-server-options ssl-min-ver TLSv1.2",
-          ]),
-    ],
-  };
+function globals({ tls, states }: ProxyPlace): string {
+  return section("global", [
+    "log stdout format iso daemon notice",
+    ENDS_BY_ITSELF,
+    // Nobody is led anywhere before the first checks, which HAProxy would spread over a whole `proxy.check`.
+    "max-spread-checks 500ms",
+    `server-state-file ${quoted(states)}`,
+    ...(tls === null
+      ? []
+      : [
+          "ssl-load-extra-del-ext", // tls.key beside tls.crt
+          "ssl-default-bind-options ssl-min-ver TLSv1.2",
+          "ssl-default-server-options ssl-min-ver TLSv1.2",
+        ]),
+  ]);
 }
 
-function defaults(topology: Topology, { checkMs }: ProxySettings): Section {
-  return {
-    head: "defaults",
-    lines: [
-      "mode tcp",
-      "load-server-state-from-file global",
-      "timeout connect 2s",
-      "retries 0", // at the same server: the client had better come again, and be led elsewhere
-      "timeout queue 5s",
-      // Whoever has come must say something within this time: a TLS handshake, and what `newcomers` waits for.
-      `timeout client ${NEWCOMER}`,
-      "timeout server 7d",
-      // From then on a client may be silent for as long as it likes: the network's own keepalive finds those that are gone.
-      "timeout tunnel 7d",
-      "timeout client-fin 10s",
-      "timeout server-fin 10s",
-      "option clitcpka",
-      "clitcpka-idle 60s",
-      "clitcpka-intvl 10s",
-      "clitcpka-cnt 3",
-      `timeout check ${checkPatienceMs(topology.sentinel)}ms`,
-      // Two in a row, the second at once: one lost packet must not throw everybody out.
-      `default-server check inter ${checkMs}ms fastinter ${Math.min(100, checkMs)}ms fall 2 rise 1 init-addr libc,none`,
-    ],
-  };
+function defaults(topology: Topology, { checkMs }: ProxySettings): string {
+  return section("defaults", [
+    "mode tcp",
+    "load-server-state-from-file global",
+    "timeout connect 2s",
+    "retries 0", // at the same server: the client had better come again, and be led elsewhere
+    "timeout queue 5s",
+    // Whoever has come must say something within this time: a TLS handshake, and what `newcomers` waits for.
+    `timeout client ${NEWCOMER}`,
+    "timeout server 7d",
+    // From then on a client may be silent for as long as it likes: the network's own keepalive finds those that are gone.
+    "timeout tunnel 7d",
+    "timeout client-fin 10s",
+    "timeout server-fin 10s",
+    "option clitcpka",
+    "clitcpka-idle 60s",
+    "clitcpka-intvl 10s",
+    "clitcpka-cnt 3",
+    `timeout check ${checkPatienceMs(topology.sentinel)}ms`,
+    // Two in a row, the second at once: one lost packet must not throw everybody out.
+    `default-server check inter ${checkMs}ms fastinter ${Math.min(100, checkMs)}ms fall 2 rise 1 init-addr libc,none`,
+  ]);
 }
 
-function gate(topology: Topology, place: ProxyPlace, votes: number): Section {
+function gate(topology: Topology, place: ProxyPlace, votes: number): string {
   const bind = `bind unix@${place.gate} mode 600`;
-  return {
-    head: "frontend gate",
-    lines: ["mode http", bind, "timeout client 5s", ...gateRules(topology, votes)],
-  };
+  return section("frontend gate", ["mode http", bind, "timeout client 5s", ...gateRules(topology, votes)]);
 }
 
 /**
@@ -165,35 +152,33 @@ function newcomers({ security, proxiesBothWays }: Topology): string[] {
   ];
 }
 
-function frontends(topology: Topology, proxy: ProxySettings, place: ProxyPlace): Section[] {
+function frontends(topology: Topology, proxy: ProxySettings, place: ProxyPlace): string[] {
   const { writePort, readPort, statsPort } = proxy;
   const binds = (hosts: readonly string[], port: number, tls: string) =>
     (place.bind ?? hosts).map((host) => `bind ${listen(host, port)}${tls}`);
-  const forClients = (name: string, port: number, leads: string[]): Section[] => {
+  const forClients = (name: string, port: number, leads: string[]): string[] => {
     const [head, tls] = [`frontend ${name}`, tlsOfBind(topology, place, true)];
     const rules = [...places(proxy), ...newcomers(topology)];
     if (tls === "" || !topology.proxiesBothWays)
-      return [{ head, lines: [...binds(proxy.bind, port, tls), ...rules, ...leads] }];
+      return [section(head, [...binds(proxy.bind, port, tls), ...rules, ...leads])];
     // A port speaks TLS or does not. So a client that begins with a handshake (0x16) is led to this same frontend once more, by a socket that does.
     const socket = `unix@${place.gate}.${name}`;
     const both = [...binds(proxy.bind, port, ""), `bind ${socket} mode 600${tls}`];
     const again = `use_backend ${name}-tls if !{ ssl_fc } { req.payload(0,1) -m bin 16 }`;
     return [
-      { head, lines: [...both, ...rules, again, ...leads] },
-      { head: `backend ${name}-tls`, lines: [`server itself ${socket} no-check`] },
+      section(head, [...both, ...rules, again, ...leads]),
+      section(`backend ${name}-tls`, [`server itself ${socket} no-check`]),
     ];
   };
-  const stats = (port: number): Section => ({
-    head: "frontend stats",
-    lines: [
+  const stats = (port: number) =>
+    section("frontend stats", [
       "mode http",
       ...binds([COMPANION_HOST], port, tlsOfBind(topology, place, false)),
       "timeout client 30s",
       "stats enable",
       "stats uri /",
       "stats refresh 5s",
-    ],
-  });
+    ]);
   const reads = ["use_backend master if { nbsrv(replicas) eq 0 }", "default_backend replicas"];
   return [
     ...forClients("write", writePort, ["default_backend master"]),
@@ -211,30 +196,28 @@ function tlsOfBind(topology: Topology, { tls }: ProxyPlace, clients: boolean): s
   return ` ssl crt ${quoted(tls.own)}${verify}`;
 }
 
-function gated(name: "master" | "replicas", rule: string, topology: Topology, place: ProxyPlace): Section {
-  return {
-    head: `backend ${name}`,
-    lines: [
-      "log global",
-      rule,
-      ...gateCheck(place.gate),
-      ...topology.redis.nodes.map((node) => server(topology, node, place)),
-    ],
-  };
+function gated(name: "master" | "replicas", rule: string, topology: Topology, place: ProxyPlace): string {
+  return section(`backend ${name}`, [
+    "log global",
+    rule,
+    ...gateCheck(place.gate),
+    ...topology.redis.nodes.map((node) => server(topology, node, place)),
+  ]);
 }
 
-function asking(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: boolean): Section {
-  return {
-    head: `backend ${backendAsking(node)}`,
-    lines: ["log global", ...answerCheck(topology, node, auth), server(topology, node, place)],
-  };
+function asking(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: boolean): string {
+  return section(`backend ${backendAsking(node)}`, [
+    "log global",
+    ...answerCheck(topology, node, auth),
+    server(topology, node, place),
+  ]);
 }
 
-function hearing(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: boolean): Section {
-  return {
-    head: `backend ${backendHearing(node)}`,
-    lines: [...hearingCheck(topology, node, auth), server(topology, node, place)],
-  };
+function hearing(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: boolean): string {
+  return section(`backend ${backendHearing(node)}`, [
+    ...hearingCheck(topology, node, auth),
+    server(topology, node, place),
+  ]);
 }
 
 function server(topology: Topology, node: ClusterNode, { tls }: ProxyPlace): string {
@@ -243,17 +226,13 @@ function server(topology: Topology, node: ClusterNode, { tls }: ProxyPlace): str
     tls === null || topology.security.tls === null
       ? ""
       : ` ssl verify required ca-file ${quoted(tls.ca)} crt ${quoted(tls.own)}${nameToVerify(topology, node)}`;
-  return `server ${node.id} ${at(node.host, node.port)}${limit}${secured}`;
+  return `server ${node.id} ${authority(node)}${limit}${secured}`;
 }
 
 function listen(entry: string, port: number): string {
   const address = bindAddress(entry);
-  if (!isWildcard(address)) return at(address, port);
+  if (!isWildcard(address)) return authority({ host: address, port });
   return address.includes(":") ? `:::${port}` : `*:${port}`;
-}
-
-function at(host: string, port: number): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
 function quoted(path: string): string {

@@ -33,10 +33,14 @@ const HEADER =
 export function renderPrometheus(topology: Topology, monitoring: Monitoring, reach: Reach): string {
   const scrape = promDuration(scrapeEveryMs(monitoring));
   const all = companions(topology);
-  const exporters = (kind: "redis" | "sentinel") =>
-    all.flatMap((each) => (each.kind === "exporter" && each.of?.kind === kind ? [each] : []));
-  const targets = (list: readonly Companion[]) =>
-    list.map((each) => ({ targets: [reach.of(each)], labels: { instance: each.of?.id ?? each.id } }));
+  const ofNodes = (job: string, kind: "redis" | "sentinel", label: "replica" | "master_node") => ({
+    job_name: job,
+    static_configs: all
+      .filter((each) => each.kind === "exporter" && each.of?.kind === kind)
+      .map((each) => ({ targets: [reach.of(each)], labels: { instance: each.of?.id ?? each.id } })),
+    relabel_configs: [cluster(topology)],
+    metric_relabel_configs: topology.redis.nodes.map((node) => named(node, label)),
+  });
   const alertmanager = all.filter(({ kind }) => kind === "alertmanager");
   return yaml({
     global: {
@@ -56,18 +60,8 @@ export function renderPrometheus(topology: Topology, monitoring: Monitoring, rea
       },
     }),
     scrape_configs: [
-      {
-        job_name: "redis",
-        static_configs: targets(exporters("redis")),
-        relabel_configs: [cluster(topology)],
-        metric_relabel_configs: topology.redis.nodes.map((node) => named(node, "replica")),
-      },
-      {
-        job_name: "redis-sentinel",
-        static_configs: targets(exporters("sentinel")),
-        relabel_configs: [cluster(topology)],
-        metric_relabel_configs: topology.redis.nodes.map((node) => named(node, "master_node")),
-      },
+      ofNodes("redis", "redis", "replica"),
+      ofNodes("redis-sentinel", "sentinel", "master_node"),
       {
         job_name: "vedette",
         ...reach.steward(monitoring),
@@ -135,19 +129,11 @@ function cluster({ name }: Topology) {
 /** Addresses are what Redis tells; people know nodes by name. Roles are nowhere written down. */
 function named({ id, host, port }: RedisNode, label: "replica" | "master_node") {
   const address = host.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`);
-  return label === "replica"
-    ? {
-        source_labels: ["slave_ip", "slave_port"],
-        regex: `${address};${port}`,
-        target_label: label,
-        replacement: id,
-      }
-    : {
-        source_labels: ["master_address"],
-        regex: `\\[?${address}\\]?:${port}`,
-        target_label: label,
-        replacement: id,
-      };
+  const told =
+    label === "replica"
+      ? { source_labels: ["slave_ip", "slave_port"], regex: `${address};${port}` }
+      : { source_labels: ["master_address"], regex: `\\[?${address}\\]?:${port}` };
+  return { ...told, target_label: label, replacement: id };
 }
 
 function yaml(content: unknown): string {

@@ -1,6 +1,6 @@
 import type { AlertName } from "../topology/alerts.ts";
 import type { Recipe } from "./alert-recipe.ts";
-import { maxClients } from "./max-clients.ts";
+import { maxClients } from "./recording-rules.ts";
 
 /** Master moves that Sentinels tell of; a master that has another address, or a config epoch that grew. */
 const moved = (window: string): string =>

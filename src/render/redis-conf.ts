@@ -1,7 +1,6 @@
 import type { RedisNode, Topology } from "../topology/model.ts";
 import type { ConfLine } from "../topology/conf-lines.ts";
-import { arrange, header, layOut, renderedPath, type RenderOptions } from "./sections.ts";
-import { portLines, TLS_NOTE, TLS_LINES } from "./tls-lines.ts";
+import { header, layOut, line, opening, renderedPath, TLS_LINES, type RenderOptions } from "./conf-file.ts";
 
 /**
  * The redis.conf of a node, for its first start.
@@ -12,37 +11,24 @@ import { portLines, TLS_NOTE, TLS_LINES } from "./tls-lines.ts";
 export function renderRedisConf(topology: Topology, node: RedisNode, options: RenderOptions = {}): string {
   const initial = topology.redis.nodes[0].id === node.id;
   const what = `${node.id}: redis.conf of ${initial ? "the initial master" : "a replica"} of cluster ${topology.name}`;
-  return layOut(
-    header(topology, what, options),
-    arrange(redisConfLines(topology, node, options), SECTIONS),
-    NOTES,
-  );
+  const lines = redisConfLines(topology, node, options);
+  return layOut(header(topology, what, options), lines, SECTIONS, NOTES);
 }
 
 /** The same as plain directives, in the order of the file. */
 export function redisConfLines(topology: Topology, node: RedisNode, options: RenderOptions = {}): ConfLine[] {
   const [master] = topology.redis.nodes;
-  return [
-    { name: "bind", args: node.bind },
-    ...portLines(topology, node, options),
-    { name: "daemonize", args: ["no"] },
-    { name: "dir", args: [renderedPath(topology, node.dataDir, options)] },
-    ...(node.id === master.id ? [] : [{ name: "replicaof", args: [master.host, String(master.port)] }]),
-    ...announcement(node),
-    ...node.directives.map(plain),
+  const announcement = [
+    line("replica-announce-ip", node.host),
+    line("replica-announce-port", String(node.port)),
   ];
-}
-
-function announcement(node: RedisNode): ConfLine[] {
-  if (!node.announced) return [];
   return [
-    { name: "replica-announce-ip", args: [node.host] },
-    { name: "replica-announce-port", args: [String(node.port)] },
+    ...opening(topology, node, options),
+    line("dir", renderedPath(topology, node.dataDir, options)),
+    ...(node.id === master.id ? [] : [line("replicaof", master.host, String(master.port))]),
+    ...(node.announced ? announcement : []),
+    ...node.directives.map(({ name, args }) => line(name, ...args)),
   ];
-}
-
-function plain({ name, args }: ConfLine): ConfLine {
-  return { name, args };
 }
 
 const SECTIONS = [
@@ -74,8 +60,6 @@ const SECTIONS = [
 ] as const;
 
 const NOTES: Record<string, string> = {
-  "tls-port": TLS_NOTE,
-  daemonize: "Vedette starts and supervises the process.",
   dir: "RDB and append-only files.",
   appendonly: "Every write goes to a log; appendfsync tells how often that is forced to the disk.",
   "maxmemory-policy": "What happens at maxmemory: noeviction refuses writes, the others drop keys.",

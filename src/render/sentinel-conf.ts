@@ -2,8 +2,7 @@ import path from "node:path";
 import { INSIDE_DATA } from "../topology/container-view.ts";
 import type { Directive, SentinelNode, Topology } from "../topology/model.ts";
 import type { ConfLine } from "../topology/conf-lines.ts";
-import { arrange, header, layOut, renderedPath, type RenderOptions } from "./sections.ts";
-import { portLines, TLS_NOTE, TLS_LINES } from "./tls-lines.ts";
+import { header, layOut, line, opening, renderedPath, TLS_LINES, type RenderOptions } from "./conf-file.ts";
 
 /**
  * The sentinel.conf of a Sentinel, for its first start. From then on it rewrites its own working copy, which
@@ -15,11 +14,8 @@ export function renderSentinelConf(
   options: RenderOptions = {},
 ): string {
   const what = `${node.id}: sentinel.conf of a Sentinel of cluster ${topology.name}`;
-  return layOut(
-    header(topology, what, options),
-    arrange(sentinelConfLines(topology, node, options), SECTIONS),
-    NOTES,
-  );
+  const lines = sentinelConfLines(topology, node, options);
+  return layOut(header(topology, what, options), lines, SECTIONS, NOTES);
 }
 
 /** The same as plain directives, in the order of the file. */
@@ -31,20 +27,19 @@ export function sentinelConfLines(
   const { name, sentinel } = topology;
   const [master] = topology.redis.nodes;
   const of = (predicate: (directive: Directive) => boolean): ConfLine[] =>
-    node.directives.filter(predicate).map((directive) => ({ name: directive.name, args: directive.args }));
-  const setting = (key: string, value: number): ConfLine => ({
-    name: "sentinel",
-    args: [key, name, String(value)],
-  });
+    node.directives.filter(predicate).map((directive) => line(directive.name, ...directive.args));
+  const setting = (key: string, value: number) => line("sentinel", key, name, String(value));
+  const announcement = [
+    line("sentinel", "announce-ip", node.host),
+    line("sentinel", "announce-port", String(node.port)),
+  ];
   return [
-    { name: "bind", args: node.bind },
-    ...portLines(topology, node, options),
-    { name: "daemonize", args: ["no"] },
-    { name: "dir", args: [workingDir(topology, node, options)] },
+    ...opening(topology, node, options),
+    line("dir", workingDir(topology, node, options)),
     ...of((directive) => directive.name !== "sentinel"),
     ...of((directive) => directive.name === "sentinel" && !aboutMaster(directive, name)),
-    ...announcement(node),
-    { name: "sentinel", args: ["monitor", name, master.host, String(master.port), String(sentinel.quorum)] },
+    ...(node.announced ? announcement : []),
+    line("sentinel", "monitor", name, master.host, String(master.port), String(sentinel.quorum)),
     setting("down-after-milliseconds", sentinel.startDownAfterMs),
     setting("failover-timeout", sentinel.failoverTimeoutMs),
     setting("parallel-syncs", sentinel.parallelSyncs),
@@ -67,14 +62,6 @@ function aboutMaster(directive: Directive, master: string): boolean {
   return directive.args.length > 2 && directive.args[1] === master;
 }
 
-function announcement(node: SentinelNode): ConfLine[] {
-  if (!node.announced) return [];
-  return [
-    { name: "sentinel", args: ["announce-ip", node.host] },
-    { name: "sentinel", args: ["announce-port", String(node.port)] },
-  ];
-}
-
 const SECTIONS = [
   ["network", `bind port ${TLS_LINES} protected-mode`],
   ["process", "daemonize dir loglevel"],
@@ -84,8 +71,6 @@ const SECTIONS = [
 ] as const;
 
 const NOTES: Record<string, string> = {
-  "tls-port": TLS_NOTE,
-  daemonize: "Vedette starts and supervises the process.",
   "maxmemory-clients": "What all clients together may take: the greediest is ended.",
   "sentinel deny-scripts-reconfig": "Nobody sets a script to run through the network.",
   "sentinel resolve-hostnames": "Host names are used for nodes.",

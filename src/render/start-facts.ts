@@ -83,6 +83,11 @@ export function tlsFacts({ ca, cert, key }: TlsFiles): Record<string, string> {
   return { TLS_CA: ca, TLS_CERT: cert, TLS_KEY: key };
 }
 
+/** The same as arguments, of redis-cli and of redis-benchmark. */
+export function tlsArguments({ ca, cert, key }: TlsFiles): string[] {
+  return ["--tls", "--cacert", ca, "--cert", cert, "--key", key];
+}
+
 /** An address on which the node can be asked from its own machine. */
 export function reachableBind(node: ClusterNode): string {
   const first = (node.bind[0] ?? node.host).replace(/^-/, "");

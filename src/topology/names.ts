@@ -75,6 +75,11 @@ export function hostHere(bound: string): string {
   return address.includes(":") ? "::1" : "127.0.0.1";
 }
 
+/** `host:port`, with brackets around what has colons itself. */
+export function authority({ host, port }: { host: string; port: number }): string {
+  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
 /** Reachable from this machine only. A host name other than localhost is not taken on trust. */
 export function isLoopback(host: string): boolean {
   const name = canonicalHost(host);

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { passwordKeys } from "../../src/render/kubernetes/users.ts";
+import { passwordKeys } from "../../src/render/kubernetes/objects.ts";
 import { KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
 
 /** As Argo CD and Flux have a cluster: objects that nobody but they change, and Secrets that were there before. With Valkey, for a change. */

@@ -1,7 +1,6 @@
 import { UsageError, VedetteError } from "../../errors.ts";
-import { GUIDE } from "../../render/kubernetes/guide.ts";
+import { GUIDE, STEWARD } from "../../render/kubernetes/steward.ts";
 import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
-import { STEWARD } from "../../render/kubernetes/steward.ts";
 import { Kubectl, LOST_MACHINE } from "../../runtimes/kubernetes/kubectl.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";

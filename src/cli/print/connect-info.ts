@@ -1,6 +1,7 @@
 import type { ConnectInfo } from "../../operations/inspect/connect-info.ts";
 import { CLIENTS } from "../../render/clients/catalog.ts";
-import { authority, authorityLine, exportLine } from "../../render/clients/code.ts";
+import { authority } from "../../topology/names.ts";
+import { authorityLine, exportLine } from "../../render/clients/code.ts";
 import { table } from "./table.ts";
 import type { Colours } from "./colours.ts";
 

@@ -5,7 +5,7 @@ import { requireNode, withNode, askNode, type Context } from "../context.ts";
 import { authLines } from "../../runtimes/auth-lines.ts";
 import { NO_SCRIPTS } from "../../runtimes/for-now.ts";
 import { SCRIPTS_REFUSED } from "../../runtimes/notes.ts";
-import { ASKED } from "../../render/tls-lines.ts";
+import { ASKED } from "../../render/conf-file.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 
 /** Sets what a running node should have, and writes it down: what its file has lost would be lost again at its next start. */

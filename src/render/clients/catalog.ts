@@ -1,12 +1,10 @@
 import type { ClientCluster } from "./cluster.ts";
 import { goRedis } from "./go-redis.ts";
-import { ioredis } from "./ioredis.ts";
+import { ioredis, nodeRedis } from "./javascript.ts";
 import { jedis } from "./jedis.ts";
 import { lettuce } from "./lettuce.ts";
-import { nodeRedis } from "./node-redis.ts";
-import { redisCli } from "./redis-cli.ts";
+import { redisCli, url } from "./shell.ts";
 import { redisPy } from "./redis-py.ts";
-import { url } from "./url.ts";
 
 interface Client {
   /** As `--client` takes it. */

@@ -1,10 +1,5 @@
 import type { Address, ClientCluster, Login } from "./cluster.ts";
 
-/** `host:port`, with brackets around what has colons itself. */
-export function authority({ host, port }: Address): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
-}
-
 /** What a client that is told `host:port` looks an address up by; as Sentinel writes it. */
 export function toldKey({ host, port }: Address): string {
   return `${host}:${port}`;
@@ -15,9 +10,16 @@ export function quoted(text: string): string {
   return JSON.stringify(text);
 }
 
-/** The lines that are there, as one text. */
-export function lines(...parts: readonly (string | readonly string[] | null)[]): string {
-  return parts.flatMap((part) => part ?? []).join("\n");
+type Part = string | readonly string[] | null;
+
+/** The lines that are there. */
+export function present(...parts: readonly Part[]): string[] {
+  return parts.flatMap((part) => part ?? []);
+}
+
+/** The same as one text. */
+export function lines(...parts: readonly Part[]): string {
+  return present(...parts).join("\n");
 }
 
 export function indented(text: string, by: string): string {
@@ -45,7 +47,7 @@ export function authorityLine(tls: ClientCluster["tls"]): string | null {
 
 /** Where the password and the certificates come from, as a comment at the top. */
 export function needs({ auth, tls }: ClientCluster, mark: string): string[] | null {
-  const told = [
+  const told = present(
     auth === null
       ? null
       : `${mark} ${auth.variable}: the password of ${auth.username ?? "all"} (${auth.from}).`,
@@ -53,7 +55,7 @@ export function needs({ auth, tls }: ClientCluster, mark: string): string[] | nu
     tls === null
       ? null
       : `${mark} ${authorityLine(tls) ?? `${tls.ca} is the authority: on another machine a copy of it.`}`,
-  ].filter((line) => line !== null);
+  );
   return told.length === 0 ? null : [...told, ""];
 }
 

@@ -1,4 +1,5 @@
-import { authority, lines, needs, quoted, retriesFor } from "./code.ts";
+import { authority } from "../../topology/names.ts";
+import { lines, needs, quoted, retriesFor } from "./code.ts";
 import type { ClientCluster } from "./cluster.ts";
 
 export function goRedis(cluster: ClientCluster): string {

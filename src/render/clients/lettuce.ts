@@ -1,5 +1,5 @@
-import { lines, needs, quoted, toldKey } from "./code.ts";
-import type { ClientCluster } from "./cluster.ts";
+import { lines, needs, present, quoted, toldKey } from "./code.ts";
+import type { ClientCluster, Login } from "./cluster.ts";
 
 export function lettuce(cluster: ClientCluster): string {
   const { name, sentinels, patience, tls, nat } = cluster;
@@ -56,42 +56,36 @@ export function lettuce(cluster: ClientCluster): string {
 
 function imports({ tls, nat }: ClientCluster): string[] {
   const mapped = nat.length > 0;
-  return [
-    ...(tls === null ? [] : ["java.io.File"]),
+  const resources = ["ClientResources", "DnsResolver", "MappingSocketAddressResolver"];
+  return present(
+    tls === null ? null : "java.io.File",
     "java.time.Duration",
-    ...(mapped ? ["java.util.Map"] : []),
+    mapped ? "java.util.Map" : null,
     "io.lettuce.core.ClientOptions",
     "io.lettuce.core.ReadFrom",
     "io.lettuce.core.RedisClient",
     "io.lettuce.core.RedisURI",
     "io.lettuce.core.SocketOptions",
-    ...(tls === null ? [] : ["io.lettuce.core.SslOptions"]),
+    tls === null ? null : "io.lettuce.core.SslOptions",
     "io.lettuce.core.TimeoutOptions",
     "io.lettuce.core.codec.StringCodec",
-    ...(mapped ? ["io.lettuce.core.internal.HostAndPort"] : []),
+    mapped ? "io.lettuce.core.internal.HostAndPort" : null,
     "io.lettuce.core.masterreplica.MasterReplica",
     "io.lettuce.core.masterreplica.StatefulRedisMasterReplicaConnection",
-    ...(mapped
-      ? ["ClientResources", "DnsResolver", "MappingSocketAddressResolver"].map(
-          (each) => `io.lettuce.core.resource.${each}`,
-        )
-      : []),
-  ];
+    mapped ? resources.map((each) => `io.lettuce.core.resource.${each}`) : null,
+  );
 }
 
 /** Calls on a builder of a URI: the same for nodes and Sentinels. */
 function login({ auth, tls }: ClientCluster): string[] {
-  const password = auth === null ? "" : `System.getenv(${quoted(auth.variable)})`;
-  return [
-    ...(auth === null
-      ? []
-      : [
-          auth.username === null
-            ? `.withPassword((CharSequence) ${password})`
-            : `.withAuthentication(${quoted(auth.username)}, (CharSequence) ${password})`,
-        ]),
-    ...(tls === null ? [] : [".withSsl(true)"]),
-  ];
+  return present(auth === null ? null : authentication(auth), tls === null ? null : ".withSsl(true)");
+}
+
+function authentication({ username, variable }: Login): string {
+  const password = `(CharSequence) System.getenv(${quoted(variable)})`;
+  return username === null
+    ? `.withPassword(${password})`
+    : `.withAuthentication(${quoted(username)}, ${password})`;
 }
 
 function sslOptions({ ca, client }: NonNullable<ClientCluster["tls"]>): string[] {

@@ -73,10 +73,10 @@ export function panelOf(panel: Panel, id: number, place: GridPos): Pick<Common, 
   return builder;
 }
 
-function targetOf({ expr, legend, refId }: Query, i: number, kind: PanelKind): DataqueryBuilder {
+function targetOf({ expr, legend }: Query, i: number, kind: PanelKind): DataqueryBuilder {
   const target = new DataqueryBuilder()
     .datasource(SOURCE)
-    .refId(refId ?? String.fromCodePoint(65 + i))
+    .refId(String.fromCodePoint(65 + i))
     .expr(expr);
   if (legend !== undefined) target.legendFormat(legend);
   // Over a range the last value of a series that has ended would stand beside those that go on: two masters.

@@ -1,6 +1,6 @@
 import { parser } from "@prometheus-io/lezer-promql";
 import { describe, expect, it } from "vitest";
-import { BOARDS, filledIn, panelCatalog } from "./catalog.ts";
+import { BOARDS, filledIn } from "./catalog.ts";
 
 const VALUES = { cluster: "shop", node: "redis-master", interval: "1m" };
 const PANELS = BOARDS.flatMap(({ title, panels }) =>
@@ -66,17 +66,15 @@ describe("filledIn", () => {
   });
 
   it("leaves no variable of Grafana's in any panel", () => {
-    for (const { exprs } of panelCatalog())
-      for (const expr of exprs) expect(filledIn(expr, VALUES)).not.toMatch(/\$(?!1\b)/);
+    for (const [, , { queries }] of PANELS)
+      for (const { expr } of queries) expect(filledIn(expr, VALUES)).not.toMatch(/\$(?!1\b)/);
   });
 });
 
-describe("panelCatalog", () => {
+describe("the catalog", () => {
   it("has every panel once, and says of which a healthy cluster may have nothing", () => {
-    const all = panelCatalog();
-    expect(all.length).toBe(PANELS.length);
-    expect(new Set(all.map(({ dashboard, title }) => `${dashboard}/${title}`)).size).toBe(all.length);
-    expect(all.filter(({ idle }) => idle !== null).map(({ title }) => title)).toEqual([
+    expect(new Set(PANELS.map(([dashboard, title]) => `${dashboard}/${title}`)).size).toBe(PANELS.length);
+    expect(PANELS.filter(([, , { idle }]) => idle !== undefined).map(([, title]) => title)).toEqual([
       "Duration of failovers",
       "Pause of switchovers",
     ]);

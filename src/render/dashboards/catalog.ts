@@ -10,25 +10,6 @@ export const BOARDS: readonly (Board & { panels: readonly Panel[] })[] = [
   SENTINELS,
 ].map((board) => ({ ...board, panels: board.rows.flatMap(({ panels }) => panels) }));
 
-/** What is asked where, for documents and for tests against a real Prometheus. */
-export function panelCatalog(): {
-  dashboard: string;
-  title: string;
-  description: string;
-  exprs: string[];
-  idle: string | null;
-}[] {
-  return BOARDS.flatMap(({ title: dashboard, panels }) =>
-    panels.map(({ title, description, queries, idle }) => ({
-      dashboard,
-      title,
-      description,
-      exprs: queries.map(({ expr }) => expr),
-      idle: idle ?? null,
-    })),
-  );
-}
-
 /**
  * An expression as Grafana would send it, for a node (a regular expression) and a span such as `1m`. Whatever is no
  * variable of ours stays, such as the `$1` of label_replace.

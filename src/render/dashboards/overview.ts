@@ -1,4 +1,4 @@
-import { MOVES, PERSISTENCE, REPLICATION } from "./overview-safety.ts";
+import { MOVES, PERSISTENCE, REPLICATION } from "./safety.ts";
 import { query, series, stat, states, table, type Board, type Row } from "./panel.ts";
 import {
   AGREED,
@@ -23,7 +23,6 @@ const STATE: Row = {
       title: "Master",
       description:
         "The node that says it is master. None, or two for longer than a scrape, is an incident: `vedette status`.",
-      unit: "none",
       show: "name",
       width: 6,
       queries: [query(`redis:is_master{${CLUSTER}} == 1`, "{{instance}}")],
@@ -32,7 +31,6 @@ const STATE: Row = {
       title: "Nodes up",
       description:
         "Redis nodes that answer, of those that Prometheus asks. If fewer answer: `vedette status`.",
-      unit: "none",
       show: "value_and_name",
       width: 5,
       queries: [
@@ -44,7 +42,6 @@ const STATE: Row = {
       title: "Replicas linked",
       description:
         "As the master counts them. With none a failover has nobody to promote; see which link is down below, then `vedette logs NODE`.",
-      unit: "none",
       thresholds: [
         [null, "red"],
         [1, "green"],
@@ -55,7 +52,6 @@ const STATE: Row = {
       title: "Sentinel quorum",
       description:
         "Whether the Sentinels can agree on a failover. If not, nobody replaces a master that dies: bring Sentinels back with `vedette up`.",
-      unit: "none",
       mapping: AGREED,
       queries: [
         query(
@@ -67,7 +63,6 @@ const STATE: Row = {
     stat({
       title: "Alerts",
       description: "How many fire. `vedette alerts` tells what each means and what to do.",
-      unit: "none",
       width: 2,
       thresholds: [
         [null, "green"],
@@ -79,7 +74,6 @@ const STATE: Row = {
       title: "Failover",
       description:
         "Held: a person stopped failovers, so that a master that dies is not replaced. `vedette resume` lets them go on.",
-      unit: "none",
       width: 3,
       mapping: { "0": { text: "ready", color: "green" }, "1": { text: "held", color: "orange" } },
       queries: [query(`max by (cluster) (vedette_paused${STEWARD})`, "failover")],
@@ -88,7 +82,6 @@ const STATE: Row = {
       title: "Who is master",
       description:
         "The role of each node over time; its name is an address and tells nothing of it. Two green lines at once, or none, is an incident: `vedette history`.",
-      unit: "none",
       mapping: ROLE,
       height: 7,
       queries: [query(roleOf(CLUSTER), "{{instance}}")],
@@ -97,14 +90,12 @@ const STATE: Row = {
       title: "Firing alerts",
       description:
         "What is wrong by the rules of Prometheus, now. docs/monitoring.md has what to do for each.",
-      unit: "none",
       columns: { severity: "severity", alertname: "alert", instance: "node", replica: "replica" },
       queries: [query(orNone(FIRING, "alertname", `up{${CLUSTER}}`))],
     }),
     table({
       title: "Findings",
       description: "What is wrong by the steward, now. `vedette status` has each in words, and what to do.",
-      unit: "none",
       columns: { severity: "severity", code: "finding", node: "node" },
       queries: [query(orNone(`vedette_findings${STEWARD} > 0`, "code", `vedette_build_info${STEWARD}`))],
     }),
@@ -155,7 +146,6 @@ const TRAFFIC: Row = {
       title: "Connected clients",
       description:
         "Sentinels are among them. A number that only grows is a leak in somebody's pool: `CLIENT LIST` tells whose.",
-      unit: "short",
       queries: [query(`redis_connected_clients${DATA}`, "{{instance}}")],
     }),
     series({
@@ -194,7 +184,6 @@ const MEMORY: Row = {
       title: "Keys per database",
       description:
         "Of the master, and how many of them have a lifetime. A fall to nothing is a FLUSHALL, or a master that started empty.",
-      unit: "short",
       width: 8,
       queries: [
         query(ofMaster(keysIn("redis_db_keys", CLUSTER)), "{{db}}"),

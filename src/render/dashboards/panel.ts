@@ -3,7 +3,6 @@ export type PanelKind = "stat" | "timeseries" | "stateTimeline" | "table" | "gau
 export interface Query {
   expr: string;
   legend?: string;
-  refId?: string;
 }
 
 /** What a value is called, and its colour. */
@@ -58,13 +57,32 @@ export interface Board {
   rows: readonly Row[];
 }
 
-type Given = Omit<Panel, "kind" | "width" | "height"> & Partial<Pick<Panel, "width" | "height">>;
+type Usual = Pick<Panel, "unit" | "width" | "height">;
+type Given = Omit<Panel, "kind" | keyof Usual> & Partial<Usual>;
 
-export const stat = (given: Given): Panel => ({ kind: "stat", width: 4, height: 4, ...given });
-export const gauge = (given: Given): Panel => ({ kind: "gauge", width: 4, height: 4, ...given });
-export const series = (given: Given): Panel => ({ kind: "timeseries", width: 12, height: 8, ...given });
-export const states = (given: Given): Panel => ({ kind: "stateTimeline", width: 24, height: 6, ...given });
-export const table = (given: Given): Panel => ({ kind: "table", width: 12, height: 7, ...given });
+/** Makes panels of a kind, with what holds for them where nothing else is said. */
+function panels(kind: PanelKind, usual: Usual & Partial<Panel>): (given: Given) => Panel {
+  return (given) => ({ kind, ...usual, ...given });
+}
+
+const AT_RISK = [
+  [null, "green"],
+  [0.8, "orange"],
+  [0.95, "red"],
+] as const;
+
+export const stat = panels("stat", { unit: "none", width: 4, height: 4 });
+/** How much of a limit is used. */
+export const share = panels("gauge", {
+  unit: "percentunit",
+  width: 5,
+  height: 4,
+  max: 1,
+  thresholds: AT_RISK,
+});
+export const series = panels("timeseries", { unit: "short", width: 12, height: 8 });
+export const states = panels("stateTimeline", { unit: "none", width: 24, height: 6 });
+export const table = panels("table", { unit: "none", width: 12, height: 7 });
 
 export function query(expr: string, legend?: string): Query {
   return legend === undefined ? { expr } : { expr, legend };

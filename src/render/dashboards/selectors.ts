@@ -5,6 +5,7 @@ export const CLUSTER = 'cluster="$cluster"';
 export const NODE = 'cluster="$cluster", instance=~"$node"';
 
 export const DATA = `{job="redis", ${CLUSTER}}`;
+export const OF_NODE = `{job="redis", ${NODE}}`;
 export const SENTINEL = `{job="redis-sentinel", ${CLUSTER}}`;
 export const STEWARD = `{job="vedette", ${CLUSTER}}`;
 

@@ -10,7 +10,6 @@ const AGREEMENT: Row = {
       title: "Master",
       description:
         "The node that a majority of the Sentinels names, which is the one that clients are sent to. None: `vedette sentinel-status`.",
-      unit: "none",
       show: "name",
       width: 6,
       queries: [query(`vedette_master${STEWARD}`, "{{node}}")],
@@ -19,7 +18,6 @@ const AGREEMENT: Row = {
       title: "Masters named",
       description:
         "How many different ones. More than one for longer than a failover: clients write to different nodes, see `vedette sentinel-status`.",
-      unit: "none",
       width: 5,
       thresholds: [
         [null, "red"],
@@ -37,7 +35,6 @@ const AGREEMENT: Row = {
       title: "Quorum",
       description:
         "How many Sentinels answer the steward, and how many must agree on a failover. Fewer than needed: `vedette up` brings them back.",
-      unit: "none",
       show: "value_and_name",
       width: 7,
       queries: [
@@ -48,7 +45,6 @@ const AGREEMENT: Row = {
     stat({
       title: "Config epoch",
       description: "It grows with every failover and switchover. If it grows often, the master flaps.",
-      unit: "none",
       width: 6,
       queries: [query(`max by (cluster) (vedette_config_epoch${STEWARD})`, "epoch")],
     }),
@@ -56,7 +52,6 @@ const AGREEMENT: Row = {
       title: "Whom each named",
       description:
         "One line for each pair of a Sentinel and a master that it named. All should change over at the same time; one that stays behind is cut off.",
-      unit: "none",
       mapping: { "1": { text: "named", color: "green" } },
       width: 14,
       height: 8,
@@ -71,7 +66,6 @@ const AGREEMENT: Row = {
       title: "Whom each names",
       description:
         "Now. All must name the same node, with the status ok; otherwise look at `vedette sentinel-status`.",
-      unit: "none",
       width: 10,
       height: 8,
       columns: {
@@ -92,7 +86,6 @@ const HEALTH: Row = {
       title: "Up",
       description:
         "Whether it answers. One less to agree on a failover: `vedette start NODE` before a second is lost.",
-      unit: "none",
       mapping: UP,
       width: 12,
       queries: [query(`redis_up${CHOSEN}`, "{{instance}}")],
@@ -101,7 +94,6 @@ const HEALTH: Row = {
       title: "Can agree",
       description:
         "By its own view (`SENTINEL CKQUORUM`). A single one that cannot is cut off; all of them: no failover can happen.",
-      unit: "none",
       mapping: AGREED,
       width: 12,
       queries: [
@@ -112,7 +104,6 @@ const HEALTH: Row = {
       title: "Sentinels that it finds well",
       description:
         "Itself included, beside those it knows. Fewer well: they are down, or it is cut off. More known than there are: `vedette reset`.",
-      unit: "short",
       queries: [
         query(`redis_sentinel_master_ok_sentinels${CHOSEN}`, "{{instance}} well"),
         query(`redis_sentinel_master_sentinels${CHOSEN}`, "{{instance}} known"),
@@ -122,7 +113,6 @@ const HEALTH: Row = {
       title: "Replicas that it finds well",
       description:
         "One of these is promoted should the master fail. Fewer well than known: `vedette status` tells which replica is not.",
-      unit: "short",
       queries: [
         query(`redis_sentinel_master_ok_slaves${CHOSEN}`, "{{instance}} well"),
         query(`redis_sentinel_master_slaves${CHOSEN}`, "{{instance}} known"),
@@ -132,7 +122,6 @@ const HEALTH: Row = {
       title: "TILT",
       description:
         "Its clock jumped or it was frozen, so that it acts on nothing for a while. Again and again: its machine is overloaded.",
-      unit: "none",
       mapping: { "0": { text: "normal", color: "green" }, "1": { text: "TILT", color: "red" } },
       width: 12,
       queries: [query(`redis_sentinel_tilt${CHOSEN}`, "{{instance}}")],
@@ -149,7 +138,6 @@ const HEALTH: Row = {
     series({
       title: "Clients",
       description: "Clients that ask for the master or listen for its moves, and the other Sentinels.",
-      unit: "short",
       queries: [query(`redis_connected_clients${CHOSEN}`, "{{instance}}")],
     }),
     series({
@@ -162,7 +150,6 @@ const HEALTH: Row = {
     series({
       title: "Config epoch over time",
       description: "Each step is a move of the master. Steps that nobody asked for: `vedette history`.",
-      unit: "short",
       width: 24,
       height: 6,
       queries: [query(`vedette_config_epoch{job="vedette", ${CLUSTER}}`, "epoch")],

@@ -3,7 +3,7 @@ import { OWN_LABELS } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import { SIZES } from "../../topology/profiles.ts";
 import { nodeResources } from "./nodes.ts";
-import { passwordKeys } from "./users.ts";
+import { passwordKeys } from "./objects.ts";
 
 /** What the Helm chart has to know of topologies: what holds where its values say nothing, and what they may say. */
 

@@ -1,16 +1,24 @@
-import type { ConfigMap, Service } from "kubernetes-types/core/v1.d.ts";
+import type { Service } from "kubernetes-types/core/v1.d.ts";
 import type { NetworkPolicy } from "kubernetes-types/networking/v1.d.ts";
 import type { PodDisruptionBudget } from "kubernetes-types/policy/v1.d.ts";
 import { stringify } from "yaml";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
-import { guide, guideRights } from "./guide.ts";
-import { figuresPorts, monitors } from "./monitoring.ts";
+import { guide, guideRights, stewardRights, stewardSet } from "./steward.ts";
+import { monitors } from "./monitoring.ts";
 import { nodeServices, nodeSet } from "./nodes.ts";
-import { labelsOf, metadata, ROLE, type Component, type KubernetesObject } from "./objects.ts";
+import {
+  configMap,
+  labelsOf,
+  metadata,
+  onPort,
+  ROLE,
+  service,
+  type Component,
+  type KubernetesObject,
+} from "./objects.ts";
 import { TOPOLOGY_FILE } from "./places.ts";
 import { programParts } from "./pod.ts";
-import { stewardRights, stewardSet } from "./steward.ts";
 
 /** As many whatever its size, so that others can name them: one holds a megabyte. */
 export const PROGRAM_PARTS = 4;
@@ -45,21 +53,13 @@ export function kubernetesObjects(
   const objects = [
     ...stewardRights(topology),
     ...guideRights(topology),
-    {
-      apiVersion: "v1",
-      kind: "ConfigMap",
-      metadata: metadata(topology, "topology"),
-      data: { [TOPOLOGY_FILE]: file, ...more },
-    },
-    ...programParts(topology, count).map((name, part): ConfigMap => {
-      const { labels = {} } = metadata(topology, "vedette");
-      return {
-        apiVersion: "v1",
-        kind: "ConfigMap",
-        metadata: { name, labels },
-        binaryData: { [`program-${part}`]: parts[part] ?? "" },
-      };
-    }),
+    configMap(metadata(topology, "topology"), { data: { [TOPOLOGY_FILE]: file, ...more } }),
+    ...programParts(topology, count).map((name, part) =>
+      configMap(
+        { ...metadata(topology, "vedette"), name },
+        { binaryData: { [`program-${part}`]: parts[part] ?? "" } },
+      ),
+    ),
     ...nodeServices(topology),
     ...sharedServices(topology),
     ...(["redis", "sentinel"] as const).map((kind) => budget(topology, kind, budgets)),
@@ -83,33 +83,23 @@ export function manifest(objects: readonly KubernetesObject[]): string {
 function sharedServices(topology: Topology): Service[] {
   const [{ port }] = topology.sentinel.nodes;
   const [redis] = topology.redis.nodes;
-  const byRole = (what: string, role: string): Service => ({
-    apiVersion: "v1",
-    kind: "Service",
-    metadata: metadata(topology, what, "redis"),
-    spec: {
+  const byRole = (what: string, role: string) =>
+    service(metadata(topology, what, "redis"), {
       selector: { ...labelsOf(topology, "redis"), [ROLE]: role },
-      ports: [{ name: "redis", port: redis.port, targetPort: redis.port, protocol: "TCP" }],
-    },
-  });
+      ports: onPort("redis", redis.port),
+    });
   return [
     byRole("master", "master"),
     byRole("replicas", "replica"),
-    {
-      apiVersion: "v1",
-      kind: "Service",
-      metadata: metadata(topology, "sentinel", "sentinel"),
-      spec: {
-        selector: labelsOf(topology, "sentinel"),
-        ports: [{ name: "sentinel", port, targetPort: port, protocol: "TCP" }],
-      },
-    },
-    {
-      apiVersion: "v1",
-      kind: "Service",
-      metadata: metadata(topology, "pods"),
-      spec: { clusterIP: "None", publishNotReadyAddresses: true, selector: labelsOf(topology) },
-    },
+    service(metadata(topology, "sentinel", "sentinel"), {
+      selector: labelsOf(topology, "sentinel"),
+      ports: onPort("sentinel", port),
+    }),
+    service(metadata(topology, "pods"), {
+      clusterIP: "None",
+      publishNotReadyAddresses: true,
+      selector: labelsOf(topology),
+    }),
   ];
 }
 
@@ -118,6 +108,7 @@ function entrance(topology: Topology): NetworkPolicy {
   const [[redis], [sentinel]] = [topology.redis.nodes, topology.sentinel.nodes];
   const { monitoring } = topology;
   const client = { [objectName(topology.name, "client")]: "true" };
+  const tcp = (...ports: number[]) => ports.map((port) => ({ port, protocol: "TCP" }));
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -127,14 +118,9 @@ function entrance(topology: Topology): NetworkPolicy {
       policyTypes: ["Ingress"],
       ingress: [
         { from: [{ podSelector: { matchLabels: labelsOf(topology) } }] },
-        {
-          from: [{ podSelector: { matchLabels: client } }],
-          ports: [redis.port, sentinel.port].map((port) => ({ port, protocol: "TCP" })),
-        },
+        { from: [{ podSelector: { matchLabels: client } }], ports: tcp(redis.port, sentinel.port) },
         // Nobody knows where Prometheus runs, and figures are no secrets.
-        ...(monitoring === null
-          ? []
-          : [{ ports: figuresPorts(monitoring).map((port) => ({ port, protocol: "TCP" })) }]),
+        ...(monitoring === null ? [] : [{ ports: tcp(monitoring.exporterPort, monitoring.stewardPort) }]),
       ],
     },
   };

@@ -4,13 +4,18 @@ import { TLS_INSIDE } from "../../topology/container-view.ts";
 import { exporterId } from "../../topology/companions.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { ClusterNode, Topology } from "../../topology/model.ts";
-import type { Monitoring } from "../../topology/monitoring.ts";
 import { companionArgs, EXPORTER_ADDRESS } from "../companion-command.ts";
 import { encoded, EXPORTER_SECRET } from "../compose-companions.ts";
 import { dashboards } from "../dashboards/build.ts";
 import { renderRules } from "../prometheus.ts";
-import { labelsOf, metadata, usersSecret, type KubernetesObject } from "./objects.ts";
-import { passwordKeys } from "./users.ts";
+import {
+  configMap,
+  labelsOf,
+  metadata,
+  passwordKeys,
+  usersSecret,
+  type KubernetesObject,
+} from "./objects.ts";
 
 /** What a Prometheus and a Grafana that are there already need: neither is made. */
 
@@ -22,7 +27,7 @@ const SECRET_DIR = EXPORTER_SECRET.file.slice(0, EXPORTER_SECRET.file.lastIndexO
 export function exporters(topology: Topology, kind: ClusterNode["kind"]): Container[] {
   const { monitoring, security, docker } = topology;
   if (monitoring === null) return [];
-  const [node] = kind === "redis" ? topology.redis.nodes : topology.sentinel.nodes;
+  const [node] = topology[kind].nodes;
   const companion = {
     id: exporterId(node.id),
     kind: "exporter",
@@ -111,54 +116,35 @@ export function monitors(topology: Topology): (KubernetesObject | ConfigMap)[] {
       metadata: metadata(topology, "rules"),
       spec: parse(renderRules(topology, monitoring)) as unknown,
     } as KubernetesObject,
-    ...dashboards().map(({ file, json }) => ({
-      apiVersion: "v1",
-      kind: "ConfigMap",
-      metadata: {
-        ...metadata(topology, `dashboard-${file.replace(/\.json$/, "")}`),
-        labels,
-      },
-      data: { [file]: JSON.stringify(JSON.parse(json)) }, // people read it in Grafana
-    })),
+    ...dashboards().map(({ file, json }) =>
+      configMap(
+        { ...metadata(topology, `dashboard-${file.replace(/\.json$/, "")}`), labels },
+        { data: { [file]: JSON.stringify(JSON.parse(json)) } }, // people read it in Grafana
+      ),
+    ),
   ];
+}
+
+/** Where the source labels match, the target label gets the replacement. */
+function relabel(sourceLabels: string[], regex: string, targetLabel: string, replacement: string) {
+  return { sourceLabels, regex, targetLabel, replacement };
 }
 
 /** With the labels that rules and dashboards ask for: they are the same wherever a cluster runs. */
 function podMonitor(topology: Topology): KubernetesObject {
   const component = "__meta_kubernetes_pod_label_app_kubernetes_io_component";
-  const job = (of: string, name: string) => ({
-    sourceLabels: [component],
-    regex: of,
-    targetLabel: "job",
-    replacement: name,
-  });
   const relabelings = [
-    job("redis", "redis"),
-    job("sentinel", "redis-sentinel"),
-    job("steward", "vedette"),
-    {
-      sourceLabels: ["__meta_kubernetes_pod_name"],
-      regex: `${objectName(topology.name, "")}(.*?)`,
-      targetLabel: "instance",
-      replacement: "$1",
-    },
-    { sourceLabels: [component], regex: "steward", targetLabel: "instance", replacement: "steward" },
+    relabel([component], "redis", "job", "redis"),
+    relabel([component], "sentinel", "job", "redis-sentinel"),
+    relabel([component], "steward", "job", "vedette"),
+    relabel(["__meta_kubernetes_pod_name"], `${objectName(topology.name, "")}(.*?)`, "instance", "$1"),
+    relabel([component], "steward", "instance", "steward"),
     { targetLabel: "cluster", replacement: topology.name },
   ];
   // Redis tells others by their addresses, which Kubernetes has given.
   const metricRelabelings = [
-    {
-      sourceLabels: ["slave_ip", "slave_port"],
-      regex: "(.+);(.+)",
-      targetLabel: "replica",
-      replacement: "$1:$2",
-    },
-    {
-      sourceLabels: ["master_address"],
-      regex: "(.+)",
-      targetLabel: "master_node",
-      replacement: "$1",
-    },
+    relabel(["slave_ip", "slave_port"], "(.+);(.+)", "replica", "$1:$2"),
+    relabel(["master_address"], "(.+)", "master_node", "$1"),
   ];
   return {
     apiVersion: OPERATOR,
@@ -169,9 +155,4 @@ function podMonitor(topology: Topology): KubernetesObject {
       podMetricsEndpoints: [EXPORTER, FIGURES].map((port) => ({ port, relabelings, metricRelabelings })),
     },
   } as KubernetesObject;
-}
-
-/** Whom Prometheus has to reach, where a policy keeps others out. */
-export function figuresPorts({ exporterPort, stewardPort }: Monitoring): number[] {
-  return [exporterPort, stewardPort];
 }

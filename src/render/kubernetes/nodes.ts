@@ -3,10 +3,10 @@ import type { Container, Service } from "kubernetes-types/core/v1.d.ts";
 import { memoryFor } from "../../topology/docker.ts";
 import { containerView } from "../../topology/container-view.ts";
 import { objectName } from "../../topology/kubernetes.ts";
-import { maxMemoryOf, type ClusterNode, type Topology } from "../../topology/model.ts";
+import { allNodes, maxMemoryOf, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { renderInside } from "../docker-bundle.ts";
 import { exporters, exporterVolumes } from "./monitoring.ts";
-import { fingerprint, labelsOf, metadata, withCommon } from "./objects.ts";
+import { claim, fingerprint, labelsOf, metadata, onPort, service, withCommon } from "./objects.ts";
 import { POD_DATA, POD_NODE, POD_PROGRAM } from "./places.ts";
 import { LINGERS, podSpec } from "./pod.ts";
 
@@ -22,17 +22,13 @@ const TO_SAVE = 1200;
  * whether or not the node is ready, since it is by this address that it gets ready.
  */
 export function nodeServices(topology: Topology): Service[] {
-  const nodes: ClusterNode[] = [...topology.redis.nodes, ...topology.sentinel.nodes];
-  return nodes.map(({ id, kind, port }) => ({
-    apiVersion: "v1",
-    kind: "Service",
-    metadata: metadata(topology, id, kind),
-    spec: {
+  return allNodes(topology).map(({ id, kind, port }) =>
+    service(metadata(topology, id, kind), {
       publishNotReadyAddresses: true,
       selector: { "statefulset.kubernetes.io/pod-name": objectName(topology.name, id) },
-      ports: [{ name: kind, port, targetPort: port, protocol: "TCP" }],
-    },
-  }));
+      ports: onPort(kind, port),
+    }),
+  );
 }
 
 /**
@@ -48,9 +44,8 @@ export function nodeSet(
   parts: number,
   scripts: readonly string[],
 ): StatefulSet {
-  const nodes: ClusterNode[] = kind === "redis" ? topology.redis.nodes : topology.sentinel.nodes;
-  const labels = labelsOf(topology, kind);
-  const [{ storage, storageClass }, disk] = [topology.kubernetes, [{ name: "data", mountPath: POD_DATA }]];
+  const { nodes } = topology[kind];
+  const storage = kind === "redis" ? topology.kubernetes.storage : SENTINEL_DISK;
   const appends = topology.redis.nodes.every(({ appendOnly }) => appendOnly);
   return {
     apiVersion: "apps/v1",
@@ -60,49 +55,37 @@ export function nodeSet(
       serviceName: objectName(topology.name, "pods"),
       replicas: nodes.length,
       podManagementPolicy: "Parallel",
-      selector: { matchLabels: labels },
+      selector: { matchLabels: labelsOf(topology, kind) },
       template: {
         metadata: {
           labels: withCommon(topology, kind),
-          annotations: { "vedette.io/configuration": startsWith(topology, nodes, scripts) },
+          annotations: { "vedette.io/configuration": startsWith(topology, kind, scripts) },
         },
         spec: podSpec(topology, kind, parts, {
-          disk,
+          disk: [{ name: "data", mountPath: POD_DATA }],
           terminationGracePeriodSeconds: kind === "sentinel" ? 30 : appends ? TO_END : TO_SAVE,
           containers: [server(topology, kind), ...exporters(topology, kind)],
           volumes: exporterVolumes(topology),
         }),
       },
-      volumeClaimTemplates: [
-        {
-          // Kubernetes adds both, and what compares by Git would see a change.
-          apiVersion: "v1",
-          kind: "PersistentVolumeClaim",
-          metadata: { name: "data", labels },
-          spec: {
-            accessModes: ["ReadWriteOnce"],
-            ...(storageClass !== null && { storageClassName: storageClass }),
-            resources: { requests: { storage: kind === "redis" ? storage : SENTINEL_DISK } },
-          },
-        },
-      ],
+      volumeClaimTemplates: [claim(topology, kind, "data", storage)],
     },
   };
 }
 
 function server(topology: Topology, kind: ClusterNode["kind"]): Container {
-  const [port] = kind === "redis" ? topology.redis.nodes : topology.sentinel.nodes;
+  const [{ port }] = topology[kind].nodes;
   return {
     name: kind,
     image: topology.docker.images.redis,
     ...asked("serve"),
-    ports: [{ name: kind, containerPort: port.port, protocol: "TCP" }],
+    ports: [{ name: kind, containerPort: port, protocol: "TCP" }],
     // A node that waits for the Sentinels starts late, or not at all until a person decides: that is no reason to end it.
-    startupProbe: { tcpSocket: { port: port.port }, periodSeconds: 1, failureThreshold: 2_147_483_647 },
+    startupProbe: { tcpSocket: { port }, periodSeconds: 1, failureThreshold: 2_147_483_647 },
     readinessProbe:
       kind === "redis"
         ? { exec: { command: ["test", "-e", `${POD_NODE}/ready`] }, periodSeconds: 5, timeoutSeconds: 5 }
-        : { tcpSocket: { port: port.port }, periodSeconds: 5 },
+        : { tcpSocket: { port }, periodSeconds: 5 },
     // A busy server answers that it is busy. One that says nothing has long been replaced by the Sentinels, and to start it anew on a machine that
     // is merely overloaded would make that worse: so nobody hurries.
     livenessProbe: { exec: asked("started"), periodSeconds: 60, timeoutSeconds: 30, failureThreshold: 5 },
@@ -133,13 +116,9 @@ export function nodeResources(
 }
 
 /** Changes when nodes would start otherwise than they did: then, and not with every new Vedette, they are replaced. */
-function startsWith(topology: Topology, nodes: readonly ClusterNode[], scripts: readonly string[]): string {
+function startsWith(topology: Topology, kind: ClusterNode["kind"], scripts: readonly string[]): string {
   const within = containerView(topology);
-  const inside: ClusterNode[] = [...within.redis.nodes, ...within.sentinel.nodes];
-  const texts = nodes.map(({ id }) => {
-    const node = inside.find((each) => each.id === id);
-    return node === undefined ? "" : renderInside(within, node);
-  });
+  const texts = within[kind].nodes.map((node) => renderInside(within, node));
   const { auth, application } = topology.security;
   const spreads = String(topology.failover.spread);
   return fingerprint(...scripts, auth, JSON.stringify(application), spreads, ...texts);

@@ -1,7 +1,17 @@
 import { createHash } from "node:crypto";
+import { basename } from "node:path";
 import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
+import type {
+  ConfigMap,
+  PersistentVolumeClaim,
+  Service,
+  ServicePort,
+  ServiceSpec,
+} from "kubernetes-types/core/v1.d.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
+import { secretFile } from "../../topology/security.ts";
+import { USERS } from "../../topology/users.ts";
 
 /** What all objects of a cluster have in common. */
 
@@ -50,6 +60,40 @@ export function metadata(topology: Topology, what: string, component?: Component
   };
 }
 
+export function service(meta: ObjectMeta, spec: ServiceSpec): Service {
+  return { apiVersion: "v1", kind: "Service", metadata: meta, spec };
+}
+
+export function configMap(meta: ObjectMeta, content: Pick<ConfigMap, "data" | "binaryData">): ConfigMap {
+  return { apiVersion: "v1", kind: "ConfigMap", metadata: meta, ...content };
+}
+
+/** The only port of a Service, the same in its pods. */
+export function onPort(name: string, port: number): ServicePort[] {
+  return [{ name, port, targetPort: port, protocol: "TCP" }];
+}
+
+/** The disk of each pod of a StatefulSet. */
+export function claim(
+  topology: Topology,
+  component: Component,
+  name: string,
+  storage: string,
+): PersistentVolumeClaim {
+  const { storageClass } = topology.kubernetes;
+  return {
+    // Kubernetes adds both, and what compares by Git would see a change.
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name, labels: labelsOf(topology, component) },
+    spec: {
+      accessModes: ["ReadWriteOnce"],
+      ...(storageClass !== null && { storageClassName: storageClass }),
+      resources: { requests: { storage } },
+    },
+  };
+}
+
 /** The Secret with the passwords of a cluster's users, one key for each. */
 export function usersSecret({ name, kubernetes }: Topology): string {
   return kubernetes.usersSecret ?? objectName(name, "users");
@@ -61,4 +105,12 @@ export const ROLE = "vedette.io/role";
 /** Changes with any of these texts. As an annotation of a pod it has Kubernetes replace the pod then. */
 export function fingerprint(...texts: readonly string[]): string {
   return createHash("sha256").update(texts.join("\0")).digest("hex").slice(0, 16);
+}
+
+/** What the keys of the Secret with the passwords are called: as the files of a state directory. */
+export function passwordKeys({ security }: Pick<Topology, "security">): string[] {
+  const { auth, password } = security;
+  if (auth === "off") return [];
+  const own = basename(secretFile(password) ?? "password");
+  return auth === "password" ? [own] : [own, ...USERS.filter((user) => user !== "application")];
 }

@@ -1,18 +1,26 @@
-import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
+import type { Deployment, StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { EnvVar, ServiceAccount } from "kubernetes-types/core/v1.d.ts";
 import type { PolicyRule, Role, RoleBinding } from "kubernetes-types/rbac/v1.d.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
 import { figuresPort } from "./monitoring.ts";
-import { fingerprint, labelsOf, metadata, usersSecret, withCommon, type Component } from "./objects.ts";
-import { POD_ALIVE, POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "./places.ts";
-import { LINGERS, podSpec } from "./pod.ts";
+import {
+  claim,
+  fingerprint,
+  labelsOf,
+  metadata,
+  usersSecret,
+  withCommon,
+  type Component,
+} from "./objects.ts";
+import { POD_ALIVE, POD_PROGRAM, POD_SECRETS, POD_STATE, TOPOLOGY_FILE } from "./places.ts";
+import { apart, LINGERS, podSpec } from "./pod.ts";
 
 /** The steward's pod, in which commands run as well: nobody else has to reach the nodes, or know a password. */
 export const STEWARD = "steward";
 
 /** Of a container that asks Kubernetes. */
-export const OWN_NAMESPACE: EnvVar = {
+const OWN_NAMESPACE: EnvVar = {
   name: "VEDETTE_NAMESPACE",
   valueFrom: { fieldRef: { fieldPath: "metadata.namespace" } },
 };
@@ -56,7 +64,7 @@ export function stewardRights(topology: Topology): [ServiceAccount, Role, RoleBi
 }
 
 /** An account of its own for the pods of a component, which may do this and nothing else. */
-export function rights(
+function rights(
   topology: Topology,
   component: Component,
   rules: PolicyRule[],
@@ -84,8 +92,7 @@ export function rights(
  * @param file the text of the topology file, which the pod reads when it begins
  */
 export function stewardSet(topology: Topology, parts: number, program: string, file: string): StatefulSet {
-  const labels = labelsOf(topology, "steward");
-  const { storageClass, stewardStorage, environmentSecret } = topology.kubernetes;
+  const { stewardStorage, environmentSecret } = topology.kubernetes;
   return {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
@@ -93,7 +100,7 @@ export function stewardSet(topology: Topology, parts: number, program: string, f
     spec: {
       serviceName: objectName(topology.name, "pods"),
       replicas: 1,
-      selector: { matchLabels: labels },
+      selector: { matchLabels: labelsOf(topology, "steward") },
       template: {
         metadata: {
           labels: withCommon(topology, "steward"),
@@ -135,19 +142,65 @@ export function stewardSet(topology: Topology, parts: number, program: string, f
           ],
         }),
       },
-      volumeClaimTemplates: [
-        {
-          // Kubernetes adds both, and what compares by Git would see a change.
-          apiVersion: "v1",
-          kind: "PersistentVolumeClaim",
-          metadata: { name: "state", labels },
-          spec: {
-            accessModes: ["ReadWriteOnce"],
-            ...(storageClass !== null && { storageClassName: storageClass }),
-            resources: { requests: { storage: stewardStorage } },
-          },
+      volumeClaimTemplates: [claim(topology, "steward", "state", stewardStorage)],
+    },
+  };
+}
+
+/**
+ * The guide stands in for the steward while its machine is lost: it has Services lead to the master, and commands that only look are carried out
+ * beside it. The same machine may have had the master, and Kubernetes begins no other steward as long as that one might still run: clients
+ * that know a Service alone would be led to a dead master for good, and nobody could ask what is wrong. It also tells Sentinels and
+ * replicas whom the Sentinels have promoted then, as the steward would.
+ */
+export const GUIDE = "guide";
+
+export function guideRights(topology: Topology): [ServiceAccount, Role, RoleBinding] {
+  const nodes = topology.redis.nodes.map(({ id }) => objectName(topology.name, id));
+  return rights(topology, GUIDE, [
+    { apiGroups: [""], resources: ["pods"], verbs: ["get", "list"] },
+    { apiGroups: [""], resources: ["pods/log"], verbs: ["get"] },
+    { apiGroups: [""], resources: ["pods"], resourceNames: nodes, verbs: ["patch"] },
+  ]);
+}
+
+/** It decides nothing and keeps nothing, so that there may be two of it for a while: Kubernetes begins another one elsewhere. */
+export function guide(topology: Topology, parts: number, program: string, file: string): Deployment {
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: metadata(topology, GUIDE, GUIDE),
+    spec: {
+      replicas: 1,
+      selector: { matchLabels: labelsOf(topology, GUIDE) },
+      template: {
+        metadata: {
+          labels: withCommon(topology, GUIDE),
+          annotations: { "vedette.io/program": program, "vedette.io/topology": fingerprint(file) },
         },
-      ],
+        spec: podSpec(topology, GUIDE, parts, {
+          affinity: apart(topology, "steward"),
+          serviceAccountName: objectName(topology.name, GUIDE),
+          automountServiceAccountToken: true,
+          terminationGracePeriodSeconds: 1,
+          disk: [],
+          containers: [
+            {
+              name: GUIDE,
+              image: topology.docker.images.redis,
+              workingDir: POD_STATE,
+              command: [`${POD_PROGRAM}/node`, "--max-semi-space-size=1", `${POD_PROGRAM}/dist/guide.js`],
+              env: [OWN_NAMESPACE, { name: "HOME", value: POD_STATE }],
+              volumeMounts: [
+                { name: "vedette", mountPath: POD_PROGRAM },
+                { name: "tmp", mountPath: POD_STATE },
+                { name: "secrets", mountPath: POD_SECRETS },
+              ],
+              resources: { requests: { cpu: "10m", memory: "64Mi" }, limits: { memory: "256Mi" } },
+            },
+          ],
+        }),
+      },
     },
   };
 }

@@ -1,10 +1,14 @@
 import type { Secret, Service } from "kubernetes-types/core/v1.d.ts";
 import { certificateFacts, isDue, lacking, type Pem } from "../../certificates/pem.ts";
 import { VedetteError } from "../../errors.ts";
-import { metadata, usersSecret, type KubernetesObject } from "../../render/kubernetes/objects.ts";
+import {
+  passwordKeys,
+  metadata,
+  usersSecret,
+  type KubernetesObject,
+} from "../../render/kubernetes/objects.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Kubectl } from "./kubectl.ts";
-import { passwordKeys } from "../../render/kubernetes/users.ts";
 import { newPassword } from "../state/password.ts";
 
 /** Nobody has the authority's key where nodes run: `vedette up` alone makes a new one, and nobody types that each year. ms. */

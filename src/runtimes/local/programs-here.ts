@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { tlsArguments } from "../../render/cli-arguments.ts";
+import { tlsArguments } from "../../render/start-facts.ts";
 import type { Topology } from "../../topology/model.ts";
 import { contained, type Contained } from "../../topology/companions.ts";
 import type { ProgramFact, Program, ProgramUse, RedisProgram } from "../runtime.ts";

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ASKED } from "../../render/tls-lines.ts";
+import { ASKED } from "../../render/conf-file.ts";
 import { parseConf } from "../../topology/conf-lines.ts";
 import type { Topology } from "../../topology/model.ts";
 import { CLIENT_CERTIFICATES, tlsFilesOf, type TlsFiles, type TlsSettings } from "../../topology/security.ts";

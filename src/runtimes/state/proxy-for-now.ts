@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { lookedForAt } from "../../render/proxied-places.ts";
+import { lookedForAt } from "../../render/haproxy-checks.ts";
 import type { Topology } from "../../topology/model.ts";
 import { PROXY } from "../../topology/proxy.ts";
 import { tlsFilesOf, type TlsSettings } from "../../topology/security.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { bcrypt } from "./bcrypt.ts";
+import { bcrypt } from "./alertmanager.ts";
 
 it.each([
   ["secret", "$2b$04$KBCwKxOzLha2MUDgW0PjXe/hE/UCO9qF89dOydoHjSwxcHev5LRn."],

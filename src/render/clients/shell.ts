@@ -1,5 +1,7 @@
 import { lines, needs, seconds } from "./code.ts";
 import type { ClientCluster } from "./cluster.ts";
+import { shellQuote } from "../shell-word.ts";
+import { authority } from "../../topology/names.ts";
 
 export function redisCli(cluster: ClientCluster): string {
   const { name, sentinels, nat, patience, auth } = cluster;
@@ -14,11 +16,9 @@ export function redisCli(cluster: ClientCluster): string {
     `  for sentinel in ${sentinels.map(({ host, port }) => `"${host} ${port}"`).join(" ")}; do`,
     '    set -- $(cli -h "${sentinel% *}" -p "${sentinel#* }" \\',
     `      SENTINEL GET-MASTER-ADDR-BY-NAME ${name} 2>&1)`,
-    ...(auth === null
-      ? []
-      : [
-          '    case "$*" in *WRONGPASS*|*NOAUTH*) echo "the Sentinels refuse the password"; return 2 ;; esac',
-        ]),
+    auth === null
+      ? null
+      : '    case "$*" in *WRONGPASS*|*NOAUTH*) echo "the Sentinels refuse the password"; return 2 ;; esac',
     `    [ $# -ne 2 ] || { ${told}; return 0; }`,
     "  done",
     "  return 1",
@@ -37,7 +37,7 @@ export function redisCli(cluster: ClientCluster): string {
     "      return 0",
     "    fi",
     "    # These are not the failover's doing.",
-    ...(auth === null ? [] : ["    [ $found -ne 2 ] || { end=0; said=$at; }"]),
+    auth === null ? null : "    [ $found -ne 2 ] || { end=0; said=$at; }",
     "    case $said in ERR*|WRONG*|NOAUTH*|NOPERM*|OOM*) end=0 ;; esac",
     '    [ "$(date +%s)" -lt "$end" ] || { printf "%s\\n" "${said:-no master that answers in time}" >&2; return 1; }',
     "    sleep 0.2",
@@ -57,7 +57,7 @@ function ways({ auth, tls }: ClientCluster): string[] {
 
 /** As a POSIX shell takes it; plain where that is the same. */
 function quoted(text: string): string {
-  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+  return /^[\w./:@-]+$/.test(text) ? text : shellQuote(text);
 }
 
 function translation(nat: ClientCluster["nat"]): string {
@@ -73,5 +73,26 @@ function translation(nat: ClientCluster["nat"]): string {
     '    *) echo "$1 $2" ;;',
     "  esac",
     "}",
+  );
+}
+
+/** Lines of an environment file or a shell. */
+export function url(cluster: ClientCluster): string {
+  const { name, sentinels, master, auth, tls } = cluster;
+  const plus = tls === null ? "" : "s";
+  const login = auth === null ? "" : `${auth.username ?? ""}:\${${auth.variable}}@`;
+  return lines(
+    needs(cluster, "#"),
+    auth === null
+      ? null
+      : "# A password with other characters than letters and digits must be percent-encoded here.",
+    "# For clients that know Sentinels by a URL, such as Lettuce.",
+    `REDIS_SENTINEL_URL="redis${plus}-sentinel://${login}${sentinels.map(authority).join(",")}/0#${name}"`,
+    ...(master === null
+      ? ["# No REDIS_URL: the Sentinels name no master now."]
+      : [
+          "# The master of this moment, for what runs once. It moves: no application may keep this address.",
+          `REDIS_URL="redis${plus}://${login}${authority(master)}/0"`,
+        ]),
   );
 }
