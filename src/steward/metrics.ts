@@ -3,7 +3,7 @@ import type { Finding } from "../cluster/finding.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { wishes } from "../cluster/view.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
-import type { NewestBackup } from "../operations/backup/kept/newest-backup.ts";
+import type { NewestBackup } from "../operations/backup/kept/safety.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /** From some milliseconds (asked at once) to several attempts of Sentinel's: seconds. */

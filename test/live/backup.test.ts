@@ -11,7 +11,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import { VedetteError } from "../../src/errors.ts";
 import { backup as backupWith } from "../../src/operations/backup/backup.ts";
-import type { BackupRequest } from "../../src/operations/backup/job.ts";
+import type { BackupRequest } from "../../src/operations/backup/take.ts";
 import { totalOf, type BackupManifest } from "../../src/operations/backup/manifest.ts";
 import { withScratch } from "../../src/operations/backup/proof/scratch-server.ts";
 import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";

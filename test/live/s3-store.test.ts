@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { systemClock, until, type Clock } from "../../src/clock.ts";
 import { explain, VedetteError } from "../../src/errors.ts";
-import { s3Store } from "../../src/operations/backup/store/s3/s3-store.ts";
+import { s3Store } from "../../src/operations/backup/store/open-store.ts";
 import type { BackupStore } from "../../src/operations/backup/store/store.ts";
 import type { S3Settings } from "../../src/topology/s3-url.ts";
 import { BUCKET, failure, never, settings, stubCredentials } from "../kit/s3.ts";

@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { pipeline, Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { explain } from "../../src/errors.ts";
-import { s3Store } from "../../src/operations/backup/store/s3/s3-store.ts";
+import { s3Store } from "../../src/operations/backup/store/open-store.ts";
 import { BUCKET, failure, never, settings, stubCredentials } from "../kit/s3.ts";
 
 beforeEach(stubCredentials);

@@ -2,7 +2,7 @@ import { UsageError } from "../../errors.ts";
 import { backup } from "../../operations/backup/backup.ts";
 import { catalogOf, findBackup } from "../../operations/backup/kept/catalog.ts";
 import { isBad, isGood, backupsJson, type BackupManifest } from "../../operations/backup/manifest.ts";
-import { readIdentities } from "../../operations/backup/packing/identities.ts";
+import { readIdentities } from "../../operations/backup/packing/packing.ts";
 import { backupAsScheduled, noteMade } from "../../operations/backup/scheduled.ts";
 import { verifyBackups } from "../../operations/backup/verify-backups.ts";
 import { packageFile } from "../../runtimes/state/package-root.ts";

@@ -7,16 +7,14 @@ import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { assertCan, withoutOwnOperation } from "../preconditions.ts";
 import { requireNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
-import type { BackupProgress, BackupRequest, Job } from "./job.ts";
+import { take, type BackupProgress, type BackupRequest, type Job, type Taken } from "./take.ts";
 import { compareWithLast } from "./kept/falls.ts";
 import { nameOfOrigin, ownMark } from "./kept/owner.ts";
 import { totalOf, type BackupManifest } from "./manifest.ts";
 import { prove, type Proved } from "./proof/prove.ts";
-import { assertRoom } from "./room.ts";
+import { assertRoom, withWorkDir } from "./room.ts";
 import { askedSource, chooseSource } from "./source.ts";
 import type { BackupStore } from "./store/store.ts";
-import { take, type Taken } from "./take.ts";
-import { withWorkDir } from "./work-dir.ts";
 
 /** Another save may replace the file before we have it, and on a slow network a write may come between. */
 const TRIES = 5;

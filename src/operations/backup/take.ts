@@ -1,13 +1,53 @@
 import { rm } from "node:fs/promises";
-import type { Readable } from "node:stream";
-import { follow, holdFile, type Saving } from "./follow.ts";
-import type { Job, Stored } from "./job.ts";
+import { Readable } from "node:stream";
 import { nameOfOrigin } from "./kept/owner.ts";
-import { nameOfTime } from "./manifest.ts";
+import { nameOfTime, type BackupManifest } from "./manifest.ts";
 import { Meter, through } from "./packing/meter.ts";
 import { isPacked, pack, suffix } from "./packing/packing.ts";
-import { isTaken } from "./store/store.ts";
+import { isTaken, type BackupStore } from "./store/store.ts";
 import { saveOn, type Snapshot } from "./snapshot.ts";
+import { heldDir } from "../../runtimes/node-data.ts";
+import type { NodeId, RedisNode } from "../../topology/model.ts";
+import type { Context } from "../context.ts";
+import type { Origin } from "../../runtimes/origin.ts";
+import type { BackupSource } from "./source.ts";
+
+export interface BackupRequest {
+  store: BackupStore;
+  /** Null: whoever is best. */
+  from: NodeId | null;
+  /** Every key is read for the digest, instead of some. */
+  full: boolean;
+  /** The caller has the operation lease himself. */
+  underLease?: boolean;
+}
+
+export interface BackupProgress {
+  phase: "saving" | "checking" | "storing" | "verifying";
+  done: number;
+  /** 0 while nobody knows. */
+  total: number;
+  unit: "keys" | "bytes";
+}
+
+/** One backup under way. */
+export interface Job {
+  ctx: Context;
+  doing: string;
+  /** Null in a cluster that was brought up before there were any. */
+  origin: Origin | null;
+  node: RedisNode;
+  source: BackupSource;
+  epoch: number | null;
+  request: BackupRequest;
+  /** The RDB, in a directory of its own. */
+  rdb: string;
+  signal: AbortSignal;
+  onProgress: (progress: BackupProgress) => void;
+}
+
+/** What is in the store, under its final name. */
+export type Stored = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
 
 export interface Taken {
   snapshot: Snapshot;
@@ -84,5 +124,74 @@ async function store(
       sha256: packed.sha256(),
       rdb: { bytes: plain.bytes, sha256: plain.sha256() },
     };
+  }
+}
+
+/** Between two looks at a file that grows: ms. */
+const LOOK_EVERY_MS = 20;
+
+/** The RDB that a node is writing. */
+export interface Saving {
+  node: NodeId;
+  /** Wall clock ms at which the save was asked for. */
+  since: number;
+  /** The name that the file has in the end, below the data directory. */
+  file: string;
+  /** Whether the save is over: then the file is whole. */
+  isOver: () => boolean;
+  signal: AbortSignal;
+}
+
+/**
+ * Gives the file a second name, under which it stays the same file, and returns that: a path below the data directory.
+ *
+ * A child of the server writes `temp-PID.rdb` from its beginning to its end, and renames it (rdb.c, rdbSave); the next save
+ * replaces it. Whether it was the file of this save shows in what it holds.
+ */
+async function holdFile(ctx: Context, { node, since, file, isOver, signal }: Saving): Promise<string> {
+  const { data } = ctx.runtime;
+  await data.release(node, "backup", null);
+  for (let failures = 0; ;) {
+    signal.throwIfAborted();
+    const last = isOver();
+    const temporary = (await data.list(node, "."))
+      .filter(({ name, changedMs }) => /^temp-\d+\.rdb$/.test(name) && changedMs >= since - 1_000)
+      .toSorted((a, b) => b.changedMs - a.changedMs)[0];
+    const name = temporary?.name ?? (last ? file : null);
+    try {
+      if (name !== null) {
+        await data.hold(node, "backup", name);
+        return `${heldDir("backup")}/${name}`;
+      }
+    } catch (error) {
+      // It was renamed in between.
+      failures += last ? 1 : 0;
+      if (failures > 2) throw error;
+    }
+    await ctx.clock.sleep(LOOK_EVERY_MS, signal);
+  }
+}
+
+/** The bytes of a held file as it grows: what is stored meanwhile need not be read again afterwards. */
+function follow(ctx: Context, saving: Saving, path: string): Readable {
+  return Readable.from(growing(ctx, saving, path), { objectMode: false });
+}
+
+async function* growing(
+  ctx: Context,
+  { node, isOver, signal }: Saving,
+  path: string,
+): AsyncGenerator<Buffer> {
+  for (let at = 0; ;) {
+    signal.throwIfAborted();
+    const last = isOver();
+    const before = at;
+    for await (const chunk of await ctx.runtime.data.read(node, path, at)) {
+      at += (chunk as Buffer).length;
+      yield chunk as Buffer;
+    }
+    if (at > before) continue;
+    if (last) return;
+    await ctx.clock.sleep(LOOK_EVERY_MS, signal);
   }
 }

@@ -3,7 +3,7 @@ import { explain } from "../../errors.ts";
 import { catalogOf, isAhead } from "../backup/kept/catalog.ts";
 import { ownerOf } from "../backup/kept/owner.ts";
 import { isGood, type BackupManifest } from "../backup/manifest.ts";
-import { periodOf } from "../backup/period.ts";
+import { periodOf } from "../backup/scheduled.ts";
 import { openStore } from "../backup/store/open-store.ts";
 import type { Context } from "../context.ts";
 

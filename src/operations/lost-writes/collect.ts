@@ -6,22 +6,10 @@ import { pipeline } from "node:stream/promises";
 import { explain } from "../../errors.ts";
 import { lostSentence } from "../../cluster/judge/lost-writes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import {
-  commandsFile,
-  forgetLostWrites,
-  noteKeyStates,
-  noteLostWrites,
-  noteTold,
-  readLostWrites,
-  streamFile,
-  type KeyStates,
-  type LostWrites,
-  type Parting,
-} from "../../runtimes/lost-writes.ts";
+import { commandsFile, forgetLostWrites, noteKeyStates, noteLostWrites, noteTold, readLostWrites, streamFile, type KeyStates, type LostWrites, type Parting } from "../../runtimes/lost-writes.ts";
 import { heldDir } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../topology/model.ts";
-import { parseAofManifest } from "../backup/archive/aof-manifest.ts";
-import { AofScan } from "../backup/archive/aof-scan.ts";
+import { parseAofManifest, AofScan } from "../backup/archive/aof-format.ts";
 import { withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { readBy } from "../plans/data-files.ts";

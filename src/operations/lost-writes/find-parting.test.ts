@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { Parting } from "../../runtimes/lost-writes.ts";
-import { AofScan } from "../backup/archive/aof-scan.ts";
+import { AofScan } from "../backup/archive/aof-format.ts";
 import { findParting, type Increment } from "./find-parting.ts";
 import { markOf } from "./parting.ts";
 

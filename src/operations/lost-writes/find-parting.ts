@@ -1,5 +1,5 @@
 import type { Around, Parting } from "../../runtimes/lost-writes.ts";
-import { AofScan, type ScannedCommand } from "../backup/archive/aof-scan.ts";
+import { AofScan, type ScannedCommand } from "../backup/archive/aof-format.ts";
 import { isData, markOf, selected, TELLING_BYTES } from "./parting.ts";
 
 /** An increment of an old master's append-only files. */

@@ -1,6 +1,6 @@
 import type { RedisConnection } from "../../redis/client.ts";
 import { replicationInfo } from "../../redis/info.ts";
-import { AofScan } from "../backup/archive/aof-scan.ts";
+import { AofScan } from "../backup/archive/aof-format.ts";
 import { sampleCommand } from "../backup/proof/digest.ts";
 import type { Context } from "../context.ts";
 import { readInto, replicationOf, selected, type Reader } from "./parting.ts";

@@ -5,7 +5,7 @@ import { replicationInfo, type Info } from "../../redis/info.ts";
 import { readHistory, type HistoryPart } from "../../redis/replication-stream.ts";
 import { isSought, notePartings, readPartings, type Parting } from "../../runtimes/lost-writes.ts";
 import { dial, type NodeId } from "../../topology/model.ts";
-import { AofScan, type ScannedCommand } from "../backup/archive/aof-scan.ts";
+import { AofScan, type ScannedCommand } from "../backup/archive/aof-format.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { changesAfter, commonPart, looksAround, type Mark, type Trail } from "./trail.ts";
 import { askInfo } from "../../redis/client.ts";

@@ -1,5 +1,5 @@
 import type { RedisConnection } from "../../redis/client.ts";
-import type { ScannedCommand } from "../backup/archive/aof-scan.ts";
+import type { ScannedCommand } from "../backup/archive/aof-format.ts";
 
 /** All keys that drills, tests and benchmarks write begin with this, one in each command: what is lost of them was lost on purpose. */
 export const PRACTICE = "vedette:";

@@ -7,19 +7,10 @@ import { isSilent } from "../store/s3/failures.ts";
 import type { BackupStore } from "../store/store.ts";
 import type { Context } from "../../context.ts";
 import { look } from "../../look.ts";
-import { beginChain, freshBase } from "./begin-chain.ts";
+import { beginChain, freshBase, growChain, type ArchiveJob } from "./grow-chain.ts";
 import { bytesOf, LONGEST_CHAIN_MS, outlived, type Chain } from "./chain.ts";
 import { archiverOf, chainsOf, deleteChain, readChain, writeChain } from "./chain-store.ts";
-import { growChain, type ArchiveJob } from "./grow-chain.ts";
-import {
-  isNextBase,
-  isRewritten,
-  lastTimeOf,
-  reachOf,
-  reasonToEnd,
-  reasonToMove,
-  type AofSeen,
-} from "./judge-chain.ts";
+import { isNextBase, isRewritten, lastTimeOf, reachOf, reasonToEnd, reasonToMove, type AofSeen } from "./judge-chain.ts";
 import { askRewrite, placeOf, seeAof } from "./see-aof.ts";
 import { ARCHIVE, type ArchivePosition } from "../../../runtimes/notes.ts";
 

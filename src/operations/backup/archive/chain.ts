@@ -4,7 +4,7 @@ import { oneLine } from "../../../errors.ts";
 import { COMPRESSIONS } from "../../../topology/backup.ts";
 import { CLUSTER_NAME } from "../../../topology/names.ts";
 import { isFromFuture } from "../kept/future.ts";
-import { readAs } from "../read-as.ts";
+import { readAs } from "../manifest.ts";
 
 const count = z.number().int().nonnegative();
 /** What is told to people. */

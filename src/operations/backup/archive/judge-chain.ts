@@ -1,7 +1,7 @@
 import type { RedisSeen, Snapshot } from "../../../cluster/snapshot.ts";
 import type { DataFile } from "../../../runtimes/node-data.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
-import type { AofFiles } from "./aof-manifest.ts";
+import type { AofFiles } from "./aof-format.ts";
 import type { Chain } from "./chain.ts";
 
 /** What a node told of its append-only files. */

@@ -4,7 +4,7 @@ import { replicationInfo, serverInfo, type Info } from "../../../redis/info.ts";
 import { askInfo, type RedisConnection } from "../../../redis/client.ts";
 import type { RedisNode } from "../../../topology/model.ts";
 import { withNode, type Context } from "../../context.ts";
-import { parseAofManifest } from "./aof-manifest.ts";
+import { parseAofManifest } from "./aof-format.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
 import type { AofSeen } from "./judge-chain.ts";
 

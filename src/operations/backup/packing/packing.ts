@@ -2,9 +2,11 @@ import { Readable } from "node:stream";
 import { createGunzip, gzip } from "node:zlib";
 import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
+import { readFileSync } from "node:fs";
 import { VedetteError } from "../../../errors.ts";
 import type { Compression } from "../../../topology/backup.ts";
 import { CHUNK, through } from "./meter.ts";
+import type { Topology } from "../../../topology/model.ts";
 
 /** Before the last line of a header (age-encryption.org/v1). */
 const HEADER_END = "\n--- ";
@@ -125,4 +127,18 @@ async function* blocksOf(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> 
     [pieces, size, any] = [[], 0, true];
   }
   if (size > 0 || !any) yield Buffer.concat(pieces);
+}
+
+/** The identities of the topology's file, which holds one a line, and comments. */
+export function readIdentities({ backup }: Topology, file: string | null = null): string[] {
+  const path = file ?? backup.identityFile;
+  if (path === null) return [];
+  try {
+    return readFileSync(path, "utf8")
+      .split("\n")
+      .map((line) => line.trim())
+      .filter((line) => line.startsWith("AGE-SECRET-KEY-"));
+  } catch (cause) {
+    throw new VedetteError(`reading the age identities in ${path}`, { cause });
+  }
 }

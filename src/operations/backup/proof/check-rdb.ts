@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { explain } from "../../../errors.ts";
 import { runProgram } from "../../programs.ts";
-import type { Job } from "../job.ts";
+import type { Job } from "../take.ts";
 import type { Verification } from "../manifest.ts";
 
 /**

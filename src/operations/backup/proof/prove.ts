@@ -1,6 +1,6 @@
 import { createReadStream } from "node:fs";
 import { VedetteError } from "../../../errors.ts";
-import type { Job, Stored } from "../job.ts";
+import type { Job, Stored } from "../take.ts";
 import type { BackupManifest } from "../manifest.ts";
 import { CHUNK, sumOf } from "../packing/meter.ts";
 import type { Snapshot } from "../snapshot.ts";

@@ -4,7 +4,7 @@ import { connect, type AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { BUCKET, failure, settings, stubCredentials } from "../../../../../test/kit/s3.ts";
 import { issue, makeAuthority } from "../../../../certificates/authority.ts";
-import { s3Store } from "./s3-store.ts";
+import { s3Store } from "../open-store.ts";
 
 /** Which nobody reaches but through the proxy. */
 const ENDPOINT = "https://s3.example.invalid";
