@@ -83,6 +83,9 @@ function refuse(doing: string, answer: string, isLast: boolean): void {
   throw new VedetteError(`${doing}: ${why}`);
 }
 
-function encoded(words: readonly string[]): string {
-  return `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join("")}`;
+/** A command as it goes over the wire, and as an append-only file has it. */
+export function encoded(words: readonly (string | Buffer)[]): Buffer {
+  const parts = words.flatMap((word) => [`$${Buffer.byteLength(word)}\r\n`, word, "\r\n"]);
+  const all = [`*${words.length}\r\n`, ...parts];
+  return Buffer.concat(all.map((part) => (typeof part === "string" ? Buffer.from(part) : part)));
 }

@@ -1,5 +1,5 @@
 import { VedetteError } from "../../errors.ts";
-import { userReports, type UserReport } from "../../operations/security/acl.ts";
+import { allowScriptsVerb, userReports, type UserReport } from "../../operations/security/acl.ts";
 import { wayOut } from "../../topology/apply-way.ts";
 import type { User } from "../../topology/users.ts";
 import { carryOut } from "../carry-out.ts";

@@ -10,7 +10,7 @@ import { look } from "../look.ts";
 import { take, type BackupProgress, type BackupRequest, type Job, type Taken } from "./take.ts";
 import { compareWithLast } from "./kept/falls.ts";
 import { nameOfOrigin, ownMark } from "./kept/owner.ts";
-import { totalOf, type BackupManifest } from "./manifest.ts";
+import { totalOf, manifestText, type BackupManifest } from "./manifest.ts";
 import { prove, type Proved } from "./proof/prove.ts";
 import { assertRoom, withWorkDir } from "./room.ts";
 import { askedSource, chooseSource } from "./source.ts";
@@ -45,18 +45,8 @@ export async function backup(
     await request.store.prepare(nameOfOrigin({ cluster: ctx.topology.name, origin }));
     return await withWorkDir(ctx, async (dir) => {
       const rdb = join(dir, "dump.rdb");
-      const job = {
-        ctx,
-        doing,
-        origin,
-        node,
-        source,
-        epoch: snapshot.epoch,
-        request,
-        rdb,
-        signal,
-        onProgress,
-      };
+      const { epoch } = snapshot;
+      const job = { ctx, doing, origin, node, source, epoch, request, rdb, signal, onProgress };
       const { manifest, notLoadable } = await make(job);
       await remember(ctx, manifest, request.store);
       await compareWithLast(ctx, request.store, manifest);
@@ -85,7 +75,7 @@ async function make(job: Job): Promise<{ manifest: BackupManifest } & Pick<Prove
     const taken = await take(job);
     let whole = false;
     try {
-      const proved = await prove(job, taken.snapshot, taken.stored);
+      const proved = await prove(job, taken);
       if (proved === null && attempt < TRIES) continue;
       if (proved === null) throw anotherState(doing, node);
       const manifest = manifestOf(job, taken, proved, Math.round(ctx.clock.monotonic() - begun));
@@ -100,9 +90,9 @@ async function make(job: Job): Promise<{ manifest: BackupManifest } & Pick<Prove
 }
 
 /** False when another cluster, whose files have other endings, has taken the name in the same second. */
-async function describe({ request, signal, ...job }: Job, manifest: BackupManifest): Promise<boolean> {
-  const text = Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`);
-  const cluster = nameOfOrigin({ cluster: manifest.cluster, origin: job.origin });
+async function describe({ request, signal }: Job, manifest: BackupManifest): Promise<boolean> {
+  const text = Buffer.from(manifestText(manifest));
+  const cluster = nameOfOrigin(manifest);
   return request.store.create(`${manifest.id}.json`, Readable.from([text]), { cluster, signal });
 }
 

@@ -3,12 +3,13 @@ import { oneLine, VedetteError } from "../../errors.ts";
 import { Origin } from "../../runtimes/origin.ts";
 import { COMPRESSIONS } from "../../topology/backup.ts";
 import { CLUSTER_NAME } from "../../topology/names.ts";
+import type { Clock } from "../../clock.ts";
 
 /** Of bytes or keys: whoever may write to a store may write any number. */
-const count = z.number().int().nonnegative();
+export const count = z.number().int().nonnegative();
 const countsPerDatabase = z.record(z.string().regex(/^db\d+$/), count);
 /** What is told to people. */
-const words = z.string().transform(oneLine);
+export const words = z.string().transform(oneLine);
 /** A server sets room aside for each that it is told to have. */
 const MOST_DATABASES = 1_000_000;
 
@@ -115,6 +116,35 @@ export function parseManifest(text: string): BackupManifest {
   return readAs(Manifest, MANIFEST_SCHEMA, text);
 }
 
+/**
+ * A manifest, as it lies where others may write, too. Throws with the reason, for people, when it is none, or none of ours.
+ *
+ * @param form its `schema` is a number that grows when older versions cannot read it any more
+ */
+export function readAs<T>(form: z.ZodType<T>, schema: number, text: string): T {
+  const read = parsed(text);
+  const found: unknown = typeof read === "object" && read !== null ? Reflect.get(read, "schema") : null;
+  if (typeof found === "number" && found > schema)
+    throw new Error(`it is of a newer Vedette (form ${found}, and this one reads ${schema})`);
+  const { data, error } = form.safeParse(read);
+  if (error === undefined) return data;
+  const [first] = error.issues;
+  throw new Error(first?.code === "custom" ? first.message : "its manifest is damaged");
+}
+
+/** Null for what is half written, or written over. */
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+}
+
+export function manifestText(manifest: BackupManifest): string {
+  return `${JSON.stringify(manifest, null, 2)}\n`;
+}
+
 /** More names of one second are taken by somebody who wants to keep us from finding a free one. */
 const MOST_ATTEMPTS = 100;
 
@@ -145,6 +175,13 @@ export function isBad({ verified }: Pick<BackupManifest, "verified">): boolean {
   return verified?.ok === false;
 }
 
+/** For a backup whose fault showed before a server had loaded it. `begun`: monotonic ms. */
+export function notGood(clock: Clock, begun: number, problem: string): Verification {
+  const at = new Date(clock.now()).toISOString();
+  const ms = Math.round(clock.monotonic() - begun);
+  return { ok: false, at, problems: [problem], keys: {}, samples: 0, digest: null, ms };
+}
+
 /** What programs are told of backups in a store. */
 export function backupsJson(backups: readonly BackupManifest[], place: string) {
   return {
@@ -161,30 +198,4 @@ export function backupsJson(backups: readonly BackupManifest[], place: string) {
       target: place,
     })),
   };
-}
-
-
-/**
- * A manifest, as it lies where others may write, too. Throws with the reason, for people, when it is none, or none of ours.
- *
- * @param form its `schema` is a number that grows when older versions cannot read it any more
- */
-export function readAs<T>(form: z.ZodType<T>, schema: number, text: string): T {
-  const read = parsed(text);
-  const found: unknown = typeof read === "object" && read !== null ? Reflect.get(read, "schema") : null;
-  if (typeof found === "number" && found > schema)
-    throw new Error(`it is of a newer Vedette (form ${found}, and this one reads ${schema})`);
-  const { data, error } = form.safeParse(read);
-  if (error === undefined) return data;
-  const [first] = error.issues;
-  throw new Error(first?.code === "custom" ? first.message : "its manifest is damaged");
-}
-
-/** Null for what is half written, or written over. */
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 }

@@ -7,6 +7,7 @@ import {
   parseInfo,
   replicationInfo,
   serverInfo,
+  persistenceInfo,
   type Info,
 } from "../../redis/info.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
@@ -33,10 +34,8 @@ export interface Snapshot {
   file: string;
 }
 
-export interface SaveProgress {
-  done: number;
-  total: number;
-}
+/** Keys that are saved, and of how many. */
+type OnProgress = (done: number, total: number) => void;
 
 export interface Save {
   snapshot: Snapshot;
@@ -56,7 +55,7 @@ export async function saveOn(
   node: RedisNode,
   doing: string,
   signal: AbortSignal,
-  onProgress: (progress: SaveProgress) => void,
+  onProgress: OnProgress,
 ): Promise<Save> {
   const { file, databases } = await settingsOf(ctx, node);
   const redis = await connect({ ...dial(node), ...ctx.accessOf("backup"), deadlineMs: SILENCE_MS });
@@ -146,13 +145,7 @@ async function begin(
 
 function told(info: Info, samples: SampledKey[], time: number): Omit<Snapshot, "file" | "databases"> {
   return {
-    expected: {
-      keys: keyspaceInfo(info),
-      expires: expiresOf(info),
-      offset: offsetOf(info),
-      replId: replicationInfo(info).replId,
-      samples,
-    },
+    expected: { ...countsOf(info), offset: offsetOf(info), replId: replicationInfo(info).replId, samples },
     time,
     version: serverInfo(info).version,
     memoryBytes: memoryInfo(info).usedBytes ?? 0,
@@ -170,11 +163,12 @@ export function offsetOf(info: Info): number | null {
 }
 
 /** `db0:keys=5,expires=2,…` of INFO. */
-export function expiresOf(info: Info): Record<string, number> {
+export function countsOf(info: Info): Pick<Expected, "keys" | "expires"> {
   const lines = [...(info.get("keyspace") ?? new Map<string, string>())];
-  return Object.fromEntries(
+  const expires = Object.fromEntries(
     lines.map(([db, text]) => [db, Number(/(?:^|,)expires=(\d+)/.exec(text)?.[1] ?? 0)]),
   );
+  return { keys: keyspaceInfo(info), expires };
 }
 
 function milliseconds(time: unknown): number {
@@ -187,23 +181,21 @@ async function saved(
   node: RedisNode,
   doing: string,
   signal: AbortSignal,
-  onProgress: (progress: SaveProgress) => void,
+  onProgress: OnProgress,
 ): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
-    const info = (await askInfo(redis, "persistence")).get("persistence");
-    const field = (name: string) => info?.get(name) ?? "";
-    if (field("rdb_bgsave_in_progress") === "0") {
-      if (field("rdb_last_bgsave_status") === "ok") return;
+    const { saveInProgress, lastSaveOk, savedKeys, saveKeys } = persistenceInfo(
+      await askInfo(redis, "persistence"),
+    );
+    if (saveInProgress === false) {
+      if (lastSaveOk === true) return;
       throw new VedetteError(`${doing}: ${node.id} could not save`, {
         next: `vedette logs ${node.id} tells why: usually its disk is full`,
       });
     }
     // Redis before 7 does not tell.
-    const [done, total] = [field("current_save_keys_processed"), field("current_save_keys_total")].map(
-      Number,
-    );
-    if (total !== undefined && total > 0) onProgress({ done: done ?? 0, total });
+    if (saveKeys !== null && saveKeys > 0) onProgress(savedKeys ?? 0, saveKeys);
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS)); // allow-sleep: between two looks
   }
 }

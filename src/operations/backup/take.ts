@@ -23,7 +23,7 @@ export interface BackupRequest {
 }
 
 export interface BackupProgress {
-  phase: "saving" | "checking" | "storing" | "verifying";
+  phase: "saving" | "storing" | "verifying";
   done: number;
   /** 0 while nobody knows. */
   total: number;
@@ -47,7 +47,7 @@ export interface Job {
 }
 
 /** What is in the store, under its final name. */
-export type Stored = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
+type Stored = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
 
 export interface Taken {
   snapshot: Snapshot;
@@ -64,7 +64,7 @@ export async function take(job: Job): Promise<Taken> {
   const begun = ctx.clock.monotonic();
   const since = (from: number) => Math.round(ctx.clock.monotonic() - from);
   const asked = ctx.clock.now();
-  const save = await saveOn(ctx, node, doing, signal, ({ done, total }) =>
+  const save = await saveOn(ctx, node, doing, signal, (done, total) =>
     onProgress({ phase: "saving", done, total, unit: "keys" }),
   );
   let snapshotMs: number | null = null;
@@ -74,12 +74,8 @@ export async function take(job: Job): Promise<Taken> {
   const saving: Saving = { node: node.id, since: asked, file: save.snapshot.file, isOver, signal };
   try {
     const path = await holdFile(ctx, saving);
-    const stored = await store(
-      { ...job, signal },
-      save.snapshot.time,
-      () => follow(ctx, saving, path),
-      isOver,
-    );
+    const open = () => Readable.from(growing(ctx, saving, path), { objectMode: false });
+    const stored = await store({ ...job, signal }, save.snapshot.time, open, isOver);
     const snapshotEnd = await ended;
     const storeMs = since(begun) - snapshotEnd;
     await rm(rdb, { force: true });
@@ -131,7 +127,7 @@ async function store(
 const LOOK_EVERY_MS = 20;
 
 /** The RDB that a node is writing. */
-export interface Saving {
+interface Saving {
   node: NodeId;
   /** Wall clock ms at which the save was asked for. */
   since: number;
@@ -173,10 +169,6 @@ async function holdFile(ctx: Context, { node, since, file, isOver, signal }: Sav
 }
 
 /** The bytes of a held file as it grows: what is stored meanwhile need not be read again afterwards. */
-function follow(ctx: Context, saving: Saving, path: string): Readable {
-  return Readable.from(growing(ctx, saving, path), { objectMode: false });
-}
-
 async function* growing(
   ctx: Context,
   { node, isOver, signal }: Saving,

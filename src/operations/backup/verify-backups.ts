@@ -1,11 +1,12 @@
 import { join } from "node:path";
-import { explain, VedetteError } from "../../errors.ts";
+import { explain } from "../../errors.ts";
 import type { Context } from "../context.ts";
-import type { BackupManifest, Verification } from "./manifest.ts";
+import { notGood, manifestText, type BackupManifest, type Verification } from "./manifest.ts";
 import type { BackupStore } from "./store/store.ts";
 import { withWorkDir } from "./room.ts";
 import { DamagedBackup, fetchRdb, type Fetch } from "./proof/fetch-rdb.ts";
 import { verifyRdb } from "./proof/verify.ts";
+import { withoutIdentity } from "./packing/packing.ts";
 
 export interface VerifyBackupsRequest {
   store: BackupStore;
@@ -26,10 +27,7 @@ export async function verifyBackups(
   signal: AbortSignal,
 ): Promise<BackupManifest[]> {
   const shut = identities.length > 0 ? undefined : backups.find(({ encryption }) => encryption !== null);
-  if (shut !== undefined)
-    throw new VedetteError(`verifying ${shut.id}: it is encrypted`, {
-      next: "set backup.identityFile to the file with the age identity (AGE-SECRET-KEY-…), or name it with --identity",
-    });
+  if (shut !== undefined) throw withoutIdentity(`verifying ${shut.id}`);
   const claim = await ctx.runtime.store.exclusive("backup");
   try {
     const done: BackupManifest[] = [];
@@ -51,17 +49,12 @@ export async function verifyBackups(
 }
 
 /** Fetches a backup, loads it, and writes what came of that into its manifest. */
-async function verifyStored(
-  ctx: Context,
-  fetch: Fetch,
-  rdb: string,
-  full: boolean,
-): Promise<BackupManifest> {
+async function verifyStored(ctx: Context, fetch: Fetch, rdb: string, full: boolean): Promise<BackupManifest> {
   const { manifest, doing, signal, store } = fetch;
   const verified = await loadStored(ctx, fetch, rdb, full);
   const next: BackupManifest = { ...manifest, verified };
   signal.throwIfAborted();
-  await store.replace(`${manifest.id}.json`, `${JSON.stringify(next, null, 2)}\n`);
+  await store.replace(`${manifest.id}.json`, manifestText(next));
   ctx.report(`${doing}: ${verified.ok ? "good" : verified.problems.join("; ")}`);
   return next;
 }
@@ -73,15 +66,7 @@ async function loadStored(ctx: Context, fetch: Fetch, rdb: string, full: boolean
     await fetchRdb(fetch, rdb);
   } catch (error) {
     if (signal.aborted || !(error instanceof DamagedBackup)) throw error;
-    return {
-      ok: false,
-      at: new Date(ctx.clock.now()).toISOString(),
-      problems: [error.message],
-      keys: {},
-      samples: 0,
-      digest: null,
-      ms: Math.round(ctx.clock.monotonic() - begun),
-    };
+    return notGood(ctx.clock, begun, error.message);
   }
   const { expected, memoryBytes, databases, verified } = manifest;
   const use = { rdb, databases, doing, signal };

@@ -6,19 +6,31 @@ import { pipeline } from "node:stream/promises";
 import { explain } from "../../errors.ts";
 import { lostSentence } from "../../cluster/judge/lost-writes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { commandsFile, forgetLostWrites, noteKeyStates, noteLostWrites, noteTold, readLostWrites, streamFile, type KeyStates, type LostWrites, type Parting } from "../../runtimes/lost-writes.ts";
+import {
+  commandsFile,
+  forgetLostWrites,
+  noteKeyStates,
+  noteLostWrites,
+  noteTold,
+  readLostWrites,
+  streamFile,
+  type KeyStates,
+  type LostWrites,
+  type Parting,
+} from "../../runtimes/lost-writes.ts";
 import { heldDir } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../topology/model.ts";
-import { parseAofManifest, AofScan } from "../backup/archive/aof-format.ts";
+import { parseAofManifest, AofScan, nameOf } from "../backup/archive/aof-format.ts";
 import { withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { readBy } from "../plans/data-files.ts";
 import { findParting, type Increment, type Place } from "./find-parting.ts";
 import { statesOf, writtenSince } from "./key-states.ts";
-import { isData, readerOf, selected } from "./parting.ts";
+import { isData, readerOf } from "./parting.ts";
 import { findRemains, type Remains } from "./remains.ts";
 import { PATIENCE_MS, whyReplaced } from "./why-replaced.ts";
-import { isPractice, keyId, keyPlaces, keysOf, nameOf, type KeyPlaces } from "./written-keys.ts";
+import { isPractice, keyId, keyPlaces, keysOf, type KeyPlaces } from "./written-keys.ts";
+import { encoded } from "../../redis/replication-stream.ts";
 
 const WORK = "lost-writes";
 /** Of more keys nobody is told what the successor had: they count as written to. */
@@ -156,26 +168,25 @@ async function copyFrom(
       : await withNode(ctx, successor, keyPlaces, PATIENCE_MS);
   const keys = new Set<string>();
   const doubtful = new Set<string>();
-  let { db } = place;
   let [commands, seen] = [0, 0];
   const scan = new AofScan({
     keep: KEY_BYTES,
     command: (command) => {
-      db = selected(command) ?? db;
       if (isData(command)) seen += 1;
       if (!isData(command) || isPractice(command) || ["multi", "exec"].includes(nameOf(command))) return;
       commands += 1;
       if (keys.size >= MOST_KEYS) return;
       for (const key of keysOf(places, command)) {
-        keys.add(keyId(db, key));
-        if (seen <= (place.doubtful ?? 0)) doubtful.add(keyId(db, key));
+        const id = keyId(command.db ?? place.db, key);
+        keys.add(id);
+        if (seen <= (place.doubtful ?? 0)) doubtful.add(id);
       }
     },
   });
   const room = topology.lostWrites.maxBytes;
   let bytes = 0;
   async function* lost(): AsyncGenerator<Buffer> {
-    const select = Buffer.from(`*2\r\n$6\r\nSELECT\r\n$${String(place.db).length}\r\n${place.db}\r\n`);
+    const select = encoded(["SELECT", String(place.db)]);
     scan.push(select);
     yield select;
     for (const [at, increment] of increments.entries()) {

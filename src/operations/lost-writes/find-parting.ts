@@ -1,6 +1,6 @@
 import type { Around, Parting } from "../../runtimes/lost-writes.ts";
 import { AofScan, type ScannedCommand } from "../backup/archive/aof-format.ts";
-import { isData, markOf, selected, TELLING_BYTES } from "./parting.ts";
+import { isData, markOf, TELLING_BYTES } from "./parting.ts";
 
 /** An increment of an old master's append-only files. */
 export interface Increment {
@@ -148,7 +148,7 @@ async function scan(
   for (const [at, increment] of increments.entries()) {
     if (at < first) continue;
     const command = (found: ScannedCommand) => {
-      db = selected(found) ?? db;
+      db = found.db ?? db;
       tell(found, at, db);
     };
     const scanned = new AofScan({ keep: TELLING_BYTES, command });

@@ -1,11 +1,17 @@
 import { createReadStream, createWriteStream, renameSync, type WriteStream } from "node:fs";
 import { once } from "node:events";
 import { finished } from "node:stream/promises";
-import { commandsFile, forgetLostWrites, noteLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
+import {
+  commandsFile,
+  forgetLostWrites,
+  noteLostWrites,
+  type LostWrites,
+} from "../../runtimes/lost-writes.ts";
 import type { Topology } from "../../topology/model.ts";
-import { AofScan } from "../backup/archive/aof-format.ts";
-import { isData, selected } from "./parting.ts";
-import { isPractice, keyId, keysOf, nameOf, type KeyPlaces } from "./written-keys.ts";
+import { AofScan, nameOf } from "../backup/archive/aof-format.ts";
+import { isData } from "./parting.ts";
+import { isPractice, keyId, keysOf, type KeyPlaces } from "./written-keys.ts";
+import { encoded } from "../../redis/replication-stream.ts";
 
 /** A write that is kept. */
 export interface KeptCommand {
@@ -23,15 +29,13 @@ export async function* keptCommands(
   keep: number,
 ): AsyncGenerator<KeptCommand> {
   if (entry.commands === null) return;
-  let db = 0;
   let found: KeptCommand[] = [];
   const scan = new AofScan({
     keep,
     command: (command) => {
-      db = selected(command) ?? db;
-      const { words, time } = command;
+      const { db, words, time } = command;
       if (isData(command) && !isPractice(command))
-        found.push({ db, words, time: time === null ? null : time * 1000 });
+        found.push({ db: db ?? 0, words, time: time === null ? null : time * 1000 });
     },
   });
   for await (const chunk of createReadStream(commandsFile(topology, entry), { highWaterMark: 1024 * 1024 })) {
@@ -87,12 +91,9 @@ export class Rest {
 
   async add({ commands }: Unit): Promise<void> {
     this.commands += commands.length;
-    const inOne = commands.length > 1;
-    await this.write([
-      ...(inOne ? [[Buffer.from("MULTI")]] : []),
-      ...commands.flatMap(({ db, words }) => [[Buffer.from("SELECT"), Buffer.from(String(db))], words]),
-      ...(inOne ? [[Buffer.from("EXEC")]] : []),
-    ]);
+    const writes = commands.flatMap(({ db, words }) => [["SELECT", String(db)], words]);
+    const all = commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes;
+    if (!this.out.write(Buffer.concat(all.map(encoded)))) await once(this.out, "drain");
   }
 
   async end(): Promise<void> {
@@ -106,13 +107,5 @@ export class Rest {
         commands: this.commands,
         bytes: this.out.bytesWritten,
       });
-  }
-
-  private async write(commands: readonly Buffer[][]): Promise<void> {
-    const parts = commands.flatMap((words) => [
-      Buffer.from(`*${words.length}\r\n`),
-      ...words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, Buffer.from("\r\n")]),
-    ]);
-    if (!this.out.write(Buffer.concat(parts))) await once(this.out, "drain");
   }
 }

@@ -3,7 +3,7 @@ import { replicationInfo } from "../../redis/info.ts";
 import { AofScan } from "../backup/archive/aof-format.ts";
 import { sampleCommand } from "../backup/proof/digest.ts";
 import type { Context } from "../context.ts";
-import { readInto, replicationOf, selected, type Reader } from "./parting.ts";
+import { readInto, replicationOf, type Reader } from "./parting.ts";
 import { keyId, keysOf, type KeyPlaces } from "./written-keys.ts";
 
 /** Reading a value for its digest holds a server up: bytes. */
@@ -65,12 +65,10 @@ export async function writtenSince(
 ): Promise<Set<string>> {
   const { replId, masterOffset } = replicationInfo(await replicationOf(ctx, reader.node));
   const written = new Set<string>();
-  let db = 0;
   const scan = new AofScan({
     keep: LARGEST,
     command: (command) => {
-      db = selected(command) ?? db;
-      for (const key of keysOf(places, command)) written.add(keyId(db, key));
+      for (const key of keysOf(places, command)) written.add(keyId(command.db ?? 0, key));
     },
   });
   const until = (masterOffset ?? 0) + 1;

@@ -5,7 +5,7 @@ import { replicationInfo, type Info } from "../../redis/info.ts";
 import { readHistory, type HistoryPart } from "../../redis/replication-stream.ts";
 import { isSought, notePartings, readPartings, type Parting } from "../../runtimes/lost-writes.ts";
 import { dial, type NodeId } from "../../topology/model.ts";
-import { AofScan, type ScannedCommand } from "../backup/archive/aof-format.ts";
+import { AofScan, nameOf, type ScannedCommand } from "../backup/archive/aof-format.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { changesAfter, commonPart, looksAround, type Mark, type Trail } from "./trail.ts";
 import { askInfo } from "../../redis/client.ts";
@@ -18,8 +18,8 @@ const ENDING = 200;
 export const TELLING_BYTES = 256;
 const DEADLINE_MS = 5_000;
 
-export function isData({ words: [name] }: Pick<ScannedCommand, "words">): boolean {
-  return name !== undefined && !NO_DATA.has(name.toString("latin1").toLowerCase());
+export function isData({ words }: Pick<ScannedCommand, "words">): boolean {
+  return words.length > 0 && !NO_DATA.has(nameOf({ words }));
 }
 
 /** Tells a command from others without saying what is in it. */
@@ -89,7 +89,7 @@ async function endingOf(
   const scan = new AofScan({
     keep: TELLING_BYTES,
     command: (command) => {
-      db = selected(command) ?? db;
+      db = command.db;
       if (!isData(command)) return;
       if (last !== null && from - 1 + command.start >= last.offset) commands += 1;
       found.push(markOf(command));
@@ -151,11 +151,6 @@ export async function readInto(
 export async function replicationOf(ctx: Context, id: NodeId): Promise<Info> {
   const node = requireNode(ctx.topology, id);
   return withNode(ctx, node, (redis) => askInfo(redis, "replication"));
-}
-
-/** The database that a command selects; null for any other command. */
-export function selected({ words: [name, db] }: Pick<ScannedCommand, "words">): number | null {
-  return name?.toString("latin1").toLowerCase() === "select" ? Number(db) : null;
 }
 
 /** A figure of `INFO replication`; -1 where there is none. */

@@ -1,13 +1,19 @@
 import { VedetteError } from "../../errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/client.ts";
-import { forgetLostWrites, readKeyStates, type KeyStates, type LostWrites } from "../../runtimes/lost-writes.ts";
+import {
+  forgetLostWrites,
+  readKeyStates,
+  type KeyStates,
+  type LostWrites,
+} from "../../runtimes/lost-writes.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { requireNode, underLease, withNode, type Context } from "../context.ts";
 import { requireMaster } from "../look.ts";
 import type { Verb } from "../verb.ts";
 import { partsOf, statesOf } from "./key-states.ts";
 import { keptCommands, unitsOf, Rest, type Unit } from "./kept-commands.ts";
-import { keyPlaces, nameOf } from "./written-keys.ts";
+import { keyPlaces } from "./written-keys.ts";
+import { nameOf } from "../backup/archive/aof-format.ts";
 
 /** The server does them without a break: commands, and bytes of their words. */
 const MOST_AT_ONCE = 5_000;

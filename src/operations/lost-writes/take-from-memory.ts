@@ -3,7 +3,7 @@ import { pipeline } from "node:stream/promises";
 import { until } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import { replicationInfo } from "../../redis/info.ts";
-import { readHistory, type HistoryPart } from "../../redis/replication-stream.ts";
+import { readHistory, encoded, type HistoryPart } from "../../redis/replication-stream.ts";
 import { readPartings, streamFile } from "../../runtimes/lost-writes.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
@@ -52,7 +52,7 @@ async function* taken(
 ): AsyncGenerator<Buffer> {
   const end = clock.monotonic() + DEADLINE_MS;
   let bytes = 0;
-  yield Buffer.from(`*2\r\n$6\r\nSELECT\r\n$${String(db).length}\r\n${db}\r\n`);
+  yield encoded(["SELECT", String(db)]);
   for await (const chunk of readHistory({ ...dial(node), ...access, deadlineMs: DEADLINE_MS }, part)) {
     yield chunk;
     bytes += chunk.length;

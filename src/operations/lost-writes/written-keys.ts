@@ -1,5 +1,5 @@
 import type { RedisConnection } from "../../redis/client.ts";
-import type { ScannedCommand } from "../backup/archive/aof-format.ts";
+import { nameOf, type ScannedCommand } from "../backup/archive/aof-format.ts";
 
 /** All keys that drills, tests and benchmarks write begin with this, one in each command: what is lost of them was lost on purpose. */
 export const PRACTICE = "vedette:";
@@ -31,8 +31,4 @@ export function keysOf(places: KeyPlaces, { words }: Pick<ScannedCommand, "words
 /** A key with its database, as text that keeps each byte. */
 export function keyId(db: number, key: Buffer): string {
   return `${db}:${key.toString("latin1")}`;
-}
-
-export function nameOf({ words: [name] }: Pick<ScannedCommand, "words">): string {
-  return name?.toString("latin1").toLowerCase() ?? "";
 }

@@ -14,11 +14,11 @@ import { chainsOf, keptOf, type Chains } from "../backup/archive/chain-store.ts"
 import { chainsFor, moment, spansOf, type Chain } from "../backup/archive/chain.ts";
 import { leftBy, meant, whereOf } from "../backup/kept/owner.ts";
 import { rebuild } from "../backup/archive/rebuild.ts";
-import { keyspaceInfo } from "../../redis/info.ts";
 import { endIn, expiredIn } from "../backup/proof/check-rdb.ts";
-import { expiresOf } from "../backup/snapshot.ts";
 import { runProgram } from "../programs.ts";
 import { askInfo } from "../../redis/client.ts";
+import { countsOf } from "../backup/snapshot.ts";
+import { encoded } from "../../redis/replication-stream.ts";
 
 /** Throws, with nothing touched, for whatever cannot be brought here whole and loaded. */
 export async function bringHere(request: SourceRequest): Promise<RestoreSource> {
@@ -198,24 +198,10 @@ async function revived(
     ["SELECT", db.slice(2)],
     ["EVAL", PERSIST, "0"],
   ]);
-  await appendFile(join(dir, file), commands.map(written).join(""));
-  const use = {
-    rdb,
-    databases: size.databases,
-    appendOnly: { dir: null, file },
-    doing: taking,
-    signal,
-  };
+  await appendFile(join(dir, file), Buffer.concat(commands.map(encoded)));
+  const use = { rdb, databases: size.databases, appendOnly: { dir: null, file }, doing: taking, signal };
   return withScratch(ctx, use, async (redis) => {
     await redis.callWithin(SAVE_MS, "SAVE");
-    const info = await askInfo(redis, "keyspace");
-    return { keys: keyspaceInfo(info), expires: expiresOf(info) };
+    return countsOf(await askInfo(redis, "keyspace"));
   });
-}
-
-/** A command as an append-only file has it. */
-function written(words: readonly string[]): string {
-  return [`*${words.length}`, ...words.flatMap((word) => [`$${Buffer.byteLength(word)}`, word]), ""].join(
-    "\r\n",
-  );
 }

@@ -3,16 +3,16 @@ import { cp, lstat, readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { explain, VedetteError } from "../../errors.ts";
-import { keyspaceInfo, memoryInfo } from "../../redis/info.ts";
+import { memoryInfo } from "../../redis/info.ts";
 import { CHUNK, Meter, through } from "../backup/packing/meter.ts";
 import { unpack } from "../backup/packing/packing.ts";
 import { roomHere } from "../backup/room.ts";
 import { withScratch } from "../backup/proof/scratch-server.ts";
-import { expiresOf } from "../backup/snapshot.ts";
 import { databasesFor, sharedLoadSettings, writtenNames } from "../plans/load-settings.ts";
 import { installedServer } from "../inspect/installed.ts";
 import type { BroughtData, SourceRequest } from "./source.ts";
 import { askInfo } from "../../redis/client.ts";
+import { countsOf } from "../backup/snapshot.ts";
 
 /** Databases of a server that loads a file of which nothing is known. */
 const MANY_DATABASES = 1024;
@@ -42,15 +42,9 @@ export async function loadedFrom(
   if (found.isDirectory()) await fromAppendOnly(request, path, rdb);
   else await fromFile(request, path, rdb);
   const use = { rdb, databases: MANY_DATABASES, doing: `${doing}: loading it`, signal };
-  const held = await withScratch(ctx, use, async (redis) => {
-    const info = await askInfo(redis);
-    return {
-      keys: keyspaceInfo(info),
-      expires: expiresOf(info),
-      memoryBytes: memoryInfo(info).usedBytes ?? 0,
-    };
-  });
-  const { keys, expires, memoryBytes } = held;
+  const info = await withScratch(ctx, use, (redis) => askInfo(redis));
+  const { keys, expires } = countsOf(info);
+  const memoryBytes = memoryInfo(info).usedBytes ?? 0;
   const size = { memoryBytes, rdbBytes: (await stat(rdb)).size, databases: databasesFor(keys) };
   const { version } = await installedServer(ctx, doing);
   return { rdb, keys, expires, size, serverVersion: version };

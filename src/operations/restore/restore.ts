@@ -1,8 +1,8 @@
 import { nothingKept } from "../../cluster/key-fall.ts";
 import type { KeysKept } from "../../cluster/upkeep-seen.ts";
 import { explain, UsageError, VedetteError } from "../../errors.ts";
-import { keyspaceInfo, parseInfo } from "../../redis/info.ts";
-import type { RestoreRecord } from "../../runtimes/restore-record.ts";
+import { keyspaceInfo } from "../../redis/info.ts";
+import { RESTORE, type RestoreRecord } from "../../runtimes/restore-record.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { totalOf } from "../backup/manifest.ts";
@@ -25,7 +25,10 @@ import type { Verb } from "../verb.ts";
 import { assertFits } from "./fit.ts";
 import type { RestoreSource } from "./source.ts";
 import { KEYS } from "../../runtimes/notes.ts";
-import { RESTORE } from "../../runtimes/restore-record.ts";
+import { askInfo } from "../../redis/client.ts";
+
+export const RESUME_OR_ROLL_BACK =
+  "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back";
 
 export interface RestoreResult {
   cluster: string;
@@ -132,7 +135,7 @@ export async function assertNoRestore({ runtime }: Context, doing: string): Prom
   const next =
     phase === "done"
       ? "vedette restore --commit deletes the old data, vedette restore --rollback brings it back"
-      : "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back";
+      : RESUME_OR_ROLL_BACK;
   const how = phase === "done" ? "is not committed yet" : "was cut short";
   throw new VedetteError(`${doing}: the restore of ${what} ${how}; nothing was touched`, { next });
 }
@@ -199,10 +202,7 @@ function expectedAfter({ what: id, place, keys, expires }: RestoreRecord, now: n
 /** Whatever went wrong, nothing is lost. */
 function withWays(error: unknown): VedetteError {
   const first = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
-  return new VedetteError(explain(error), {
-    cause: error,
-    next: `${first}vedette restore --resume goes on with it, vedette restore --rollback brings the old data back`,
-  });
+  return new VedetteError(explain(error), { cause: error, next: `${first}${RESUME_OR_ROLL_BACK}` });
 }
 
 /** Up to the phase `start`: the new data is whole, and no node runs. */
@@ -215,13 +215,8 @@ async function install(ctx: Context, lease: Lease, { source, record, signal }: R
   if (record.phase === "aside") {
     await runtime.store.write(RESTORE, record);
     const droppedNodes = await runtime.droppedNodes();
-    await run(
-      ctx,
-      operation,
-      lease,
-      stepsAside(topology, await look(ctx), droppedNodes, record.stamp),
-      before,
-    );
+    const aside = stepsAside(topology, await look(ctx), droppedNodes, record.stamp);
+    await run(ctx, operation, lease, aside, before);
     await runtime.store.write(RESTORE, { ...record, phase: "install" });
   }
   const data = { version: source.serverVersion, rdb: source.rdb };
@@ -257,8 +252,7 @@ export function missingKeys(
 }
 
 async function keysOf(ctx: Context, node: RedisNode): Promise<Record<string, number>> {
-  const info = await withNode(ctx, node, (redis) => redis.call("INFO", "keyspace"));
-  return keyspaceInfo(parseInfo(String(info)));
+  return keyspaceInfo(await withNode(ctx, node, (redis) => askInfo(redis, "keyspace")));
 }
 
 /** A node that the topology has dropped since is replaced by the first one. */

@@ -1,7 +1,6 @@
 import type { Context } from "../context.ts";
 import type { DataSize } from "../plans/capacity-problems.ts";
-import type { Owner } from "../backup/kept/owner.ts";
-import type { BackupStore } from "../backup/store/store.ts";
+import type { Shelf } from "../backup/kept/catalog.ts";
 
 /** An RDB that is here, was loaded, and is what somebody wants back. */
 export interface BroughtData {
@@ -24,11 +23,9 @@ export interface RestoreSource extends BroughtData {
   expired: number;
 }
 
-export interface SourceRequest {
+/** Its `owner` is the cluster that the backups are of. */
+export interface SourceRequest extends Shelf {
   ctx: Context;
-  store: BackupStore;
-  /** The cluster that the backups are of. */
-  owner: Owner;
   /** An id, `latest`, a moment of the archive (`2026-01-31T12:00:03Z`), or the path of a dump.rdb or an append-only directory. */
   what: string;
   identities: readonly string[];

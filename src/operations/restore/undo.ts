@@ -1,6 +1,6 @@
 import { nothingKept } from "../../cluster/key-fall.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import type { RestoreRecord } from "../../runtimes/restore-record.ts";
+import { RESTORE, type RestoreRecord } from "../../runtimes/restore-record.ts";
 import type { Topology } from "../../topology/model.ts";
 import { readBy } from "../plans/data-files.ts";
 import { underLease, type Context } from "../context.ts";
@@ -8,9 +8,8 @@ import { look } from "../look.ts";
 import { restoreEpoch, stepsBack } from "../plans/plan-restore.ts";
 import { run } from "../run/runner.ts";
 import type { Verb } from "../verb.ts";
-import { nodeOf, remember, startWith } from "./restore.ts";
+import { nodeOf, remember, startWith, RESUME_OR_ROLL_BACK } from "./restore.ts";
 import { KEYS } from "../../runtimes/notes.ts";
-import { RESTORE } from "../../runtimes/restore-record.ts";
 
 interface Ended {
   what: string;
@@ -98,7 +97,7 @@ function assertRead({ redis }: Topology, { what, kept }: RestoreRecord): void {
 async function commit(ctx: Context, record: RestoreRecord): Promise<void> {
   if (record.phase !== "done")
     throw new VedetteError(`committing the restore of ${record.what}: it was cut short`, {
-      next: "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",
+      next: RESUME_OR_ROLL_BACK,
     });
   await underLease(ctx, "restore --commit", "restore", async () => deleteOldData(ctx));
 }

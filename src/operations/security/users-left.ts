@@ -5,6 +5,7 @@ import { withNode, type Context } from "../context.ts";
 import { nameOf } from "../actions/passwords.ts";
 import { OLD_WAY } from "../../runtimes/old-way.ts";
 import { usersNow } from "../actions/new-way/old-way.ts";
+import { clientsIn, clientIn, pairs } from "../examine/replies.ts";
 
 /** A connection that was made before the passwords changed places: its next one may still come with the old one. */
 export interface UserLeft {
@@ -42,12 +43,10 @@ export function mayBeOlder({ ageSeconds }: UserLeft, seconds: number): boolean {
  * replica's link (flags S and M), Sentinel's (sentinelSetClientName) and the proxy's.
  */
 export function parseClients(node: NodeId, text: string, user: string): UserLeft[] {
-  return text.split("\n").flatMap((line): UserLeft[] => {
-    const field = (name: string) => new RegExp(`(?:^| )${name}=(\\S*)`).exec(line)?.[1] ?? "";
-    if (field("user") !== user || /[SM]/.test(field("flags"))) return [];
-    if (/^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(field("name"))) return [];
-    if (field("name") === PROXY_CLIENT) return [];
-    return [{ node, from: field("addr"), name: field("name"), ageSeconds: Number(field("age")) }];
+  return clientsIn(text).flatMap(({ user: own = "", flags = "", name = "", addr = "", age = "" }) => {
+    if (own !== user || /[SM]/.test(flags)) return [];
+    if (/^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(name) || name === PROXY_CLIENT) return [];
+    return [{ node, from: addr, name, ageSeconds: Number(age) }];
   });
 }
 
@@ -68,13 +67,10 @@ export async function turnedAway(ctx: Context, user: User, seconds: () => number
 /** The clients of an ACL LOG that came with a wrong password as that user. */
 export function parseLog(reply: unknown, user: string, seconds: number): string[] {
   if (!Array.isArray(reply)) return [];
-  return reply.flatMap((entry): string[] => {
-    if (!Array.isArray(entry)) return [];
-    const fields = new Map<string, unknown>();
-    for (let at = 0; at + 1 < entry.length; at += 2) fields.set(String(entry[at]), entry[at + 1]);
+  return reply.map(pairs).flatMap((fields): string[] => {
     const mine = fields.get("reason") === "auth" && fields.get("username") === user;
     if (!mine || Number(fields.get("age-seconds")) > seconds) return [];
-    return [/(?:^| )addr=(\S+)/.exec(String(fields.get("client-info")))?.[1] ?? "somebody"];
+    return [clientIn(fields.get("client-info") ?? "")["addr"] ?? "somebody"];
   });
 }
 

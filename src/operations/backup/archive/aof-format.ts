@@ -14,6 +14,12 @@ export interface ScannedCommand {
   end: number;
   /** Of the last annotation before it: seconds; null where nothing tells. */
   time: number | null;
+  /** The database that was selected last, by this command or one before it; null while none was. */
+  db: number | null;
+}
+
+export function nameOf({ words: [name] }: Pick<ScannedCommand, "words">): string {
+  return name?.toString("latin1").toLowerCase() ?? "";
 }
 
 /** What is told of each command, and how much of each of its words: bytes. */
@@ -46,6 +52,7 @@ export class AofScan {
   private words: Buffer[] = [];
   private word: Buffer[] = [];
   private start = 0;
+  private db: number | null = null;
 
   constructor(private readonly listener: Listener | null = null) {}
 
@@ -112,7 +119,9 @@ export class AofScan {
     this.values -= 1;
     if (this.values > 0) return;
     this.whole = this.seen;
-    this.listener?.command({ words: this.words, start: this.start, end: this.seen, time: this.lastTime });
+    const { words, start } = this;
+    if (nameOf({ words }) === "select") this.db = Number(words[1]);
+    this.listener?.command({ words, start, end: this.seen, time: this.lastTime, db: this.db });
   }
 }
 

@@ -2,7 +2,16 @@ import { describe, expect, it } from "vitest";
 import { seedCluster } from "../../../../test/kit/cluster.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
 import { parseAofManifest, AofScan } from "./aof-format.ts";
-import { nextIncrements, chainsFor, outlived, parseChain, segmentsFor, spansOf, type Chain, type Segment } from "./chain.ts";
+import {
+  nextIncrements,
+  chainsFor,
+  outlived,
+  parseChain,
+  segmentsFor,
+  spansOf,
+  type Chain,
+  type Segment,
+} from "./chain.ts";
 import { isNextBase, isRewritten, reachOf, reasonToEnd, reasonToMove, type AofSeen } from "./judge-chain.ts";
 
 const command = (...words: string[]) =>

@@ -10,7 +10,15 @@ import { look } from "../../look.ts";
 import { beginChain, freshBase, growChain, type ArchiveJob } from "./grow-chain.ts";
 import { bytesOf, LONGEST_CHAIN_MS, outlived, type Chain } from "./chain.ts";
 import { archiverOf, chainsOf, deleteChain, readChain, writeChain } from "./chain-store.ts";
-import { isNextBase, isRewritten, lastTimeOf, reachOf, reasonToEnd, reasonToMove, type AofSeen } from "./judge-chain.ts";
+import {
+  isNextBase,
+  isRewritten,
+  lastTimeOf,
+  reachOf,
+  reasonToEnd,
+  reasonToMove,
+  type AofSeen,
+} from "./judge-chain.ts";
 import { askRewrite, placeOf, seeAof } from "./see-aof.ts";
 import { ARCHIVE, type ArchivePosition } from "../../../runtimes/notes.ts";
 
@@ -167,22 +175,12 @@ async function forgetOutlived({ ctx, store }: ArchiveJob): Promise<void> {
 function told(
   { ctx, store }: ArchiveJob,
   chain: Chain,
-  more: number,
+  added: number,
   began: string | null,
   position: ArchivePosition,
 ): Passed {
   const { id, node, from, until } = chain;
-  const { name: cluster } = ctx.topology;
-  const result = {
-    cluster,
-    place: store.place,
-    chain: id,
-    node,
-    from,
-    until,
-    bytes: bytesOf(chain),
-    added: more,
-    began,
-  };
+  const [cluster, bytes] = [ctx.topology.name, bytesOf(chain)];
+  const result = { cluster, place: store.place, chain: id, node, from, until, bytes, added, began };
   return { result, position };
 }

@@ -1,14 +1,10 @@
 import * as z from "zod";
 import { Origin } from "../../../runtimes/origin.ts";
-import { oneLine } from "../../../errors.ts";
 import { COMPRESSIONS } from "../../../topology/backup.ts";
 import { CLUSTER_NAME } from "../../../topology/names.ts";
 import { isFromFuture } from "../kept/future.ts";
-import { readAs } from "../manifest.ts";
+import { readAs, count, words } from "../manifest.ts";
 
-const count = z.number().int().nonnegative();
-/** What is told to people. */
-const words = z.string().transform(oneLine);
 /** Wall clock ms that a Date can hold: others may have written any number. */
 const time = z.number().nonnegative().max(8.64e15);
 
@@ -70,6 +66,9 @@ const Chain = Described.refine(
   "its manifest names a file that is not its own",
 ).refine(({ from, until }) => from <= until, "its manifest ends before it begins");
 export type Chain = z.infer<typeof Chain>;
+
+/** A file of a chain, as it is stored. */
+export type Shipped = Pick<Chain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
 
 function isFileOf(id: string, what: string, file: string): boolean {
   return (

@@ -1,13 +1,14 @@
 import { join } from "node:path";
 import { createReadStream } from "node:fs";
+import type { Readable } from "node:stream";
 import { heldDir } from "../../../runtimes/node-data.ts";
 import type { Origin } from "../../../runtimes/origin.ts";
 import { VedetteError, errorCode } from "../../../errors.ts";
 import { isTaken, type BackupStore } from "../store/store.ts";
 import type { Context } from "../../context.ts";
 import { AofScan } from "./aof-format.ts";
-import { nextIncrements, type Chain, type Segment } from "./chain.ts";
-import { archiverOf, packingOf, ship, writeChain } from "./chain-store.ts";
+import { nextIncrements, type Chain, type Segment, type Shipped } from "./chain.ts";
+import { archiverOf, writeChain } from "./chain-store.ts";
 import { reachOf, reasonToEnd, type AofSeen } from "./judge-chain.ts";
 import { askRewrite, seeAof, type AofPlace } from "./see-aof.ts";
 import { until } from "../../../clock.ts";
@@ -17,6 +18,11 @@ import { nameOfTime } from "../manifest.ts";
 import { beginningIn, isWell } from "../proof/check-rdb.ts";
 import { withWorkDir } from "../room.ts";
 import { runProgram } from "../../programs.ts";
+import { Meter, through } from "../packing/meter.ts";
+import { pack, suffix } from "../packing/packing.ts";
+
+/** Of storing a file whose name is taken. */
+const MOST_ATTEMPTS = 5;
 
 export interface ArchiveJob {
   ctx: Context;
@@ -54,7 +60,7 @@ export async function growChain(
 
 /** The commands that a file has got since, whole ones only; the rest of the last one comes the next time. */
 async function addTo(job: ArchiveJob, chain: Chain, aof: string): Promise<Chain> {
-  const { ctx, store, signal, doing } = job;
+  const { ctx, signal, doing } = job;
   const { data } = ctx.runtime;
   const last = chain.segments.at(-1);
   const start = last?.aof === aof ? last.end : 0;
@@ -71,26 +77,35 @@ async function addTo(job: ArchiveJob, chain: Chain, aof: string): Promise<Chain>
   if (scan.whole === 0) return chain;
   const end = start + scan.whole;
   const number = String(chain.segments.length + 1).padStart(6, "0");
-  const target = {
-    store,
-    by: archiverOf(chain),
-    signal,
-    packing: packingOf(chain, ctx.topology.backup.recipients),
-  };
-  const { file, bytes, sha256 } = await ship(target, `${chain.id}.${number}.aof`, () =>
-    data.read(chain.node, path, start, end),
-  );
-  const segment: Segment = {
-    file,
-    aof,
-    start,
-    end,
-    bytes,
-    sha256,
-    firstTime: scan.firstTime,
-    lastTime: scan.lastTime,
-  };
+  const open = () => data.read(chain.node, path, start, end);
+  const { file, bytes, sha256 } = await ship(job, chain, `${chain.id}.${number}.aof`, open);
+  const { firstTime, lastTime } = scan;
+  const segment: Segment = { file, aof, start, end, bytes, sha256, firstTime, lastTime };
   return { ...chain, segments: [...chain.segments, segment] };
+}
+
+/**
+ * Stores a part of a chain, packed as its files were when it began. A file of that name that no manifest tells of was left by somebody
+ * who was killed: it is replaced.
+ */
+async function ship(
+  { ctx, store, signal }: ArchiveJob,
+  chain: Pick<Chain, "cluster" | "origin" | "compression" | "encryption">,
+  name: string,
+  open: () => Promise<Readable>,
+): Promise<Shipped> {
+  const recipients = chain.encryption === null ? [] : ctx.topology.backup.recipients;
+  const packing = { compression: chain.compression, recipients };
+  const file = `${name}${suffix(packing)}`;
+  for (let attempt = 1; attempt <= MOST_ATTEMPTS; attempt += 1) {
+    const [plain, packed] = [new Meter(), new Meter()];
+    const content = through(await pack(through(await open(), plain), packing), packed);
+    if (await store.create(file, content, { cluster: archiverOf(chain), signal }))
+      return { file, bytes: packed.bytes, sha256: packed.sha256(), plainBytes: plain.bytes };
+    content.destroy();
+    await store.delete(file);
+  }
+  throw new VedetteError(`storing ${file} in ${store.place}: somebody else takes that name each time`);
 }
 
 /** Another save or rewrite may take its time: ms between two looks. */
@@ -134,7 +149,7 @@ export async function beginChain(
   place: AofPlace,
   seen: AofSeen,
 ): Promise<Chain> {
-  const { ctx, origin, store, signal } = job;
+  const { ctx, origin, store } = job;
   const { backup, name: cluster } = ctx.topology;
   const { data } = ctx.runtime;
   const lookedAt = ctx.clock.now();
@@ -148,10 +163,7 @@ export async function beginChain(
       // command of each (aof.c, genAofTimestampAnnotationIfNeeded), and it does since before this base was begun.
       const begunAt = (await beginningOf(job, dir, rdb)) ?? lookedAt;
       const id = await freeName(job, begunAt);
-      const packing = { compression: backup.compression, recipients: backup.recipients };
-      const target = { store, by: archiverOf({ cluster, origin }), signal, packing };
-      const base = await ship(target, `${id}.base.rdb`, async () => createReadStream(rdb));
-      const chain: Chain = {
+      const head = {
         schema: 1,
         id,
         cluster,
@@ -161,6 +173,10 @@ export async function beginChain(
         redisVersion: seen.version,
         compression: backup.compression,
         encryption: backup.recipients.length > 0 ? "age" : null,
+      } as const;
+      const base = await ship(job, head, `${id}.base.rdb`, async () => createReadStream(rdb));
+      const chain: Chain = {
+        ...head,
         base: { aof: seen.base.name, changedMs: seen.base.changedMs, ...base },
         first: seen.files.increments[0] ?? null,
         from: begunAt,

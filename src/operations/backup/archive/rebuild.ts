@@ -9,8 +9,7 @@ import type { BackupStore } from "../store/store.ts";
 import type { Context } from "../../context.ts";
 import { runProgram } from "../../programs.ts";
 import { assertRoomHere } from "../room.ts";
-import { bytesOf, segmentsFor, type Chain } from "./chain.ts";
-import type { Shipped } from "./chain-store.ts";
+import { bytesOf, segmentsFor, type Chain, type Shipped } from "./chain.ts";
 
 export interface Rebuild {
   ctx: Context;

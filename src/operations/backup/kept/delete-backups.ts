@@ -1,7 +1,7 @@
 import { explain, VedetteError } from "../../../errors.ts";
 import type { Context } from "../../context.ts";
 import type { Verb } from "../../verb.ts";
-import { backupsJson, isGood, type BackupManifest } from "../manifest.ts";
+import { backupsJson, isGood, manifestText, type BackupManifest } from "../manifest.ts";
 import { isSilent } from "../store/s3/failures.ts";
 import type { BackupStore } from "../store/store.ts";
 import { catalogOf, chosenToChange, type Shelf } from "./catalog.ts";
@@ -88,7 +88,7 @@ async function deleteOne(store: BackupStore, backup: BackupManifest): Promise<vo
     await store.delete(backup.file);
   } catch (error) {
     // The data is there still, and nobody would know of it.
-    await store.replace(manifest, `${JSON.stringify(backup, null, 2)}\n`);
+    await store.replace(manifest, manifestText(backup));
     throw error;
   }
 }

@@ -3,7 +3,7 @@ import type { KeysKept } from "../../../cluster/upkeep-seen.ts";
 import { explain } from "../../../errors.ts";
 import type { Context } from "../../context.ts";
 import type { Verb } from "../../verb.ts";
-import { isBad, isGood, totalOf, type BackupManifest } from "../manifest.ts";
+import { isBad, isGood, totalOf, manifestText, type BackupManifest } from "../manifest.ts";
 import type { BackupStore } from "../store/store.ts";
 import { catalogOf, chosenToChange, keptOf, type Shelf } from "./catalog.ts";
 import { ownerOf } from "./owner.ts";
@@ -75,7 +75,7 @@ async function keep(
   const { id, fall, released, expected } = backup;
   if (released || fall !== null) return;
   const marked: BackupManifest = { ...backup, fall: { time: new Date(time).toISOString(), keys } };
-  await store.replace(`${id}.json`, `${JSON.stringify(marked, null, 2)}\n`);
+  await store.replace(`${id}.json`, manifestText(marked));
   ctx.report(
     `most keys are gone since ${id}, which has ${totalOf(expected.keys)}: it is kept until you let it go (vedette backup release ${id})`,
   );
@@ -118,5 +118,5 @@ export const releaseVerb: Verb<
 /** From now on they may go as all others do. */
 export async function release(store: BackupStore, backups: readonly BackupManifest[]): Promise<void> {
   for (const each of backups)
-    await store.replace(`${each.id}.json`, `${JSON.stringify({ ...each, released: true }, null, 2)}\n`);
+    await store.replace(`${each.id}.json`, manifestText({ ...each, released: true }));
 }

@@ -83,11 +83,9 @@ export function meant<T extends Mark>(owner: Owner, own: readonly T[], others: r
 }
 
 /** All that one other cluster has left in a store. */
-export interface Left {
+export interface Left extends Mark {
   /** As `nameOfOrigin`. */
   name: string;
-  cluster: string;
-  origin: Origin | null;
   count: number;
   bytes: number;
   newest: { id: string; time: number };

@@ -2,9 +2,8 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { isFromFuture } from "./future.ts";
-import { errorCode } from "../../../errors.ts";
 import type { Topology } from "../../../topology/model.ts";
-import { readPlain } from "../store/plain-file.ts";
+import { readPlain, gone } from "../store/plain-file.ts";
 import { MANIFEST_BYTES } from "../store/store.ts";
 
 /** What there is to go back to. Times are wall clock ms. */
@@ -40,7 +39,6 @@ export function keptIn(listed: string, now: number): BackupsKept {
   };
 }
 
-
 export interface NewestBackup {
   /** When it was begun: wall clock ms. */
   time: number;
@@ -70,7 +68,11 @@ export async function newestBackup(
 ): Promise<NewestBackup | null> {
   const isOurs = ({ cluster, origin }: z.infer<typeof Manifest>) =>
     origin == null ? cluster === name : ids.includes(origin.id);
-  const newestFirst = (await manifestsIn(backupDir)).toSorted().toReversed();
+  const names = await readdir(backupDir).catch(gone<string[]>([])); // nothing was ever backed up
+  const newestFirst = names
+    .filter((each) => /^dump-.*\.json$/.test(each))
+    .toSorted()
+    .toReversed();
   for (const file of newestFirst.slice(0, MOST_READ)) {
     const manifest = await readManifest(join(backupDir, file));
     if (manifest === null || !isOurs(manifest) || manifest.verified?.ok === false) continue;
@@ -78,15 +80,6 @@ export async function newestBackup(
     if (!isFromFuture(time, now)) return { time, bytes: manifest.bytes };
   }
   return null;
-}
-
-async function manifestsIn(dir: string): Promise<string[]> {
-  try {
-    return (await readdir(dir)).filter((each) => /^dump-.*\.json$/.test(each));
-  } catch (error) {
-    if (errorCode(error) === "ENOENT") return []; // nothing was ever backed up
-    throw error;
-  }
 }
 
 async function readManifest(file: string): Promise<z.infer<typeof Manifest> | null> {

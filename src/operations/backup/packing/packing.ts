@@ -47,10 +47,29 @@ export async function unpack(
   return from.compression === "gzip" ? through(opened, createGunzip({ chunkSize: CHUNK })) : opened;
 }
 
+/** The identities of the topology's file, which holds one a line, and comments. */
+export function readIdentities({ backup }: Topology, file: string | null = null): string[] {
+  const path = file ?? backup.identityFile;
+  if (path === null) return [];
+  try {
+    return readFileSync(path, "utf8")
+      .split("\n")
+      .map((line) => line.trim())
+      .filter((line) => line.startsWith("AGE-SECRET-KEY-"));
+  } catch (cause) {
+    throw new VedetteError(`reading the age identities in ${path}`, { cause });
+  }
+}
+
+const NAME_IDENTITY =
+  "set backup.identityFile to the file with the age identity (AGE-SECRET-KEY-…), or name it with --identity";
+
+export function withoutIdentity(doing: string): VedetteError {
+  return new VedetteError(`${doing}: it is encrypted`, { next: NAME_IDENTITY });
+}
+
 async function decrypt(stored: Readable, file: string, identities: readonly string[]): Promise<Readable> {
-  const next =
-    "set backup.identityFile to the file with the age identity (AGE-SECRET-KEY-…), or name it with --identity";
-  if (identities.length === 0) throw new VedetteError(`opening ${file}: it is encrypted`, { next });
+  if (identities.length === 0) throw withoutIdentity(`opening ${file}`);
   const { decryptWith } = await import("./age.ts");
   try {
     const headed = Readable.from(withHeader(stored), { objectMode: false });
@@ -59,7 +78,7 @@ async function decrypt(stored: Readable, file: string, identities: readonly stri
     stored.destroy();
     throw new VedetteError(`opening ${file}: none of the identities fits, or the file is damaged`, {
       cause,
-      next,
+      next: NAME_IDENTITY,
     });
   }
 }
@@ -127,18 +146,4 @@ async function* blocksOf(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> 
     [pieces, size, any] = [[], 0, true];
   }
   if (size > 0 || !any) yield Buffer.concat(pieces);
-}
-
-/** The identities of the topology's file, which holds one a line, and comments. */
-export function readIdentities({ backup }: Topology, file: string | null = null): string[] {
-  const path = file ?? backup.identityFile;
-  if (path === null) return [];
-  try {
-    return readFileSync(path, "utf8")
-      .split("\n")
-      .map((line) => line.trim())
-      .filter((line) => line.startsWith("AGE-SECRET-KEY-"));
-  } catch (cause) {
-    throw new VedetteError(`reading the age identities in ${path}`, { cause });
-  }
 }

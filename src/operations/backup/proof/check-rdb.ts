@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { explain } from "../../../errors.ts";
 import { runProgram } from "../../programs.ts";
 import type { Job } from "../take.ts";
-import type { Verification } from "../manifest.ts";
+import { notGood, type Verification } from "../manifest.ts";
 
 /**
  * Has redis-check-rdb read a file to its end, which takes no memory and proves less than loading it: then the backup is not
@@ -27,10 +27,7 @@ export async function checkRdb(job: Job): Promise<{ verified: Verification | nul
     signal.throwIfAborted();
     problem = explain(error);
   }
-  const at = new Date(ctx.clock.now()).toISOString();
-  const ms = Math.round(ctx.clock.monotonic() - begun);
-  const verified = { ok: false, at, problems: [problem], keys: {}, samples: 0, digest: null, ms };
-  return { verified, offset: null };
+  return { verified: notGood(ctx.clock, begun, problem), offset: null };
 }
 
 export function isWell(said: string): boolean {

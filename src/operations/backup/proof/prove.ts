@@ -1,6 +1,6 @@
 import { createReadStream } from "node:fs";
 import { VedetteError } from "../../../errors.ts";
-import type { Job, Stored } from "../take.ts";
+import type { Job, Taken } from "../take.ts";
 import type { BackupManifest } from "../manifest.ts";
 import { CHUNK, sumOf } from "../packing/meter.ts";
 import type { Snapshot } from "../snapshot.ts";
@@ -20,7 +20,7 @@ export interface Proved extends Pick<BackupManifest, "verified"> {
  *
  * Null when the file is not that of the very save that we asked for: the offset in it says so, or its bytes.
  */
-export async function prove(job: Job, snapshot: Snapshot, stored: Stored): Promise<Proved | null> {
+export async function prove(job: Job, { snapshot, stored }: Taken): Promise<Proved | null> {
   const { doing, rdb, signal, onProgress, request } = job;
   onProgress({ phase: "verifying", done: 0, total: 0, unit: "keys" });
   // One after the other: the nodes beside us need the cores.

@@ -1,14 +1,14 @@
 import { createHash } from "node:crypto";
 import prettyBytes from "pretty-bytes";
 import { askInfo, type RedisConnection } from "../../../redis/client.ts";
-import { keyspaceInfo, memoryInfo } from "../../../redis/info.ts";
+import { memoryInfo } from "../../../redis/info.ts";
 import { freeWords } from "../../../runtimes/free-memory.ts";
 import { freeMemory } from "../../inspect/memory-headroom.ts";
 import type { Context } from "../../context.ts";
 import { readSample, sampleCommand } from "./digest.ts";
 import type { Expected, SampledKey, Verification } from "../manifest.ts";
 import { NoMemory, NotLoaded, withScratch, type ScratchUse } from "./scratch-server.ts";
-import { expiresOf, offsetOf } from "../snapshot.ts";
+import { offsetOf, countsOf } from "../snapshot.ts";
 
 /** A server before Redis 7 tells lifetimes as what is left of them: ms. */
 const LIFETIME_SLACK_MS = 1_000;
@@ -58,10 +58,10 @@ async function compare(
   { expected, full }: VerifyRequest,
 ): Promise<Pick<Verification, "problems" | "keys" | "samples" | "digest"> & Omit<Verified, "verified">> {
   const info = await askInfo(redis);
-  const keys = keyspaceInfo(info);
+  const { keys, expires } = countsOf(info);
   const problems = [
     ...differences("keys", expected.keys, keys),
-    ...differences("keys with a lifetime", expected.expires, expiresOf(info)),
+    ...differences("keys with a lifetime", expected.expires, expires),
   ];
   const now = ctx.clock.now();
   const alive = expected.samples.filter(({ expiresAt }) => expiresAt === -1 || expiresAt > now + 60_000);

@@ -1,12 +1,12 @@
 import { randomUUID } from "node:crypto";
 import type { Dirent } from "node:fs";
 import { link, lstat, mkdir, open, readdir, rename, rm, statfs } from "node:fs/promises";
-import { join } from "node:path";
+import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errorCode, VedetteError } from "../../../errors.ts";
 import { fileName, isFileName, MANIFEST_BYTES, type BackupStore, type StoredFile } from "./store.ts";
-import { openPlain, readPlain, seePlain } from "./plain-file.ts";
+import { openPlain, readPlain, seePlain, gone } from "./plain-file.ts";
 import { DAY_MS } from "../../../topology/units.ts";
 
 const PRIVATE_FILE = 0o600;
@@ -76,7 +76,7 @@ export class DirectoryStore implements BackupStore {
     try {
       return await this.attempt(`writing ${name} to`, async () => {
         await pipeline(content, (chunks: AsyncIterable<Buffer>) => write(temporary, chunks), { signal });
-        return await take(temporary, path, () => sync(this.place));
+        return await take(temporary, path);
       });
     } finally {
       await rm(temporary, { force: true });
@@ -132,13 +132,6 @@ function temporaryPrefix(cluster: string): string {
   return `${TEMPORARY}${cluster.replaceAll(/[^\w.+-]/g, "_").slice(0, LONGEST_OWNER)}~`;
 }
 
-function gone<T>(value: T): (error: unknown) => T {
-  return (error) => {
-    if (errorCode(error) === "ENOENT") return value;
-    throw error;
-  };
-}
-
 function advice(error: unknown): { next?: string } {
   if (["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error) ?? ""))
     return {
@@ -171,22 +164,18 @@ async function write(path: string, chunks: AsyncIterable<Buffer> | Iterable<Buff
 }
 
 /** False when the name is taken. */
-async function take(from: string, to: string, settle: () => Promise<void>): Promise<boolean> {
+async function take(from: string, to: string): Promise<boolean> {
   try {
     await link(from, to);
   } catch (error) {
     if (errorCode(error) === "EEXIST") return false;
     // A file system without hard links (some network shares): rename would replace, so look first.
     if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"].includes(errorCode(error) ?? "")) throw error;
-    if (await exists(to)) return false;
+    if ((await lstat(to).catch(gone(null))) !== null) return false;
     await rename(from, to);
   }
-  await settle();
+  await sync(dirname(to));
   return true;
-}
-
-async function exists(path: string): Promise<boolean> {
-  return (await lstat(path).catch(gone(null))) !== null;
 }
 
 /** The names of a directory, on the disk before we call it a backup. */

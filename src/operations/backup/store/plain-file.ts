@@ -23,10 +23,7 @@ export async function openPlain(path: string): Promise<FileHandle> {
 
 /** Null for what is no plain file, or is gone. */
 export async function seePlain(path: string): Promise<Stats | null> {
-  const found = await lstat(path).catch((error: unknown) => {
-    if (errorCode(error) === "ENOENT") return null;
-    throw error;
-  });
+  const found = await lstat(path).catch(gone(null));
   return found?.isFile() === true ? found : null;
 }
 
@@ -34,6 +31,14 @@ export async function seePlain(path: string): Promise<Stats | null> {
 export async function readPlain(path: string, mostBytes: number): Promise<string> {
   const file = await openPlain(path);
   return textWithin(file.createReadStream({ end: mostBytes }), mostBytes);
+}
+
+/** For `catch`: what stands for a file that is not there. */
+export function gone<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    if (errorCode(error) === "ENOENT") return value;
+    throw error;
+  };
 }
 
 function notPlain(): NotOurs {

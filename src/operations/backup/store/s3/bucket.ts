@@ -60,6 +60,20 @@ export class Bucket {
     return this.send(doing, (client) => request(client, { abortSignal: AbortSignal.timeout(this.answerMs) }));
   }
 
+  /** As `ask`, but null for an error that `isAnswer`: that a file is missing, say. */
+  askOrNull<T>(
+    doing: string,
+    isAnswer: (error: unknown) => boolean,
+    request: (client: S3Client, how: Sending) => Promise<T>,
+  ): Promise<T | null> {
+    return this.ask(doing, (client, how) =>
+      request(client, how).catch((error: unknown) => {
+        if (isAnswer(error)) return null;
+        throw error;
+      }),
+    );
+  }
+
   /** A request that may take as long as it does, as long as something moves. */
   async send<T>(doing: string, request: (client: S3Client) => Promise<T>): Promise<T> {
     try {

@@ -72,14 +72,9 @@ export class S3Store implements BackupStore {
 
   read(name: string, mostBytes = MANIFEST_BYTES): Promise<string | null> {
     const object = this.object("reading", name);
-    return this.bucket.ask(`reading ${name}`, async (client, how) => {
-      try {
-        const { Body } = await client.send(new GetObjectCommand(object), how);
-        return Body instanceof Readable ? await textWithin(Body, mostBytes) : "";
-      } catch (error) {
-        if (isMissing(error)) return null;
-        throw error;
-      }
+    return this.bucket.askOrNull(`reading ${name}`, isMissing, async (client, how) => {
+      const { Body } = await client.send(new GetObjectCommand(object), how);
+      return Body instanceof Readable ? textWithin(Body, mostBytes) : "";
     });
   }
 
@@ -131,16 +126,11 @@ export class S3Store implements BackupStore {
     });
   }
 
-  private has(object: { Bucket: string; Key: string }): Promise<boolean> {
-    return this.bucket.ask(`looking for ${object.Key}`, async (client, how) => {
-      try {
-        await client.send(new HeadObjectCommand(object), how);
-        return true;
-      } catch (error) {
-        if (isMissing(error)) return false;
-        throw error;
-      }
-    });
+  private async has(object: { Bucket: string; Key: string }): Promise<boolean> {
+    const head = await this.bucket.askOrNull(`looking for ${object.Key}`, isMissing, (client, how) =>
+      client.send(new HeadObjectCommand(object), how),
+    );
+    return head !== null;
   }
 
   private page(which: {
@@ -185,13 +175,10 @@ export class S3Store implements BackupStore {
 
   private uploadsPage(marker: object): Promise<ListMultipartUploadsCommandOutput | null> {
     const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...marker };
-    return this.bucket.ask("looking for what killed backups have left", async (client, how) => {
-      try {
-        return await client.send(new ListMultipartUploadsCommand(input), how);
-      } catch (error) {
-        if (isUnknownToServer(error)) return null;
-        throw error;
-      }
-    });
+    return this.bucket.askOrNull(
+      "looking for what killed backups have left",
+      isUnknownToServer,
+      (client, how) => client.send(new ListMultipartUploadsCommand(input), how),
+    );
   }
 }

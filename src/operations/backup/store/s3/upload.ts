@@ -66,13 +66,10 @@ export async function begin(bucket: Bucket, name: string): Promise<Target> {
 
 /** Fine when it is gone already. */
 export async function abandon(bucket: Bucket, target: Target): Promise<void> {
-  await bucket.ask(`deleting what is stored of ${target.Key}`, async (client, how) => {
-    try {
-      await client.send(new AbortMultipartUploadCommand(target), how);
-    } catch (error) {
-      if (!(error instanceof Error) || error.name !== "NoSuchUpload") throw error;
-    }
-  });
+  const isGone = (error: unknown) => error instanceof Error && error.name === "NoSuchUpload";
+  await bucket.askOrNull(`deleting what is stored of ${target.Key}`, isGone, (client, how) =>
+    client.send(new AbortMultipartUploadCommand(target), how),
+  );
 }
 
 /** One part is on its way while the next one fills. */
