@@ -72,7 +72,7 @@ export class EndlessScripts {
     const known = this.known.get(node);
     const isSame = known !== undefined && known.runId === runId;
     if (isSame && !known.wasSilent) return;
-    const ended = await withNode(this.ctx, requireNode(this.ctx.topology, node), async (redis) =>
+    const ended = await withNode(this.ctx, node, async (redis) =>
       scriptsEnded(String(await redis.call("INFO", "commandstats"))),
     );
     if (isSame && ended > known.ended) await this.ended(ended - known.ended);

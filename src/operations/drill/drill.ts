@@ -3,7 +3,7 @@ import { pauseSentence } from "../../cluster/pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import { assertCan, withoutOwnOperation, namedMaster } from "../preconditions.ts";
-import { requireNode, underLease, withNode, type Context } from "../context.ts";
+import { underLease, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { endPause } from "../actions/sentinel-timing/pause-timing.ts";
 import { leadsToMaster } from "../inspect/proxied.ts";
@@ -218,7 +218,7 @@ async function caughtUp(ctx: Context, key: string): Promise<Snapshot> {
   if (id === null) return snapshot;
   const replicas = snapshot.nodes.filter((each) => each.role === "replica" && each.state === "up").length;
   try {
-    await withNode(ctx, requireNode(ctx.topology, id), async (redis) => {
+    await withNode(ctx, id, async (redis) => {
       await redis.call("SET", key, "audit", "EX", 60);
       await redis.callWithin(2 * CATCH_UP_MS, "WAIT", replicas, CATCH_UP_MS);
     });

@@ -3,7 +3,7 @@ import { until } from "../../clock.ts";
 import { explain, VedetteError } from "../../errors.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../topology/model.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { requireNode, askNode, type Context } from "../context.ts";
 import { beforeSwitchover, switchoverLeased } from "../switchover.ts";
 import type { Targets, DrillStep, Target } from "./scenario.ts";
 import { Disaster } from "./disaster.ts";
@@ -215,7 +215,7 @@ export class Faults {
       (await runtime.inspect()).find(({ node }) => node === this.master.id)?.pid === null;
     const known = async () => {
       if (await ended()) return "ended";
-      const answers = withNode(this.ctx, this.master, (redis) => redis.call("PING"));
+      const answers = askNode(this.ctx, this.master, "PING");
       return answers.then(
         () => "up",
         () => null,

@@ -1,8 +1,8 @@
 import { setMaxListeners } from "node:events";
-import { connect, type RedisConnection } from "../../redis/client.ts";
+import type { RedisConnection } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
-import { dial, type RedisNode } from "../../topology/model.ts";
-import type { Context } from "../context.ts";
+import type { RedisNode } from "../../topology/model.ts";
+import { connectNode, type Context } from "../context.ts";
 import { timedWrite, type Accepted } from "./role-timeline.ts";
 
 /** Between two writes of one client: ms. */
@@ -38,7 +38,7 @@ export class StickyClients {
     signal.addEventListener("abort", end);
     while (!signal.aborted) {
       try {
-        redis ??= await connect({ ...dial(node), ...ctx.access, deadlineMs: CONNECT_WITHIN_MS });
+        redis ??= await connectNode(ctx, node, CONNECT_WITHIN_MS);
         this.accepted.push(await timedWrite(ctx.clock, redis, key, node.id, PATIENCE_MS));
       } catch (error) {
         // Refused by a replica or behind a fence it stays where it is; only the server ends its connection.

@@ -5,7 +5,7 @@ import type { Address } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { StaleReader, type Read } from "./stale-reader.ts";
 import {
@@ -159,7 +159,7 @@ export class Workload {
   }
 
   private async onNode<T>(id: NodeId, use: (redis: RedisConnection) => Promise<T>): Promise<T> {
-    return withNode(this.ctx, requireNode(this.ctx.topology, id), use, BATCH_DEADLINE_MS);
+    return withNode(this.ctx, id, use, BATCH_DEADLINE_MS);
   }
 }
 

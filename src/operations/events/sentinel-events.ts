@@ -1,7 +1,7 @@
-import { connect, type RedisConnection } from "../../redis/client.ts";
+import type { RedisConnection } from "../../redis/client.ts";
 import { parseEvent, type SentinelEvent } from "../../redis/events.ts";
-import { dial, type NodeId, type SentinelNode, type Topology } from "../../topology/model.ts";
-import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
+import type { NodeId, SentinelNode, Topology } from "../../topology/model.ts";
+import { ASK_DEADLINE_MS, askNode, connectNode, type Context } from "../context.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
 
@@ -17,7 +17,7 @@ export interface HeardEvent {
 export async function votersOf(ctx: Context): Promise<Map<string, NodeId>> {
   const asked = await Promise.allSettled(
     ctx.topology.sentinel.nodes.map(async (node): Promise<[string, NodeId]> => {
-      const id = await withNode(ctx, node, (redis) => redis.call("SENTINEL", "MYID"));
+      const id = await askNode(ctx, node, "SENTINEL", "MYID");
       return [String(id), node.id];
     }),
   );
@@ -36,7 +36,7 @@ export async function listen(
   node: SentinelNode,
   onEvent: (heard: HeardEvent) => void,
 ): Promise<RedisConnection> {
-  const redis = await connect({ ...dial(node), ...ctx.access, deadlineMs: ASK_DEADLINE_MS });
+  const redis = await connectNode(ctx, node, ASK_DEADLINE_MS);
   try {
     await redis.psubscribe("*", (message, channel) => {
       onEvent({ sentinel: node.id, at: ctx.clock.monotonic(), event: parseEvent(channel, message) });

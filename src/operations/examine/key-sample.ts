@@ -1,6 +1,6 @@
 import type { BigKey, NodeExamined } from "../../cluster/doctor/examination.ts";
 import type { RedisConnection } from "../../redis/client.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { chooseNode } from "../inspect/choose-node.ts";
 import type { NodeId } from "../../topology/model.ts";
@@ -113,7 +113,7 @@ export async function keyPrefixes(ctx: Context): Promise<Prefixes> {
   const snapshot = await look(ctx);
   const hasReplicas = ctx.topology.redis.nodes.length > 1;
   const { node } = chooseNode(ctx.topology, snapshot, { role: hasReplicas ? "replica" : "master" });
-  const samples = await withNode(ctx, requireNode(ctx.topology, node), sampleKeys, ANSWER_WITHIN_MS);
+  const samples = await withNode(ctx, node, sampleKeys, ANSWER_WITHIN_MS);
   const sampled = samples.reduce((sum, { keys }) => sum + keys.length, 0);
   return { node, sampled, prefixes: byPrefix(samples) };
 }

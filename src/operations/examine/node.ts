@@ -1,9 +1,9 @@
 import { lookup } from "node:dns/promises";
 import { statfs } from "node:fs/promises";
 import type { NodeExamined, NodeRatesExamined, LogLineExamined } from "../../cluster/doctor/examination.ts";
-import { connect, type RedisConnection } from "../../redis/client.ts";
-import { dial, type NodeId, type RedisNode } from "../../topology/model.ts";
-import type { Context } from "../context.ts";
+import type { RedisConnection } from "../../redis/client.ts";
+import type { NodeId, RedisNode } from "../../topology/model.ts";
+import { connectNode, type Context } from "../context.ts";
 import { bigKeys } from "./key-sample.ts";
 import { astrayIn } from "./clients.ts";
 import { figuresOf, bufferedReplicas, refusalsOf, settingsOf, slowOf, usersOf } from "./replies.ts";
@@ -35,7 +35,7 @@ export interface Begun {
 
 /** The first look at a node, over a connection that stays open for the second; null when it does not answer. */
 export async function beginNode(ctx: Context, node: RedisNode): Promise<Begun | null> {
-  const redis = await connect({ ...dial(node), ...ctx.access, deadlineMs: DEADLINE_MS }).catch(() => null);
+  const redis = await connectNode(ctx, node, DEADLINE_MS).catch(() => null);
   if (redis === null) return null; // the snapshot says why
   try {
     const first = await counted(ctx, redis);
