@@ -57,8 +57,12 @@ export async function startCluster(options: StartOptions = {}): Promise<RunningC
     const file = join(dir, "vedette.yaml");
     const firstPorts = { "redis.port": ports.first, "sentinel.port": ports.first + nodes.redis };
     writeFileSync(file, fillKeys(text, firstPorts));
-    const ctx = await openContext(file, dir, options.report);
-    const place = await TemporaryCluster.guard(dir, ports, ctx.runtime);
+    const { topology } = loadTopology(file, dir);
+    await makeSecrets(topology, Date.now());
+    const secrets = readSecrets(topology);
+    const runtime = new LocalRuntime(topology, secrets);
+    const ctx = context(topology, runtime, secrets, options.report);
+    const place = await TemporaryCluster.guard(dir, ports, runtime);
     return await started(new OwnCluster(ctx, dir, place), options.steward === true);
   } catch (error) {
     ports?.release();
@@ -98,20 +102,6 @@ function topologyText(
   return { text, nodes: { redis: topology.redis.nodes.length, sentinels: topology.sentinel.nodes.length } };
 }
 
-async function openContext(
-  file: string | null,
-  cwd: string,
-  report?: (line: string) => void,
-): Promise<LocalContext> {
-  const { topology } = loadTopology(file, cwd);
-  await makeSecrets(topology, Date.now());
-  const secrets = readSecrets(topology);
-  const runtime = new LocalRuntime(topology, secrets);
-  return { ...context(topology, runtime, secrets, report), runtime };
-}
-
-type LocalContext = Context & { runtime: LocalRuntime };
-
 const KILL_DEADLINE_MS = 10_000;
 
 /** A cluster of this process's own, which ends with it. */
@@ -119,7 +109,7 @@ class OwnCluster extends ObservedCluster implements RunningCluster {
   private stopping: Promise<void> | null = null;
 
   constructor(
-    ctx: LocalContext,
+    ctx: Context,
     readonly dir: string,
     private readonly place: TemporaryCluster,
   ) {

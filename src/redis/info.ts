@@ -22,130 +22,88 @@ export function parseInfo(text: string): Info {
   return info;
 }
 
-/** One of the replicas that a master lists. */
-export interface ListedReplica {
-  host: string;
-  port: number;
-  /** `online`, `wait_bgsave`, `send_bulk`, … */
-  state: string;
-  /** Last acknowledged offset, bytes. */
-  offset: number | null;
-  /** Seconds since its last acknowledgement. */
-  lagSeconds: number | null;
-}
+export type ReplicationInfo = ReturnType<typeof replicationInfo>;
 
-export interface ReplicationInfo {
-  role: "master" | "replica" | null;
-  replId: string | null;
-  /** The previous history's id, which a partial resync may still use. */
-  replId2: string | null;
-  /** `master_repl_offset`, bytes. */
-  masterOffset: number | null;
-  /** `slave_repl_offset`, bytes; null on a master. */
-  replicaOffset: number | null;
-  masterHost: string | null;
-  masterPort: number | null;
-  linkUp: boolean | null;
-  syncing: boolean | null;
-  /** Of the copy that a replica receives: bytes. The whole is 0 when the master does not know it. */
-  copiedBytes: number | null;
-  copyBytes: number | null;
-  /** Seconds since the replica heard from its master; null while the link is down. */
-  lastIoSeconds: number | null;
-  linkDownSeconds: number | null;
-  priority: number | null;
-  connectedReplicas: number | null;
-  /** Those that have acknowledged within `min-replicas-max-lag`; a master that demands none does not count them. */
-  goodReplicas: number | null;
-  replicas: ListedReplica[];
-}
-
-export function replicationInfo(info: Info): ReplicationInfo {
+export function replicationInfo(info: Info) {
   const field = reader(info, "replication");
-  const role = field.text("role");
   return {
-    role: role === "master" ? "master" : role === "slave" || role === "replica" ? "replica" : null,
+    role: roleOf(field.text("role")),
     replId: field.text("master_replid"),
+    /** The previous history's id, which a partial resync may still use. */
     replId2: field.text("master_replid2"),
+    /** `master_repl_offset`, bytes. */
     masterOffset: field.count("master_repl_offset"),
+    /** `slave_repl_offset`, bytes; null on a master. */
     replicaOffset: field.count("slave_repl_offset"),
     masterHost: toldHost(field.text("master_host")),
     masterPort: field.count("master_port"),
     linkUp: field.oneOf("master_link_status", "up", "down"),
     syncing: field.flag("master_sync_in_progress"),
+    /** Of the copy that a replica receives: bytes. The whole is 0 when the master does not know it. */
     copiedBytes: field.count("master_sync_read_bytes"),
     copyBytes: field.count("master_sync_total_bytes"),
+    /** Seconds since the replica heard from its master; null while the link is down. */
     lastIoSeconds: field.count("master_last_io_seconds_ago"),
     linkDownSeconds: field.count("master_link_down_since_seconds"),
     priority: field.count("slave_priority"),
     connectedReplicas: field.count("connected_slaves"),
+    /** Those that have acknowledged within `min-replicas-max-lag`; a master that demands none does not count them. */
     goodReplicas: field.count("min_slaves_good_slaves"),
     replicas: listedReplicas(info.get("replication") ?? new Map()),
   };
 }
 
+function roleOf(told: string | null): "master" | "replica" | null {
+  if (told === "master") return told;
+  return told === "slave" || told === "replica" ? "replica" : null;
+}
+
 /** Reads the master's `slave0:ip=127.0.0.1,port=6380,state=online,offset=42,lag=1` lines. */
-function listedReplicas(fields: ReadonlyMap<string, string>): ListedReplica[] {
-  const replicas: ListedReplica[] = [];
-  for (const [name, value] of fields) {
-    if (!/^slave\d+$/.test(name)) continue;
+function listedReplicas(fields: ReadonlyMap<string, string>) {
+  return [...fields].flatMap(([name, value]) => {
+    if (!/^slave\d+$/.test(name)) return [];
     const parts = new Map(value.split(",").map((part) => split(part, "=")));
     const host = toldHost(parts.get("ip"));
     const port = count(parts.get("port"));
-    if (host === null || port === null) continue;
-    replicas.push({
+    if (host === null || port === null) return [];
+    return {
       host,
       port,
+      /** `online`, `wait_bgsave`, `send_bulk`, … */
       state: parts.get("state") ?? "",
+      /** Last acknowledged offset, bytes. */
       offset: count(parts.get("offset")),
+      /** Seconds since its last acknowledgement. */
       lagSeconds: count(parts.get("lag")),
-    });
-  }
-  return replicas;
+    };
+  });
 }
 
-export interface ServerInfo {
-  version: string | null;
-  /** Tells two builds of one version apart, such as a distribution's repairs: `build=` of `redis-server --version`. */
-  build: string | null;
-  runId: string | null;
-  pid: number | null;
-  uptimeSeconds: number | null;
-  /** `standalone`, `sentinel` or `cluster`. */
-  mode: string | null;
-  /** Absolute path of the file it was started with, null when there was none. */
-  configFile: string | null;
-}
-
-export function serverInfo(info: Info): ServerInfo {
+export function serverInfo(info: Info) {
   const field = reader(info, "server");
   return {
     // Valkey reports the Redis version it is compatible with beside its own.
     version: field.text("valkey_version") ?? field.text("redis_version"),
+    /** Tells two builds of one version apart, such as a distribution's repairs: `build=` of `redis-server --version`. */
     build: field.text("redis_build_id"),
     runId: field.text("run_id"),
     pid: field.count("process_id"),
     uptimeSeconds: field.count("uptime_in_seconds"),
+    /** `standalone`, `sentinel` or `cluster`. */
     mode: field.text("redis_mode"),
+    /** Absolute path of the file it was started with, null when there was none. */
     configFile: field.text("config_file"),
   };
 }
 
-export interface MemoryInfo {
-  usedBytes: number | null;
-  rssBytes: number | null;
-  /** 0 = no limit. */
-  maxBytes: number | null;
-  policy: string | null;
-  fragmentation: number | null;
-  scriptBytes: number | null;
-}
+export type MemoryInfo = ReturnType<typeof memoryInfo>;
 
-export function memoryInfo(info: Info): MemoryInfo {
+export function memoryInfo(info: Info) {
   const field = reader(info, "memory");
   return {
     usedBytes: field.count("used_memory"),
     rssBytes: field.count("used_memory_rss"),
+    /** 0 = no limit. */
     maxBytes: field.count("maxmemory"),
     policy: field.text("maxmemory_policy"),
     fragmentation: field.decimal("mem_fragmentation_ratio"),
@@ -153,86 +111,50 @@ export function memoryInfo(info: Info): MemoryInfo {
   };
 }
 
-export interface ClientsInfo {
-  connected: number | null;
-  blocked: number | null;
-  /** `maxclients`; null where the server does not tell, as before Redis 6.2. */
-  max: number | null;
-}
-
-export function clientsInfo(info: Info): ClientsInfo {
+export function clientsInfo(info: Info) {
   const field = reader(info, "clients");
   return {
     connected: field.count("connected_clients"),
     blocked: field.count("blocked_clients"),
+    /** `maxclients`; null where the server does not tell, as before Redis 6.2. */
     max: field.count("maxclients"),
   };
 }
 
-export interface StatsInfo {
-  opsPerSecond: number | null;
-  evictedKeys: number | null;
-  expiredKeys: number | null;
-  commandsProcessed: number | null;
-  fullSyncs: number | null;
-  partialSyncs: number | null;
-}
-
-export function statsInfo(info: Info): StatsInfo {
+export function statsInfo(info: Info) {
   const field = reader(info, "stats");
   return {
     opsPerSecond: field.count("instantaneous_ops_per_sec"),
     evictedKeys: field.count("evicted_keys"),
-    expiredKeys: field.count("expired_keys"),
-    commandsProcessed: field.count("total_commands_processed"),
-    fullSyncs: field.count("sync_full"),
-    partialSyncs: field.count("sync_partial_ok"),
   };
 }
 
-export interface PersistenceInfo {
-  loading: boolean | null;
-  /** While it loads, and of how many: bytes. */
-  loadedBytes: number | null;
-  loadBytes: number | null;
-  aofEnabled: boolean | null;
-  saveInProgress: boolean | null;
-  /** While it saves in the background, and of how many: keys. */
-  savedKeys: number | null;
-  saveKeys: number | null;
-  lastSaveOk: boolean | null;
-  /** Seconds since the epoch. */
-  lastSaveTime: number | null;
-  changesSinceSave: number | null;
-  aofRewriteInProgress: boolean | null;
-  /** It begins when a save that is under way has ended. */
-  aofRewriteScheduled: boolean | null;
-  lastAofWriteOk: boolean | null;
-  lastAofRewriteOk: boolean | null;
-  /** Of the append-only files with what is about to be written to them: bytes. */
-  aofBytes: number | null;
-  /** The same when they were last written anew, which tells one layout of theirs from the next. */
-  aofRewrittenBytes: number | null;
-}
+export type PersistenceInfo = ReturnType<typeof persistenceInfo>;
 
-export function persistenceInfo(info: Info): PersistenceInfo {
+export function persistenceInfo(info: Info) {
   const field = reader(info, "persistence");
   return {
     loading: field.flag("loading"),
+    /** While it loads, and of how many: bytes. */
     loadedBytes: field.count("loading_loaded_bytes"),
     loadBytes: field.count("loading_total_bytes"),
     aofEnabled: field.flag("aof_enabled"),
     saveInProgress: field.flag("rdb_bgsave_in_progress"),
+    /** While it saves in the background, and of how many: keys. */
     savedKeys: field.count("current_save_keys_processed"),
     saveKeys: field.count("current_save_keys_total"),
     lastSaveOk: field.oneOf("rdb_last_bgsave_status", "ok", "err"),
+    /** Seconds since the epoch. */
     lastSaveTime: field.count("rdb_last_save_time"),
     changesSinceSave: field.count("rdb_changes_since_last_save"),
     aofRewriteInProgress: field.flag("aof_rewrite_in_progress"),
+    /** It begins when a save that is under way has ended. */
     aofRewriteScheduled: field.flag("aof_rewrite_scheduled"),
     lastAofWriteOk: field.oneOf("aof_last_write_status", "ok", "err"),
     lastAofRewriteOk: field.oneOf("aof_last_bgrewrite_status", "ok", "err"),
+    /** Of the append-only files with what is about to be written to them: bytes. */
     aofBytes: sum(field.count("aof_current_size"), field.count("aof_buffer_length")),
+    /** The same when they were last written anew, which tells one layout of theirs from the next. */
     aofRewrittenBytes: field.count("aof_base_size"),
   };
 }
@@ -251,16 +173,10 @@ export function keyspaceInfo(info: Info): Record<string, number> {
   return keys;
 }
 
-/** What a Sentinel says of itself. */
-export interface SentinelInfo {
-  /** In TILT a Sentinel acts on nothing. */
-  tilt: boolean | null;
-  masters: number | null;
-}
-
-export function sentinelInfo(info: Info): SentinelInfo {
+/** What a Sentinel says of itself. In TILT it acts on nothing. */
+export function sentinelInfo(info: Info) {
   const field = reader(info, "sentinel");
-  return { tilt: field.flag("sentinel_tilt"), masters: field.count("sentinel_masters") };
+  return { tilt: field.flag("sentinel_tilt") };
 }
 
 function reader(info: Info, section: string) {

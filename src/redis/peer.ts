@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { RedisError } from "./redis-error.ts";
-import { userAt, type End } from "./sockets.ts";
+import { userAt } from "./sockets.ts";
 
 /**
  * Before a password goes out: is the server at the other end of this very connection one of ours? The port of a node that is down is
@@ -16,12 +16,8 @@ export async function assertOurs(
   { host, port, owners }: { host: string; port: number; owners?: readonly number[] },
 ): Promise<void> {
   if (owners === undefined) return;
-  // A Unix socket has no addresses.
   if (!(stream instanceof Socket) || stream instanceof TLSSocket) return;
-  const { localAddress, localPort, remoteAddress, remotePort } = stream;
-  if (!localAddress || !localPort || !remoteAddress || !remotePort) return;
-  const here = { address: localAddress, port: localPort };
-  const uid = await userOf(here, { address: remoteAddress, port: remotePort });
+  const uid = await userOf(stream);
   if (uid === null || owners.includes(uid)) return;
   const why = `a server of another user (uid ${uid}) listens there, and was told no password`;
   throw new RedisError("stranger", `logging in to ${host}:${port}`, why);
@@ -32,9 +28,7 @@ export async function userBehind(server: { host: string; port: number }): Promis
   const socket = connect(server);
   try {
     await once(socket, "connect");
-    const { localAddress = "", localPort = 0, remoteAddress = "", remotePort = 0 } = socket;
-    const here = { address: localAddress, port: localPort };
-    return await userOf(here, { address: remoteAddress, port: remotePort });
+    return await userOf(socket);
   } finally {
     socket.destroy();
   }
@@ -47,7 +41,11 @@ const FIRST_BYTES = 128 * 1024;
  * A table costs the kernel a walk over all places that it has for connections, free or not: a millisecond or two, which was the dearest
  * part of a connection. So the second one is read for those whom the first does not have.
  */
-async function userOf(here: End, there: End): Promise<number | null> {
+async function userOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): Promise<number | null> {
+  // A Unix socket has no addresses.
+  if (!localAddress || !localPort || !remoteAddress || !remotePort) return null;
+  const here = { address: localAddress, port: localPort };
+  const there = { address: remoteAddress, port: remotePort };
   const v4 = await ipv4();
   return userAt(v4, here, there) ?? userAt(Buffer.concat([v4, await ipv6()]), here, there);
 }

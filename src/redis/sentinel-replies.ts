@@ -8,51 +8,11 @@ import { toldHost } from "./told-host.ts";
  * passed over and missing ones are null, because they differ between versions.
  */
 
-export interface SentinelMaster {
-  name: string | null;
-  host: string | null;
-  port: number | null;
-  runId: string | null;
-  /** `master`, `s_down`, `o_down`, `failover_in_progress`, … */
-  flags: string[];
-  configEpoch: number | null;
-  quorum: number | null;
-  /** How many it knows, dead ones included. */
-  replicas: number | null;
-  otherSentinels: number | null;
-  downAfterMs: number | null;
-  failoverTimeoutMs: number | null;
-  parallelSyncs: number | null;
-  /** Since the master last answered a PING of this Sentinel: ms. */
-  silentMs: number | null;
-  /** Since the PING that it has not answered yet: ms; 0 when there is none. */
-  pendingMs: number | null;
-}
-
-export interface SentinelReplica {
-  host: string;
-  port: number;
-  runId: string | null;
-  flags: string[];
-  /** Its link to its master, as of the last INFO that the Sentinel read. */
-  linkUp: boolean;
-  masterHost: string | null;
-  masterPort: number | null;
-  priority: number | null;
-  offset: number | null;
-}
-
-export interface SentinelPeer {
-  host: string;
-  port: number;
-  runId: string | null;
-  flags: string[];
-  /** Since it last answered a PING of the Sentinel that tells of it: ms. Negative where that one's clock was set back. */
-  silentMs: number | null;
-}
+export type SentinelMaster = NonNullable<ReturnType<typeof parseMaster>>;
+export type SentinelReplica = ReturnType<typeof parseReplicas>[number];
 
 /** SENTINEL MASTER; null for anything that is not such a reply (an error reply, an unknown master). */
-export function parseMaster(reply: unknown): SentinelMaster | null {
+export function parseMaster(reply: unknown) {
   const fields = flatFields(reply);
   if (fields === null) return null;
   return {
@@ -60,15 +20,19 @@ export function parseMaster(reply: unknown): SentinelMaster | null {
     host: toldHost(fields.get("ip")),
     port: integer(fields.get("port")),
     runId: fields.get("runid") || null,
+    /** `master`, `s_down`, `o_down`, `failover_in_progress`, … */
     flags: flagsOf(fields),
     configEpoch: integer(fields.get("config-epoch")),
     quorum: integer(fields.get("quorum")),
+    /** How many it knows, dead ones included. */
     replicas: integer(fields.get("num-slaves")),
     otherSentinels: integer(fields.get("num-other-sentinels")),
     downAfterMs: integer(fields.get("down-after-milliseconds")),
     failoverTimeoutMs: integer(fields.get("failover-timeout")),
     parallelSyncs: integer(fields.get("parallel-syncs")),
+    /** Since the master last answered a PING of this Sentinel: ms. */
     silentMs: integer(fields.get("last-ok-ping-reply")),
+    /** Since the PING that it has not answered yet: ms; 0 when there is none. */
     pendingMs: integer(fields.get("last-ping-sent")),
   };
 }
@@ -87,12 +51,13 @@ export function parsePeriods(reply: unknown): SentinelPeriods | null {
 }
 
 /** SENTINEL REPLICAS (or SLAVES). */
-export function parseReplicas(reply: unknown): SentinelReplica[] {
+export function parseReplicas(reply: unknown) {
   return entries(reply).map(({ host, port, fields }) => ({
     host,
     port,
     runId: fields.get("runid") || null,
     flags: flagsOf(fields),
+    /** Its link to its master, as of the last INFO that the Sentinel read. */
     linkUp: fields.get("master-link-status") === "ok",
     masterHost: toldHost(fields.get("master-host")),
     masterPort: integer(fields.get("master-port")) || null,
@@ -102,12 +67,13 @@ export function parseReplicas(reply: unknown): SentinelReplica[] {
 }
 
 /** SENTINEL SENTINELS: the other Sentinels it knows. */
-export function parsePeers(reply: unknown): SentinelPeer[] {
+export function parsePeers(reply: unknown) {
   return entries(reply).map(({ host, port, fields }) => ({
     host,
     port,
     runId: fields.get("runid") || null,
     flags: flagsOf(fields),
+    /** Since it last answered a PING of the Sentinel that tells of it: ms. Negative where that one's clock was set back. */
     silentMs: integer(fields.get("last-ok-ping-reply")),
   }));
 }
