@@ -12,7 +12,7 @@ import {
   type ReplicationInfo,
   type ServerInfo,
 } from "../redis/info.ts";
-import { letsAnybodyIn } from "../redis/default-user.ts";
+import { letsAnybodyIn } from "../redis/access.ts";
 import { parseSlowlog } from "../redis/slow.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import { START_FENCE } from "../topology/fence.ts";

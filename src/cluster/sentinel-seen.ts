@@ -1,5 +1,5 @@
 import { clientsInfo, parseInfo, sentinelInfo, serverInfo } from "../redis/info.ts";
-import { letsAnybodyIn } from "../redis/default-user.ts";
+import { letsAnybodyIn } from "../redis/access.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import {
   parseAddress,

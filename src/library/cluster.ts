@@ -1,6 +1,6 @@
 import type { Address } from "../cluster/snapshot.ts";
 import type { StatusJson } from "../cluster/status-json.ts";
-import type { ClientOptions } from "../redis/connector/client-options.ts";
+import type { ClientOptions } from "../redis/connector/sentinel-connector.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /** A master as the Sentinels name it. */

@@ -7,7 +7,7 @@ import { takesWrites } from "../cluster/view.ts";
 import { VedetteError } from "../errors.ts";
 import { requireNode, type Context } from "../operations/context.ts";
 import { look, requireMaster } from "../operations/look.ts";
-import { clientOptions, type ClientOptions } from "../redis/connector/client-options.ts";
+import { clientOptions, type ClientOptions } from "../redis/connector/sentinel-connector.ts";
 import { allNodes, natMapOf, type NodeId } from "../topology/model.ts";
 import type { Cluster, Master } from "./cluster.ts";
 

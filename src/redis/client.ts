@@ -2,9 +2,8 @@ import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { Redis } from "ioredis";
 import { boundAnswers } from "./bound-answers.ts";
-import { kindOf, reasonOf, refusal } from "./failure.ts";
+import { kindOf, reasonOf, refusal, RedisError } from "./redis-error.ts";
 import { assertOurs } from "./peer.ts";
-import { RedisError } from "./redis-error.ts";
 import { SocketConnector, type Destination } from "./socket-connector.ts";
 import { parseInfo, type Info } from "./info.ts";
 

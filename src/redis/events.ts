@@ -1,4 +1,4 @@
-import { toldHost } from "./told-host.ts";
+import { toldHost } from "../topology/names.ts";
 
 /**
  * What Sentinel tells its subscribers. `PSUBSCRIBE *` on a Sentinel gives one message an event; its channel

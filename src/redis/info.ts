@@ -1,4 +1,4 @@
-import { toldHost } from "./told-host.ts";
+import { toldHost } from "../topology/names.ts";
 
 /** INFO as values. A field that is missing or unreadable is null: what a server says differs between versions, forks and roles. */
 
@@ -78,6 +78,8 @@ function listedReplicas(fields: ReadonlyMap<string, string>) {
     };
   });
 }
+
+export type ServerInfo = ReturnType<typeof serverInfo>;
 
 export function serverInfo(info: Info) {
   const field = reader(info, "server");

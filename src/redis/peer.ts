@@ -2,8 +2,8 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { once } from "node:events";
 import { connect, Socket } from "node:net";
 import { TLSSocket } from "node:tls";
+import { endianness } from "node:os";
 import { RedisError } from "./redis-error.ts";
-import { userAt } from "./sockets.ts";
 
 /**
  * Before a password goes out: is the server at the other end of this very connection one of ours? The port of a node that is down is
@@ -85,4 +85,108 @@ function read(file: string): Buffer {
   } catch {
     return Buffer.alloc(0);
   }
+}
+
+/** One end of a TCP connection, as node:net names it. */
+export interface End {
+  address: string;
+  port: number;
+}
+
+/** A row of /proc/net/tcp or tcp6. */
+interface Row {
+  local: End;
+  remote: End;
+  listens: boolean;
+  uid: number;
+  /** 0 for a connection that nobody has accepted yet: it belongs to the listener, and has no user. */
+  inode: string;
+}
+
+const LISTEN = "0A";
+/** Of `:18EB `, and of an address in IPv4 and IPv6. */
+const PORT_LENGTH = 6;
+const ADDRESS_LENGTHS = [8, 32];
+const WILDCARDS = ["0.0.0.0", "::"];
+
+/**
+ * The user who has the other end of a connection from `here` to `there`; null when that is not on this machine, or the kernel leads
+ * elsewhere who connects there.
+ *
+ * @param tables /proc/net/tcp and tcp6
+ */
+export function userAt(tables: Buffer, here: End, there: End): number | null {
+  const rows = linesOf(tables, hex(there.port), hex(here.port)).flatMap((line) => rowOf(line) ?? []);
+  const [wanted, asker] = [canonical(there.address), canonical(here.address)];
+  const end = rows.find(
+    ({ local, remote, listens }) =>
+      !listens &&
+      local.port === there.port &&
+      local.address === wanted &&
+      remote.port === here.port &&
+      remote.address === asker,
+  );
+  if (end === undefined || end.inode !== "0") return end?.uid ?? null;
+  const listeners = rows.filter(({ local, listens }) => listens && local.port === there.port);
+  const places = [wanted, ...WILDCARDS];
+  const [first] = places.flatMap((place) => listeners.filter(({ local }) => local.address === place));
+  return first?.uid ?? null;
+}
+
+/**
+ * Lines of sockets at a port that listen, or are connected with the other one. As bytes: whoever opens enough connections makes the
+ * tables larger than the heap of the steward.
+ */
+function linesOf(tables: Buffer, local: string, remote: string): string[] {
+  const found: string[] = [];
+  for (let at = tables.indexOf(`:${local} `); at !== -1; at = tables.indexOf(`:${local} `, at + 1)) {
+    // In the column of the other end something else follows.
+    const colon = tables.indexOf(":", at + 1);
+    if (!ADDRESS_LENGTHS.includes(colon - at - PORT_LENGTH)) continue;
+    const other = tables.toString("latin1", colon + 1, colon + 5);
+    if (other !== remote && other !== "0000") continue;
+    const end = tables.indexOf("\n", at);
+    found.push(tables.toString("latin1", tables.lastIndexOf("\n", at) + 1, end === -1 ? tables.length : end));
+  }
+  return found;
+}
+
+function rowOf(line: string): Row | null {
+  const [, local = "", remote = "", state, , , , uid, , inode = "0"] = line.trim().split(/\s+/);
+  if (!/^[\dA-F]+:[\dA-F]{4}$/.test(local)) return null;
+  return { local: endOf(local), remote: endOf(remote), listens: state === LISTEN, uid: Number(uid), inode };
+}
+
+function endOf(text: string): End {
+  const [address = "", port = ""] = text.split(":");
+  return { address: addressOf(address), port: parseInt(port, 16) };
+}
+
+/** Words of four bytes, each as this machine keeps numbers. */
+function addressOf(text: string): string {
+  const words = text.match(/.{8}/g) ?? [];
+  const bytes = words.flatMap((word) => {
+    const four = [...Buffer.from(word, "hex")];
+    return endianness() === "LE" ? four.toReversed() : four;
+  });
+  if (bytes.length === 4) return bytes.join(".");
+  const groups = bytes.flatMap((byte, at) =>
+    at % 2 === 0 ? ((byte << 8) | (bytes[at + 1] ?? 0)).toString(16) : [],
+  );
+  return canonical(groups.join(":"));
+}
+
+/** One spelling for each: without a zone, and IPv4 as such. */
+function canonical(address: string): string {
+  if (!address.includes(":")) return address;
+  const [bare = ""] = address.split("%");
+  const short = new URL(`http://[${bare}]`).hostname.slice(1, -1);
+  const mapped = /^::ffff:([\da-f]+):([\da-f]+)$/.exec(short);
+  if (mapped === null) return short;
+  const bytes = mapped.slice(1).flatMap((group) => [parseInt(group, 16) >> 8, parseInt(group, 16) & 0xff]);
+  return bytes.join(".");
+}
+
+function hex(port: number): string {
+  return port.toString(16).toUpperCase().padStart(4, "0");
 }

@@ -1,4 +1,4 @@
-import { oneLine, VedetteError } from "../errors.ts";
+import { oneLine, VedetteError, errorCode } from "../errors.ts";
 
 /** Why a node did not give what we asked for. */
 export type RedisErrorKind =
@@ -33,4 +33,37 @@ export class RedisError extends VedetteError {
     this.reply =
       kind === "auth" || kind === "loading" || kind === "reply" ? (why.split(" ")[0] ?? null) : null;
   }
+}
+
+/** Of an error reply before only its first sentence is told: characters. */
+const LONGEST_REPLY = 300;
+
+/** What a server says before it was asked anything, which ioredis takes for a mistake of its own. */
+export function refusal(error: unknown): Error | null {
+  const said =
+    error instanceof Error ? /Command queue state error.* Last error: (.+)$/s.exec(error.message) : null;
+  return said?.[1] === undefined ? null : Object.assign(new Error(said[1]), { name: "ReplyError" });
+}
+
+/** Codes of OpenSSL's verification, and of handshakes that one side has given up. */
+const TLS_ERROR = /^(?:CERT_|SELF_SIGNED_|DEPTH_ZERO_|UNABLE_TO_|ERR_TLS_|ERR_SSL_|EPROTO$)/;
+
+export function kindOf(error: unknown): RedisErrorKind {
+  const code = errorCode(error);
+  if (code === "ECONNREFUSED") return "refused";
+  if (code === "ETIMEDOUT") return "timeout";
+  if (code === "ECONNRESET" || code === "EPIPE") return "closed";
+  if (code !== null && TLS_ERROR.test(code)) return "tls";
+  if (code !== null || !(error instanceof Error)) return "other";
+  if (/^(NOAUTH|WRONGPASS)\b|^ERR invalid password/.test(error.message)) return "auth";
+  if (/^LOADING\b/.test(error.message)) return "loading";
+  return error.name === "ReplyError" ? "reply" : "other";
+}
+
+export function reasonOf(kind: RedisErrorKind, error: unknown, deadlineMs: number): string {
+  if (kind === "refused") return "connection refused";
+  if (kind === "timeout") return `timed out after ${deadlineMs} ms`;
+  const text = error instanceof Error ? error.message : String(error);
+  // Protected mode explains itself on a whole page.
+  return text.length > LONGEST_REPLY ? text.slice(0, text.indexOf(". ") + 1 || LONGEST_REPLY) : text;
 }

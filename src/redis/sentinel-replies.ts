@@ -1,7 +1,7 @@
 import { oneLine } from "../errors.ts";
 import type { SentinelPeriods } from "../topology/failover-profiles.ts";
 import { RedisError } from "./redis-error.ts";
-import { toldHost } from "./told-host.ts";
+import { toldHost } from "../topology/names.ts";
 
 /**
  * Replies of the SENTINEL command as values. They are flat arrays of names and values; unknown fields are

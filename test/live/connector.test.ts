@@ -3,7 +3,7 @@ import { Redis } from "ioredis";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import { confirmedWrites } from "../../src/redis/confirmed.ts";
-import { clientOptions } from "../../src/redis/connector/client-options.ts";
+import { clientOptions } from "../../src/redis/connector/sentinel-connector.ts";
 import type { SentinelSettings } from "../../src/redis/connector/settings.ts";
 import { FEW_CLIENTS, LiveCluster, LONG_DOWN_AFTER, THREE_REPLICAS } from "../kit/live-cluster.ts";
 import { seldom } from "../kit/seldom.ts";

@@ -8,7 +8,7 @@ import { findings } from "../../src/cluster/findings.ts";
 import { readHistory } from "../../src/runtimes/history.ts";
 import { SWITCHOVER } from "../../src/operations/actions/switchover/switchover-record.ts";
 import { switchover } from "../../src/operations/switchover.ts";
-import { clientOptions } from "../../src/redis/connector/client-options.ts";
+import { clientOptions } from "../../src/redis/connector/sentinel-connector.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";

@@ -1,8 +1,10 @@
+import type { ConnectionOptions } from "node:tls";
 import type { RedisOptions } from "ioredis";
 import { UsageError } from "../../errors.ts";
 import { scattered } from "./back-off.ts";
 import { FollowingConnector } from "./connector.ts";
 import type { SentinelSettings } from "./settings.ts";
+import type { Access } from "../access.ts";
 
 /** What to spread into the options of an ioredis client. */
 export type FollowingOptions = Required<Pick<RedisOptions, "Connector" | "retryStrategy">>;
@@ -30,4 +32,26 @@ export function sentinelConnector(settings: SentinelSettings): FollowingOptions 
     }
   }
   return { Connector, retryStrategy: (times) => scattered(Math.min(times * RETRY_STEP_MS, RETRY_MOST_MS)) };
+}
+
+/** What ioredis takes to follow the master of a cluster, secrets included. */
+export type ClientOptions = FollowingOptions & {
+  username?: string;
+  password?: string;
+  tls?: ConnectionOptions;
+};
+
+/** The same way in at nodes and at Sentinels. */
+export function clientOptions(cluster: SentinelSettings, { username, password, tls }: Access): ClientOptions {
+  const sentinel = {
+    ...(username !== null && { sentinelUsername: username }),
+    ...(password !== null && { sentinelPassword: password }),
+    ...(tls !== null && { sentinelTls: tls }),
+  };
+  return {
+    ...sentinelConnector({ ...cluster, ...sentinel }),
+    ...(username !== null && { username }),
+    ...(password !== null && { password }),
+    ...(tls !== null && { tls }),
+  };
 }
