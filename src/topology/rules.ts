@@ -1,15 +1,12 @@
 import type { ResolvedTopology } from "./model.ts";
 import type { Problems } from "./problems.ts";
 import * as addresses from "./rules/addresses.ts";
-import * as backup from "./rules/backup.ts";
-import * as page from "./rules/console.ts";
+import * as companions from "./rules/companions.ts";
 import * as data from "./rules/data.ts";
 import * as docker from "./rules/docker.ts";
 import * as durability from "./rules/durability.ts";
 import * as failover from "./rules/failover.ts";
 import * as kubernetes from "./rules/kubernetes.ts";
-import * as monitoring from "./rules/monitoring.ts";
-import * as proxy from "./rules/proxy.ts";
 import type { Report, Rule } from "./rules/rule.ts";
 import * as security from "./rules/security.ts";
 
@@ -35,7 +32,7 @@ const RULES: Rule[] = [
   data.directoriesAreApart,
   data.dataSurvivesRestarts,
   data.productionKeepsKeys,
-  backup.archivesTellTheTime,
+  data.archivesTellTheTime,
   docker.nameSuitsDocker,
   docker.maxMemoryIsBelowTheLimit,
   docker.dataStaysInVolumes,
@@ -50,24 +47,32 @@ const RULES: Rule[] = [
   security.helloIsClosed,
   security.serversAreNotHeld,
   security.modulesAreNamed,
-  proxy.proxiedStrangersMustAuthenticate,
-  proxy.checksAreFrequent,
-  page.strangersSpeakTlsToTheConsole,
-  monitoring.companionPortsAreFree,
-  monitoring.spansFitPrometheus,
-  monitoring.alertmanagerTellsSomebody,
-  monitoring.alertsNeedPrometheus,
-  monitoring.thresholdsHaveAMeaning,
+  companions.proxiedStrangersMustAuthenticate,
+  companions.checksAreFrequent,
+  companions.strangersSpeakTlsToTheConsole,
+  companions.companionPortsAreFree,
+  companions.spansFitPrometheus,
+  companions.alertmanagerTellsSomebody,
+  companions.alertsNeedPrometheus,
+  companions.thresholdsHaveAMeaning,
 ];
 
 /** Adds to `problems` whatever a well-formed topology gets wrong as a whole. */
 export function checkRules(resolved: ResolvedTopology, problems: Problems): void {
-  const report: Report = {
-    problems,
-    source(key) {
-      const origin = resolved.origins.get(key);
-      return origin?.from === "file" ? origin.key : key;
-    },
+  const source = (key: string) => {
+    const origin = resolved.origins.get(key);
+    return origin?.from === "file" ? origin.key : key;
   };
-  for (const rule of RULES) rule(resolved.topology, report);
+  for (const rule of RULES) rule(resolved.topology, { problems, once: oncePerKey(problems), source });
+}
+
+function oncePerKey(problems: Problems): Report["once"] {
+  const reported = new Set<string | null>();
+  const once =
+    (level: "error" | "info"): Problems["error"] =>
+    (key, message, details) => {
+      if (!reported.has(key)) problems[level](key, message, details);
+      reported.add(key);
+    };
+  return { error: once("error"), info: once("info") };
 }

@@ -62,15 +62,13 @@ export function onePerNode(topology: Topology, { problems }: Report): void {
 }
 
 /** An address that another machine can reach needs a password: the first visitor could take the cluster. */
-export function strangersMustAuthenticate(topology: Topology, { problems, source }: Report): void {
+export function strangersMustAuthenticate(topology: Topology, { problems, once, source }: Report): void {
   if (topology.security.auth !== "off" || problems.isBroken("security")) return;
-  const reported = new Set<string>();
   for (const node of allNodes(topology)) {
     const open = node.bind.find((address) => !isLoopback(bindAddress(address)));
     const key = source(keyOf(node, "bind"));
-    if (open === undefined || reported.has(key)) continue;
-    reported.add(key);
-    problems.error(key, "can be reached from other machines without a password", {
+    if (open === undefined) continue;
+once.error(key, "can be reached from other machines without a password", {
       found: open,
       hint: "set security: on, or bind 127.0.0.1",
     });
@@ -81,44 +79,34 @@ function isInside(topology: Topology, { host }: ClusterNode): boolean {
   return topology.runtime === "kubernetes" || (isBridged(topology) && isWithin(topology.docker.subnet, host));
 }
 
-export function wildcardsNeedAnAddress(topology: Topology, { problems, source }: Report): void {
+export function wildcardsNeedAnAddress(topology: Topology, { problems, once, source }: Report): void {
   if (problems.isBroken("announce")) return;
-  const reported = new Set<string>();
   for (const node of allNodes(topology)) {
-    const key = source(keyOf(node, "bind"));
-    if (problems.isBroken(keyOf(node, "announce"))) continue;
-    if (isWildcard(node.host)) {
-      const at = node.announced ? source(keyOf(node, "announce")) : key;
-      if (reported.has(at)) continue;
-      reported.add(at);
-      problems.error(at, "does not tell which address peers and clients should use", {
-        found: node.host,
-        hint: "set announce to an address of this machine",
-      });
-    }
+    if (!isWildcard(node.host) || problems.isBroken(keyOf(node, "announce"))) continue;
+    const key = source(keyOf(node, node.announced ? "announce" : "bind"));
+    once.error(key, "does not tell which address peers and clients should use", {
+      found: node.host,
+      hint: "set announce to an address of this machine",
+    });
   }
 }
 
-export function announcedAddressesAreServed(topology: Topology, { problems, source }: Report): void {
+export function announcedAddressesAreServed(topology: Topology, { once, source }: Report): void {
   // In a network of containers a node listens on its own address, which nobody wrote down.
   const nodes = allNodes(topology).filter((node) => !isInside(topology, node));
   const elsewhere = nodes.some((node) => !isLoopback(node.host));
-  const reported = new Set<string>();
   for (const node of nodes) {
     if (!node.announced || !isIp(node.host) || isWildcard(node.host)) continue;
     const key = source(keyOf(node, "announce"));
-    if (reported.has(key)) continue;
     const onlyLoopback = node.bind.every((address) => isLoopback(bindAddress(address)));
     if (onlyLoopback && !isLoopback(node.host)) {
-      reported.add(key);
-      problems.error(key, `${node.id} announces an address on which it does not listen`, {
+once.error(key, `${node.id} announces an address on which it does not listen`, {
         found: node.host,
         hint: "add it to bind",
       });
     } else if (isLoopback(node.host) && elsewhere) {
-      reported.add(key);
       const text = `${node.id} is known by ${node.host}, which other machines take for themselves`;
-      problems.info(key, text, { hint: "announce an address that every client can reach" });
+once.info(key, text, { hint: "announce an address that every client can reach" });
     }
   }
 }

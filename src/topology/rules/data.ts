@@ -4,19 +4,16 @@ import { keyOf, type Report } from "./rule.ts";
 
 /** Data: writes are taken, kept, and not deleted together with something else. */
 
-export function writesArePossible(topology: Topology, { problems }: Report): void {
+export function writesArePossible(topology: Topology, { problems, once }: Report): void {
   if (problems.isBroken("redis.replicas")) return;
   const replicas = topology.redis.nodes.length - 1;
-  const reported = new Set<string>();
   for (const node of topology.redis.nodes) {
     if (node.minReplicas.toWrite <= replicas) continue;
     const origin = node.directives.find(({ name }) => name === "min-replicas-to-write")?.origin;
     const key =
       origin?.from === "file" ? origin.key : origin?.from === "durability" ? "durability" : "profile";
-    if (reported.has(key)) continue;
-    reported.add(key);
     const text = `asks for ${node.minReplicas.toWrite} connected replicas before a write, and there are ${replicas}`;
-    problems.error(key, text, {
+once.error(key, text, {
       hint: "no write would ever be accepted; add replicas or lower min-replicas-to-write",
     });
   }
@@ -88,4 +85,36 @@ export function productionKeepsKeys(topology: Topology, { problems }: Report): v
   problems.info("production", `at maxmemory ${policy} evicts keys that nobody asked to lose`, {
     hint: "choose profile: store (refuse writes) or profile: cache (evict)",
   });
+}
+
+/** Each time is a process, and a file in the archive: ms. */
+const LEAST_ARCHIVE_MS = 1_000;
+
+/** An archive needs append-only files to copy, and times in them to go back to. */
+export function archivesTellTheTime(topology: Topology, { problems }: Report): void {
+  const { pointInTime, archiveEveryMs } = topology.backup;
+  if (!pointInTime) return;
+  if (archiveEveryMs < LEAST_ARCHIVE_MS)
+    problems.error("backup.archiveEvery", "is less than a second", {
+      hint: "each time is a process, and a file in the archive; 1m is a good one",
+    });
+  const { nodes } = topology.redis;
+  const told = (name: string, value: string) =>
+    nodes.find(({ directives }) =>
+      directives.some((each) => each.name === name && each.args[0]?.toLowerCase() === value),
+    );
+  refuse(
+    nodes.find(({ appendOnly }) => !appendOnly),
+    "append-only files",
+    "appendonly: no",
+  );
+  refuse(told("aof-timestamp-enabled", "no"), "the time in append-only files", "aof-timestamp-enabled: no");
+  refuse(told("aof-use-rdb-preamble", "no"), "bases in RDB form", "aof-use-rdb-preamble: no");
+
+  function refuse(node: RedisNode | undefined, needs: string, setting: string): void {
+    if (node === undefined) return;
+    problems.error("backup.pointInTime", `needs ${needs}, and ${node.id} has ${setting}`, {
+      hint: `remove ${setting}, or go without a point in time`,
+    });
+  }
 }

@@ -1,7 +1,7 @@
 import { memoryFor } from "../docker.ts";
 import { allNodes, isBridged, maxMemoryOf, type Topology } from "../model.ts";
 import { formatSize } from "../units.ts";
-import { keyOf, type Report } from "./rule.ts";
+import { keyOf, writtenDirectives, type Report } from "./rule.ts";
 
 /** Containers: what they need and cannot see. */
 
@@ -46,14 +46,12 @@ export function dataStaysInVolumes(topology: Topology, { problems }: Report): vo
 }
 
 /** Redis then answers its own machine alone, which in a network of containers is the container. */
-export function nodesLetEachOtherIn(topology: Topology, { problems }: Report): void {
+export function nodesLetEachOtherIn(topology: Topology, { once }: Report): void {
   if (!isBridged(topology) || topology.security.auth !== "off") return;
-  const reported = new Set<string>();
   for (const { directives } of allNodes(topology)) {
     const { args, origin } = directives.findLast(({ name }) => name === "protected-mode") ?? {};
-    if (args?.[0] !== "yes" || origin?.from !== "file" || reported.has(origin.key)) continue;
-    reported.add(origin.key);
-    problems.error(origin.key, "keeps the nodes from each other, in containers and without a password", {
+    if (args?.[0] !== "yes" || origin?.from !== "file") continue;
+once.error(origin.key, "keeps the nodes from each other, in containers and without a password", {
       found: "yes",
       hint: "leave it out, or set security: on",
     });
@@ -69,17 +67,12 @@ const FILES = new Set([
   "client-reconfig-script",
 ]);
 
-export function filesAreInside(topology: Topology, { problems }: Report): void {
+export function filesAreInside(topology: Topology, { once }: Report): void {
   if (topology.runtime !== "docker") return;
-  const reported = new Set<string>();
-  for (const { directives } of allNodes(topology)) {
-    for (const { name, args, origin } of directives) {
-      const named = name === "sentinel" ? (args[0] ?? "") : name;
-      if (!FILES.has(named) || origin.from !== "file" || reported.has(origin.key)) continue;
-      reported.add(origin.key);
-      problems.info(origin.key, "names a file that the container must have, not this machine", {
-        hint: "give an image that has it in docker.images.redis",
-      });
-    }
+  for (const { name, args, key } of writtenDirectives(topology)) {
+    if (!FILES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
+    once.info(key, "names a file that the container must have, not this machine", {
+      hint: "give an image that has it in docker.images.redis",
+    });
   }
 }

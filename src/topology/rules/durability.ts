@@ -1,22 +1,20 @@
 import { neededReplicas } from "../durability.ts";
-import type { RedisNode, Topology } from "../model.ts";
-import type { Report } from "./rule.ts";
+import type { Topology } from "../model.ts";
+import { keyOfDirective, type Report } from "./rule.ts";
 
 /** Durability: nothing in the file takes back what it promises, and writes go on after a failover. */
 
-export function minReplicasMatchDurability(topology: Topology, { problems }: Report): void {
+export function minReplicasMatchDurability(topology: Topology, { problems, once }: Report): void {
   const needed = neededReplicas(topology.durability, topology.redis.nodes.length - 1);
   if (needed === 0 || problems.isBroken("redis.replicas", "durability")) return;
-  const reported = new Set<string>();
   for (const node of topology.redis.nodes) {
     const { toWrite, maxLag } = node.minReplicas;
     const weak = toWrite < needed ? "min-replicas-to-write" : maxLag === 0 ? "min-replicas-max-lag" : null;
     const key = weak === null ? null : keyOfDirective(node, weak);
-    if (key === null || reported.has(key)) continue;
-    reported.add(key);
+    if (key === null) continue;
     const why =
       weak === "min-replicas-max-lag" ? "0 switches min-replicas-to-write off" : `it needs ${needed}`;
-    problems.error(key, `takes back what durability: ${topology.durability} promises: ${why}`, {
+once.error(key, `takes back what durability: ${topology.durability} promises: ${why}`, {
       found: weak === "min-replicas-max-lag" ? maxLag : toWrite,
       hint: "leave it out, or choose another durability",
     });
@@ -43,9 +41,4 @@ export function writesSurviveAFailover(topology: Topology, { problems }: Report)
   problems.info("durability", "with one replica no write is accepted while any node is down", {
     hint: "two replicas survive the loss of one node",
   });
-}
-
-function keyOfDirective(node: RedisNode, name: string): string | null {
-  const origin = node.directives.find((each) => each.name === name)?.origin;
-  return origin?.from === "file" ? origin.key : null;
 }

@@ -1,7 +1,7 @@
 import { leastDownAfterMs } from "../failover-profiles.ts";
-import { allNodes, majority, type Topology } from "../model.ts";
+import { majority, type Topology } from "../model.ts";
 import { formatDuration, parseSize } from "../units.ts";
-import type { Report } from "./rule.ts";
+import { writtenDirectives, keyOfDirective, type Report } from "./rule.ts";
 
 /** Sentinel: a failover can start, finds someone to promote, and does not repeat itself. */
 
@@ -42,16 +42,14 @@ export function quorumIsWise(topology: Topology, { problems }: Report): void {
 export function someoneCanBePromoted(topology: Topology, { problems }: Report): void {
   if (problems.isBroken("redis.replicas")) return;
   const [, ...replicas] = topology.redis.nodes;
-  if (replicas.length === 0) {
+  const [first] = replicas;
+  if (first === undefined) {
     problems.info("redis.replicas", "without a replica nothing can take over from the master");
     return;
   }
   if (replicas.every((node) => node.priority === 0)) {
-    const [first] = replicas;
-    const setting = first?.hidden === true ? "replica-announced" : "replica-priority";
-    const origin = first?.directives.find(({ name }) => name === setting)?.origin;
-    const key = origin?.from === "file" ? origin.key : "redis.config";
-    const what = first?.hidden === true ? "replica-announced: no" : "replica-priority 0";
+    const key = keyOfDirective(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
+    const what = first.hidden ? "replica-announced: no" : "replica-priority 0";
     problems.error(key, `${what} on every replica means that none may ever be promoted`, {
       hint: "leave at least one replica out",
     });
@@ -73,19 +71,16 @@ const OWN_CLIENTS = 8;
 const CLIENT_BYTES = 64 * 1024;
 
 /** Who comes too late is refused, be it the Sentinel that would promote the node. */
-export function sentinelsFindRoom(topology: Topology, { problems }: Report): void {
+export function sentinelsFindRoom(topology: Topology, { once }: Report): void {
   const least = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + OWN_CLIENTS;
   const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [
     ["maxclients", (value) => Number(value) < least, "Redis' own default is 10000"],
     ["maxmemory-clients", (value) => isBelow(value, least * CLIENT_BYTES), "a percentage follows maxmemory"],
   ];
-  const reported = new Set<string>();
-  for (const { name, args, origin } of allNodes(topology).flatMap(({ directives }) => directives)) {
+  for (const { name, args, key } of writtenDirectives(topology)) {
     const limit = limits.find(([limited]) => limited === name);
-    if (limit === undefined || origin.from !== "file" || reported.has(origin.key) || !limit[1](args[0] ?? ""))
-      continue;
-    reported.add(origin.key);
-    problems.error(origin.key, `${name} leaves no room for clients: the cluster itself has up to ${least}`, {
+    if (limit === undefined || !limit[1](args[0] ?? "")) continue;
+    once.error(key, `${name} leaves no room for clients: the cluster itself has up to ${least}`, {
       found: args[0],
       hint: limit[2],
     });

@@ -1,4 +1,4 @@
-import type { ClusterNode, Topology } from "../model.ts";
+import { allNodes, type ClusterNode, type Topology } from "../model.ts";
 import type { Problems } from "../problems.ts";
 
 /**
@@ -10,6 +10,8 @@ export type Rule = (topology: Topology, report: Report) => void;
 /** Problems, and the key of the file that a setting came from. */
 export interface Report {
   problems: Problems;
+  /** Takes a rule's first problem of each key alone: one key gives many nodes the same setting. */
+  once: Pick<Problems, "error" | "info">;
   /** `redis.nodes.redis-slave-1.port` → `redis.port` when that is what the file says. */
   source: (key: string) => string;
 }
@@ -17,4 +19,17 @@ export interface Report {
 /** `redis.nodes.redis-slave-1.port` */
 export function keyOf(node: ClusterNode, setting: string): string {
   return `${node.kind}.nodes.${node.id}.${setting}`;
+}
+
+/** The directives of all nodes that the file gives, each with its key there. */
+export function writtenDirectives(topology: Topology): { name: string; args: string[]; key: string }[] {
+  return allNodes(topology)
+    .flatMap(({ directives }) => directives)
+    .flatMap(({ name, args, origin }) => (origin.from === "file" ? [{ name, args, key: origin.key }] : []));
+}
+
+/** The key of the file that gives a node this directive; null where none does. */
+export function keyOfDirective({ directives }: ClusterNode, name: string): string | null {
+  const origin = directives.find((each) => each.name === name)?.origin;
+  return origin?.from === "file" ? origin.key : null;
 }

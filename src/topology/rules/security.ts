@@ -1,19 +1,15 @@
-import { allNodes } from "../model.ts";
 import { APPLICATION, DEFAULT_COMMANDS, USERS, userName } from "../users.ts";
-import type { Rule } from "./rule.ts";
+import { writtenDirectives, type Rule } from "./rule.ts";
 
 /** With TLS on Vedette writes these itself; two values of one would leave a node in plain text (T14). */
-export const tlsIsWrittenOnce: Rule = ({ security, redis, sentinel }, { problems }) => {
-  if (security.tls === null) return;
-  const reported = new Set<string>();
-  for (const { directives } of [...redis.nodes, ...sentinel.nodes])
-    for (const { name, origin } of directives) {
-      if (!OWNED.has(name) || origin.from !== "file" || reported.has(origin.key)) continue;
-      reported.add(origin.key);
-      problems.error(origin.key, "is set by security.tls", {
-        hint: "remove it, or set security.tls: off and configure TLS yourself",
-      });
-    }
+export const tlsIsWrittenOnce: Rule = (topology, { once }) => {
+  if (topology.security.tls === null) return;
+  for (const { name, key } of writtenDirectives(topology)) {
+    if (!OWNED.has(name)) continue;
+    once.error(key, "is set by security.tls", {
+      hint: "remove it, or set security.tls: off and configure TLS yourself",
+    });
+  }
 };
 
 const OWNED = new Set([
@@ -82,19 +78,16 @@ export const modulesAreNamed: Rule = ({ security, redis }, { problems }) => {
 };
 
 /** An ACL user of the same name would be written twice, and Redis would not start. */
-export const usersAreWrittenOnce: Rule = (topology, { problems }) => {
+export const usersAreWrittenOnce: Rule = (topology, { once }) => {
   const { auth, application } = topology.security;
   if (auth !== "acl") return;
   const ours = new Set(USERS.map((user) => userName(user, application)));
-  const reported = new Set<string>();
-  for (const { directives } of allNodes(topology))
-    for (const { name, args, origin } of directives) {
-      const taken = name === "aclfile" || (name === "user" && ours.has(args[0] ?? ""));
-      if (!taken || origin.from !== "file" || reported.has(origin.key)) continue;
-      reported.add(origin.key);
-      problems.error(origin.key, "is Vedette's own with security.auth: acl", {
-        found: args[0] ?? name,
-        hint: "give the user another name; security.application says what the application may do",
-      });
-    }
+  for (const { name, args, key } of writtenDirectives(topology)) {
+    const taken = name === "aclfile" || (name === "user" && ours.has(args[0] ?? ""));
+    if (!taken) continue;
+    once.error(key, "is Vedette's own with security.auth: acl", {
+      found: args[0] ?? name,
+      hint: "give the user another name; security.application says what the application may do",
+    });
+  }
 };

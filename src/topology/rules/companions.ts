@@ -1,12 +1,13 @@
 import { ALERTS, ALERT_NAMES, type AlertDefault } from "../alerts.ts";
 import { allNodes, type Topology } from "../model.ts";
 import { watchers } from "../companions.ts";
-import { CONSOLE } from "../console.ts";
+import { CONSOLE, isPrivate } from "../console.ts";
 import { PROXY, proxyPorts } from "../proxy.ts";
 import { formatDuration } from "../units.ts";
-import type { Report } from "./rule.ts";
+import type { Report, Rule } from "./rule.ts";
+import { bindAddress, isLoopback } from "../names.ts";
 
-/** What watches the cluster must fit beside it. */
+/** Companions: the proxy, the console and what watches fit beside the cluster, and let no strangers in. */
 
 interface Listener {
   who: string;
@@ -33,20 +34,16 @@ function listeners(topology: Topology): Listener[] {
   ];
 }
 
-export function companionPortsAreFree(topology: Topology, { problems }: Report): void {
+export function companionPortsAreFree(topology: Topology, { problems, once }: Report): void {
   if (["monitoring", "proxy", "console"].some((key) => problems.isBroken(key))) return;
-  const reported = new Set<string>();
   const taken = new Map(allNodes(topology).map(({ id, port }) => [port, id]));
   for (const { who, port, key } of listeners(topology)) {
     const other = taken.get(port);
     taken.set(port, who);
-    if (reported.has(key)) continue;
     if (port > 65_535) {
-      reported.add(key);
-      problems.error(key, `leaves no port for ${who}: ports end at 65535`, { found: port });
+once.error(key, `leaves no port for ${who}: ports end at 65535`, { found: port });
     } else if (other !== undefined) {
-      reported.add(key);
-      problems.error(key, `${who} and ${other} have the same port`, {
+once.error(key, `${who} and ${other} have the same port`, {
         found: port,
         hint: "give one of them another port, or switch one off",
       });
@@ -107,3 +104,29 @@ export function thresholdsHaveAMeaning({ monitoring }: Topology, { problems }: R
       problems.error(key, "must be a share from 0 to 1", { found: given, hint: "80 % is 0.8" });
   }
 }
+
+/** Nodes take the proxy's connections for those of this machine, whoever is behind them. */
+export const proxiedStrangersMustAuthenticate: Rule = ({ proxy, security }, { problems }) => {
+  if (proxy === null || security.auth !== "off" || problems.isBroken("security")) return;
+  const open = proxy.bind.find((address) => !isLoopback(bindAddress(address)));
+  if (open === undefined) return;
+  problems.error("proxy.bind", "lets other machines in without a password", {
+    found: open,
+    hint: "set security: on, or bind 127.0.0.1",
+  });
+};
+
+/** A demoted master is found by the checks: while none is made, its clients stay with it. */
+export const checksAreFrequent: Rule = ({ proxy }, { problems }) => {
+  if (proxy === null || (proxy.checkMs >= 50 && proxy.checkMs <= 10_000)) return;
+  problems.error("proxy.check", "must be from 50ms to 10s", { found: formatDuration(proxy.checkMs) });
+};
+
+/** A password goes over that way, and then orders. */
+export const strangersSpeakTlsToTheConsole: Rule = ({ console: page, security }, { problems }) => {
+  if (page === null || isPrivate(page) || security.tls !== null || problems.isBroken("security")) return;
+  problems.error("console.bind", "would have passwords read on their way", {
+    found: page.bind,
+    hint: "set security: on, or bind 127.0.0.1 and come by ssh -L",
+  });
+};
