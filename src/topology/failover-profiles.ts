@@ -1,16 +1,11 @@
+import type { SentinelSettings } from "./node-keys.ts";
+
 /** How soon Sentinel finds a master that is silent, and what it needs for that. */
 export const FAILOVER_PROFILES = ["standard", "fast"] as const;
 export type FailoverProfile = (typeof FAILOVER_PROFILES)[number];
 
 /** Sentinel's own timers, ms. They do not persist in sentinel.conf: `SENTINEL DEBUG` sets them. */
-export interface SentinelPeriods {
-  ping: number;
-  info: number;
-  ask: number;
-  publish: number;
-  /** How long it acts on nothing after its clock jumped. */
-  tilt: number;
-}
+export type SentinelPeriods = SentinelSettings["periods"];
 
 /**
  * What `fast` has in place of the defaults, by key: ms, and replicas at a time.

@@ -29,15 +29,8 @@ it("knows nodes in a pod by the addresses that Kubernetes tells there, and asks 
     ["REDIS_0", "REDIS_1", "SENTINEL_0"].map((id, n) => [`CACHE_${id}_SERVICE_HOST`, `10.96.0.${n + 1}`]),
   );
   const raw = { name: "cache", redis: { replicas: 1 }, sentinel: { count: 1 } };
-  const { resolved, errors } = resolveTopology(
-    raw,
-    null,
-    "/state",
-    new Problems("x"),
-    () => "",
-    "kubernetes",
-    env,
-  );
+  const sources = { baseDir: "/state", problems: new Problems("x"), read: () => "" };
+  const { resolved, errors } = resolveTopology(raw, null, sources, "kubernetes", env);
   expect(errors).toEqual([]);
   const { redis, sentinel } = resolved.topology;
   expect([...redis.nodes, ...sentinel.nodes].map(({ host }) => host)).toEqual([

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { onOff, optional, plain, withoutDefault, type Key } from "./keys.ts";
+import { onOff, optional, plain, withoutDefault, defaulted, type Key } from "./keys.ts";
 import { section, type ValuesOf } from "./sections.ts";
 import { MAPPING, must, text } from "./shapes.ts";
 import type { ValuesWithOrigin } from "./values-with-origin.ts";
@@ -70,13 +70,9 @@ const KEYS = {
     "Kubernetes' default",
     "Of each node's disk",
   ),
-  storage: plain(quantity, "8Gi", "Size of each data node's disk; 8Gi"),
-  stewardStorage: plain(
-    quantity,
-    "8Gi",
-    "Size of Vedette's own disk, on which backups are made and kept; 8Gi",
-  ),
-  image: plain(image, NODE_IMAGE, `Of Node.js, with which Vedette runs there; ${NODE_IMAGE}`),
+  storage: defaulted(quantity, "8Gi", "Size of each data node's disk"),
+  stewardStorage: defaulted(quantity, "8Gi", "Size of Vedette's own disk, on which backups are made and kept"),
+  image: defaulted(image, NODE_IMAGE, "Of Node.js, with which Vedette runs there"),
   vedetteImage: optional(
     image,
     "its program comes with the cluster's objects",

@@ -25,17 +25,9 @@ export function loadTopology(file: string | null, cwd: string, runtime?: Runtime
 export function checkTopology(file: string | null, cwd: string, runtime?: RuntimeKind): CheckedTopology {
   const absolute = path.resolve(cwd, file ?? defaultFile(cwd));
   const text = readTopology(absolute, file !== null);
-  if (text === null)
-    return resolveTopology(
-      {},
-      null,
-      path.resolve(cwd),
-      new Problems(DEFAULT_FILE),
-      readFile,
-      runtime,
-      process.env,
-    );
-  return checkText(text, absolute, displayName(absolute, cwd), runtime);
+  if (text !== null) return checkText(text, absolute, displayName(absolute, cwd), runtime);
+  const sources = { baseDir: path.resolve(cwd), problems: new Problems(DEFAULT_FILE), read: readFile };
+  return resolveTopology({}, null, sources, runtime, process.env);
 }
 
 /** Loads a topology from text, as if it stood in the file at `absolute`. Reads nothing but files that it includes. */
@@ -61,7 +53,8 @@ function checkText(text: string, absolute: string, display: string, runtime?: Ru
   const { value, sound: readable, problems } = parseTopologyText(text, display);
   if (!readable) return { resolved: null, errors: problems.errors };
   const raw = checkShape(value, problems);
-  return resolveTopology(raw, absolute, path.dirname(absolute), problems, readFile, runtime, process.env);
+  const sources = { baseDir: path.dirname(absolute), problems, read: readFile };
+  return resolveTopology(raw, absolute, sources, runtime, process.env);
 }
 
 function sound({ resolved, errors }: CheckedTopology): ResolvedTopology {

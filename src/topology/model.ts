@@ -1,16 +1,10 @@
-import type { BackupSettings } from "./backup.ts";
-import type { ConsoleSettings } from "./console.ts";
-import type { DockerSettings } from "./docker.ts";
-import type { FailoverProfile, SentinelPeriods } from "./failover-profiles.ts";
-import type { Durability } from "./durability.ts";
-import type { KubernetesSettings } from "./kubernetes.ts";
-import type { Monitoring } from "./monitoring.ts";
+import type { FailoverProfile } from "./failover-profiles.ts";
 import type { Problem } from "./problems.ts";
-import type { ProxySettings } from "./proxy.ts";
 import type { SecuritySettings } from "./security.ts";
 import type { Settings } from "./settings.ts";
 import type { Origin } from "./values-with-origin.ts";
 import { parseSize } from "./units.ts";
+import type { SentinelSettings } from "./node-keys.ts";
 
 /**
  * The topology: what the user wants, after defaults, profiles and units have been worked out.
@@ -66,16 +60,11 @@ export type ClusterNode = RedisNode | SentinelNode;
 /** Where nodes run: as plain processes, in containers, or as pods. */
 export type RuntimeKind = Settings["runtime"];
 
-export interface Topology {
-  /** The cluster's name, which is also the master's name for Sentinel. */
-  name: string;
-  runtime: RuntimeKind;
-  /** Absolute directory of the programs that nodes run as processes; null: on PATH. */
-  programs: string | null;
-  /** Marked by its owner as one where drills ask for the name to be typed. */
-  production: boolean;
-  /** What a write that was acknowledged survives; see docs/failover.md. */
-  durability: Durability;
+/** Keys that are worked into the nodes, or into `failover`. */
+type WorkedIn = "naming" | "profile" | "size" | "bind" | "announce" | "failover" | "fastFailover" | "spreadDecision";
+
+/** The keys of settings.ts under their own names, a section that is off as null, and what follows from them. */
+export interface Topology extends Omit<Settings, WorkedIn> {
   failover: {
     /** Where the settings of `sentinel` come from that the file does not give. */
     profile: FailoverProfile;
@@ -90,45 +79,20 @@ export interface Topology {
   baseDir: string;
   /** Absolute: `.vedette/<name>`. */
   stateDir: string;
-  /** Absolute. */
-  backupDir: string;
-  backup: BackupSettings;
   redis: {
     /** The first one is the initial master; later roles are Sentinel's business. */
     nodes: [RedisNode, ...RedisNode[]];
   };
-  sentinel: {
+  sentinel: Omit<SentinelSettings, "count" | "port" | "quorum" | "config" | "nodes"> & {
     nodes: [SentinelNode, ...SentinelNode[]];
     quorum: number;
-    /** In force while the cluster runs. */
-    downAfterMs: number;
     /** What stands on disk: safe with the periods that a Sentinel starts with. Never below `downAfterMs`. */
     startDownAfterMs: number;
-    failoverTimeoutMs: number;
-    parallelSyncs: number;
-    periods: SentinelPeriods;
   };
-  /** How nodes run in containers; says nothing with another runtime. */
-  docker: DockerSettings;
-  /** On which Kubernetes, and with what disks; says nothing with another runtime. */
-  kubernetes: KubernetesSettings;
-  security: SecuritySettings;
-  supervise: Settings["supervise"];
-  logs: Settings["logs"];
-  /** How much is kept of writes that a failover dropped, and for how long. */
-  lostWrites: Settings["lostWrites"];
-  /** Null without one. */
-  proxy: ProxySettings | null;
   /** Where the proxy looks for nodes, if that is not where they are: while they move one after the other, in both places. */
   proxied?: Pick<Topology, "redis"> & { sentinel: Pick<Topology["sentinel"], "nodes"> };
   /** The proxy takes both plain text and this TLS: while clients may still come in the old way. */
   proxiesBothWays?: SecuritySettings["tls"];
-  /** The page for the browser; null without one. */
-  console: ConsoleSettings | null;
-  /** What watches the cluster; null when nothing is to. */
-  monitoring: Monitoring | null;
-  /** What a drill is judged against. */
-  slo: Settings["slo"];
 }
 
 /** A topology together with the origin of each key, `redis.port` → where it came from. */

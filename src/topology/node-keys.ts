@@ -68,6 +68,7 @@ const SENTINEL_KEYS = {
       info: duration("info", "10s", "Sentinel's INFO period"),
       ask: duration("ask", "1s", "Sentinel's question to its peers period"),
       publish: duration("publish", "2s", "Sentinel's hello period"),
+      /** How long it acts on nothing after its clock jumped. */
       tilt: duration("tilt", "30s", "Sentinel's TILT period"),
     },
     "Sentinel's own timers, set through SENTINEL DEBUG",

@@ -5,39 +5,17 @@ import { addressOf } from "./subnet.ts";
 import { durabilityDirectives } from "./durability.ts";
 import { fastTiming, startDownAfterMs } from "./failover-profiles.ts";
 import { fileLayer, type Sources } from "./file-layer.ts";
-import type { ReadFile } from "./included.ts";
 import { merge, ownLayer, toDirectives, toSentinelDirectives, type Layer } from "./layers.ts";
 import { isHidden, neverPromote } from "./hidden.ts";
-import {
-  majorityOf,
-  type RedisNode,
-  type ResolvedTopology,
-  type RuntimeKind,
-  type SentinelNode,
-  type Topology,
-} from "./model.ts";
-import {
-  REDIS,
-  SENTINEL,
-  type NodeSettings,
-  type RedisSettings,
-  type SentinelSettings,
-} from "./node-keys.ts";
+import { majorityOf, type RedisNode, type ResolvedTopology, type RuntimeKind, type SentinelNode, type Topology } from "./model.ts";
+import { REDIS, SENTINEL, type NodeSettings, type RedisSettings, type SentinelSettings } from "./node-keys.ts";
 import { inPods } from "./in-pods.ts";
 import { preferOnKubernetes, serviceHost } from "./kubernetes.ts";
-import {
-  bindAddress,
-  bindAddresses,
-  canonicalHost,
-  isWildcard,
-  podIds,
-  redisIds,
-  sentinelIds,
-} from "./names.ts";
+import { bindAddress, bindAddresses, canonicalHost, isWildcard, podIds, redisIds, sentinelIds } from "./names.ts";
 import { limitReplies } from "./reply-limit.ts";
 import { ValuesWithOrigin } from "./values-with-origin.ts";
 import { announceEverywhere, checkNodeNames, resolveHostNames } from "./peers.ts";
-import type { Problem, Problems } from "./problems.ts";
+import type { Problem } from "./problems.ts";
 import { PROFILE_DIRECTIVES, profileConflicts, SIZE_DIRECTIVES, type Profile } from "./profiles.ts";
 import { checkRules } from "./rules.ts";
 import type { RawTopology } from "./schema.ts";
@@ -49,8 +27,6 @@ import { SETTINGS, type Settings } from "./settings.ts";
  *
  * @param raw what the file says, already of the right shape
  * @param file absolute path of the file, or null for the built-in defaults
- * @param baseDir absolute directory that relative paths start from
- * @param read gives the files that it includes
  * @param runtime the one asked for on the command line, which wins over the file's
  * @param env with it the containers of Kubernetes know the nodes' addresses
  * @returns what could be made of it; it counts only if there are no errors, those that `problems` had before included
@@ -58,13 +34,12 @@ import { SETTINGS, type Settings } from "./settings.ts";
 export function resolveTopology(
   raw: RawTopology,
   file: string | null,
-  baseDir: string,
-  problems: Problems,
-  read: ReadFile,
+  sources: Sources,
   runtime?: RuntimeKind,
   env: Environment = {},
 ): CheckedTopology & { resolved: ResolvedTopology } {
-  const resolved = new Resolver(raw, file, { baseDir, problems, read }, runtime, env).resolve();
+  const { problems } = sources;
+  const resolved = new Resolver(raw, file, sources, runtime, env).resolve();
   checkRules(resolved, problems);
   return { resolved: { ...resolved, advice: problems.advice }, errors: problems.errors };
 }
@@ -112,33 +87,19 @@ class Resolver {
   }
 
   resolve(): ResolvedTopology {
-    const { failover, fastFailover, spreadDecision, security, ...settings } = this.#settings;
+    const { failover, fastFailover, spreadDecision, security, ...others } = this.#settings;
+    const { naming: _naming, profile: _profile, size: _size, bind: _bind, announce: _announce, ...settings } = others;
     const topology: Topology = {
-      name: settings.name,
-      runtime: settings.runtime,
-      programs: settings.programs,
-      docker: settings.docker,
-      kubernetes: settings.kubernetes,
-      production: settings.production,
-      durability: settings.durability,
+      ...settings,
       failover: { profile: failover, fast: fastFailover, spread: spreadDecision },
       file: this.#file,
       baseDir: this.#sources.baseDir,
       stateDir: this.#stateDir,
-      backupDir: settings.backupDir,
-      backup: settings.backup,
-      proxy: settings.proxy,
-      console: settings.console,
-      monitoring: settings.monitoring,
       redis: { nodes: this.#redisNodes() },
       sentinel: this.#sentinels(),
       security: this.#onKubernetes()
         ? inPods(security, this.#stateDir, settings)
         : keptIn(security, this.#stateDir),
-      supervise: settings.supervise,
-      logs: settings.logs,
-      lostWrites: settings.lostWrites,
-      slo: settings.slo,
     };
     announceEverywhere(topology);
     resolveHostNames(topology);
@@ -146,7 +107,7 @@ class Resolver {
   }
 
   #redisNodes(): [RedisNode, ...RedisNode[]] {
-    const { replicas, port, nodes: given } = this.#redis;
+    const { replicas, nodes: given } = this.#redis;
     const common = this.#redisLayers(replicas);
     const ids = this.#onKubernetes()
       ? podIds("redis", replicas + 1)
@@ -162,13 +123,7 @@ class Resolver {
       return {
         kind: "redis",
         id,
-        ...this.#address(
-          key,
-          node,
-          this.#onKubernetes() ? port : port + index,
-          "redis.port",
-          this.#inside(id, "redis", index),
-        ),
+        ...this.#address("redis", id, index, node),
         dataDir: this.#dataDir(key, id, node.dataDir),
         priority: numberIn(layer, "replica-priority"),
         minReplicas: {
@@ -204,7 +159,7 @@ class Resolver {
   }
 
   #sentinels(): Topology["sentinel"] {
-    const { count, port, quorum, config, nodes: given, ...timing } = this.#sentinel;
+    const { count, port: _port, quorum, config, nodes: given, ...timing } = this.#sentinel;
     const common = [
       ownLayer(SENTINEL_DEFAULTS, { from: "default" }),
       fileLayer("sentinel", "sentinel.config", config, this.#sources),
@@ -218,13 +173,7 @@ class Resolver {
       return {
         kind: "sentinel",
         id,
-        ...this.#address(
-          key,
-          node,
-          this.#onKubernetes() ? port : port + index,
-          "sentinel.port",
-          this.#inside(id, "sentinel", index),
-        ),
+        ...this.#address("sentinel", id, index, node),
         directives: toSentinelDirectives(layer, this.#settings.name),
       };
     });
@@ -248,8 +197,12 @@ class Resolver {
     return this.#onKubernetes() ? serviceHost(name, id, this.env) : addressOf(docker.subnet, kind, index);
   }
 
-  /** Where a node listens and how others reach it. `inside`: its address in a network of containers. */
-  #address(key: string, node: NodeSettings, firstPort: number, portKey: string, inside: string) {
+  /** Where a node listens and how others reach it. */
+  #address(kind: "redis" | "sentinel", id: string, index: number, node: NodeSettings) {
+    const key = `${kind}.nodes.${id}`;
+    const portKey = `${kind}.port`;
+    const firstPort = (kind === "redis" ? this.#redis : this.#sentinel).port;
+    const counted = this.#onKubernetes() ? firstPort : firstPort + index;
     const bind = this.#bind(key, node.bind);
     const announce = node.announce ?? this.#settings.announce;
     const bridged = this.#settings.runtime === "docker" && this.#settings.docker.network === "bridge";
@@ -261,8 +214,9 @@ class Resolver {
     if (node.port === undefined) {
       this.#values.origins.set(`${key}.port`, this.#values.inherited(portKey, `counted from ${portKey}`));
     }
-    const port = node.port === undefined ? firstPort : this.#values.pick(`${key}.port`, node.port, firstPort);
+    const port = node.port === undefined ? counted : this.#values.pick(`${key}.port`, node.port, counted);
     const first = bindAddress(bind[0] ?? "");
+    const inside = this.#inside(id, kind, index);
     const host = canonicalHost(announce ?? (bridged || this.#onKubernetes() ? inside : first));
     return {
       bind,
