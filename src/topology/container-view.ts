@@ -28,33 +28,28 @@ export function networkView(topology: Topology): Topology {
     ...node,
     reach: { host: node.host, port: node.port },
   });
-  const [master, ...replicas] = topology.redis.nodes;
-  const [sentinel, ...others] = topology.sentinel.nodes;
+  const { name, redis, sentinel } = topology;
   return {
     ...topology,
-    stateDir: `${INSIDE_STATE}/${topology.name}`,
-    redis: { nodes: [direct(master), ...replicas.map(direct)] },
-    sentinel: { ...topology.sentinel, nodes: [direct(sentinel), ...others.map(direct)] },
+    stateDir: `${INSIDE_STATE}/${name}`,
+    redis: { nodes: mapped(redis.nodes, direct) },
+    sentinel: { ...sentinel, nodes: mapped(sentinel.nodes, direct) },
   };
 }
 
 /** The cluster as its own processes see it in their containers. */
 export function containerView(topology: Topology): Topology {
-  const [first, ...others] = topology.redis.nodes;
+  const { redis, sentinel } = topology;
   return {
     ...topology,
-    redis: { nodes: [redisInside(topology, first), ...others.map((node) => redisInside(topology, node))] },
-    sentinel: { ...topology.sentinel, nodes: sentinelsInside(topology) },
+    redis: { nodes: mapped(redis.nodes, (node) => ({ ...open(topology, node), dataDir: INSIDE_DATA })) },
+    sentinel: { ...sentinel, nodes: mapped(sentinel.nodes, (node) => open(topology, node)) },
   };
 }
 
-function redisInside(topology: Topology, node: RedisNode): RedisNode {
-  return { ...open(topology, node), dataDir: INSIDE_DATA };
-}
-
-function sentinelsInside(topology: Topology): [SentinelNode, ...SentinelNode[]] {
-  const [first, ...others] = topology.sentinel.nodes;
-  return [open(topology, first), ...others.map((node) => open(topology, node))];
+/** `map` would forget that there is a first one. */
+function mapped<Node>([first, ...others]: [Node, ...Node[]], change: (node: Node) => Node): [Node, ...Node[]] {
+  return [change(first), ...others.map(change)];
 }
 
 /**

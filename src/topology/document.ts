@@ -1,5 +1,5 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Alias, type Document } from "yaml";
-import { Problems, type Position, type Places } from "./problems.ts";
+import { Problems, type Position } from "./problems.ts";
 
 /** YAML text as plain values, together with the place of every key and value. */
 
@@ -18,8 +18,7 @@ export interface ParsedDocument {
 /** Parses `text`; what is wrong with it is in `problems`. Never throws. */
 export function parseTopologyText(text: string, file: string): ParsedDocument {
   const lines = new LineCounter();
-  const places: Places = { keys: new Map(), values: new Map() };
-  const problems = new Problems(file, places);
+  const problems = new Problems(file);
   const document = compose(text, lines, problems);
   if (document === null) return { value: null, sound: false, problems };
   const placeOf = (offset: number | undefined): Position | null => {
@@ -35,7 +34,7 @@ export function parseTopologyText(text: string, file: string): ParsedDocument {
     );
   }
   const before = problems.list.length;
-  const value = new Converter(document, problems, places, placeOf).convert(document.contents, "", 0);
+  const value = new Converter(document, problems, placeOf).convert(document.contents, "", 0);
   const understood = problems.list.length === before;
   const sound = understood && document.errors.every(({ code }) => code === "DUPLICATE_KEY");
   return { value: value ?? null, sound, problems };
@@ -68,24 +67,14 @@ function yamlHint(code: string): string | null {
 }
 
 class Converter {
-  readonly #document: Document;
-  readonly #problems: Problems;
-  readonly #places: Places;
-  readonly #placeOf: (offset: number | undefined) => Position | null;
   #nodes = 0;
   #overflow = false;
 
   constructor(
-    document: Document,
-    problems: Problems,
-    places: Places,
-    placeOf: (offset: number | undefined) => Position | null,
-  ) {
-    this.#document = document;
-    this.#problems = problems;
-    this.#places = places;
-    this.#placeOf = placeOf;
-  }
+    private readonly document: Document,
+    private readonly problems: Problems,
+    private readonly placeOf: (offset: number | undefined) => Position | null,
+  ) {}
 
   convert(node: unknown, key: string, depth: number): unknown {
     if (++this.#nodes > MAX_NODES || depth > MAX_DEPTH) return this.#tooMuch();
@@ -99,22 +88,22 @@ class Converter {
       const name = isScalar(pair.key) ? pair.key.value : null;
       if (typeof name !== "string" && typeof name !== "number") {
         const at = isScalar(pair.key) || isMap(pair.key) || isSeq(pair.key) ? pair.key.range?.[0] : undefined;
-        this.#problems.errorAt(this.#placeOf(at), null, "a key must be plain text");
+        this.problems.errorAt(this.placeOf(at), null, "a key must be plain text");
         continue;
       }
       const path = key === "" ? String(name) : `${key}.${name}`;
-      const place = isScalar(pair.key) ? this.#placeOf(pair.key.range?.[0]) : null;
-      if (place !== null) this.#places.keys.set(path, place);
+      const place = isScalar(pair.key) ? this.placeOf(pair.key.range?.[0]) : null;
+      if (place !== null) this.problems.places.keys.set(path, place);
       result[String(name)] = this.#entry(pair.value, path, depth);
     }
     return result;
   }
 
   #alias(node: Alias, key: string, depth: number): unknown {
-    const target = node.resolve(this.#document);
+    const target = node.resolve(this.document);
     if (target !== undefined) return this.convert(target, key, depth + 1);
-    this.#problems.errorAt(
-      this.#placeOf(node.range?.[0]),
+    this.problems.errorAt(
+      this.placeOf(node.range?.[0]),
       key,
       `refers to &${node.source}, which is not defined`,
     );
@@ -123,15 +112,15 @@ class Converter {
 
   #entry(node: unknown, path: string, depth: number): unknown {
     if ((isScalar(node) && node.value !== null) || isMap(node) || isSeq(node) || isAlias(node)) {
-      const place = this.#placeOf(node.range?.[0]);
-      if (place !== null) this.#places.values.set(path, place);
+      const place = this.placeOf(node.range?.[0]);
+      if (place !== null) this.problems.places.values.set(path, place);
     }
     return this.convert(node, path, depth + 1);
   }
 
   #tooMuch(): null {
     if (!this.#overflow)
-      this.#problems.errorAt(null, null, "is nested too deeply or too large to be a topology");
+      this.problems.errorAt(null, null, "is nested too deeply or too large to be a topology");
     this.#overflow = true;
     return null;
   }

@@ -65,24 +65,15 @@ interface Details {
   atKey?: boolean;
 }
 
-/** Where keys and values of a file stand. */
-export interface Places {
-  keys: Map<string, Position>;
-  values: Map<string, Position>;
-}
-
 /** Collects problems of one file and knows where its keys stand. */
 export class Problems {
   readonly list: Problem[] = [];
-  readonly file: string;
-  readonly places: Places;
+  /** Where keys and values of the file stand. */
+  readonly places = { keys: new Map<string, Position>(), values: new Map<string, Position>() };
   /** Keys whose values were unusable: rules about them would only echo the first complaint. */
   readonly #broken = new Set<string>();
 
-  constructor(file: string, places: Places = { keys: new Map(), values: new Map() }) {
-    this.file = file;
-    this.places = places;
-  }
+  constructor(readonly file: string) {}
 
   error(key: string | null, message: string, details: Details = {}): void {
     this.#add("error", key, message, details);
