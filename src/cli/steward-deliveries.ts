@@ -9,7 +9,7 @@ import { UNDELIVERED } from "../runtimes/notes.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { alertmanagerPassword } from "../runtimes/state/companion-files.ts";
 import type { Topology } from "../topology/model.ts";
-import { waysOf, type Way, type WayKind } from "../topology/ways.ts";
+import { waysOf, type Way, type WayKind } from "../topology/monitoring.ts";
 
 /** A message is given up after a minute: ms. */
 const LOOK_EVERY_MS = 10_000;

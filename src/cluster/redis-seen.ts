@@ -15,7 +15,7 @@ import {
 import { letsAnybodyIn } from "../redis/access.ts";
 import { parseSlowlog } from "../redis/slow.ts";
 import type { RedisError } from "../redis/redis-error.ts";
-import { START_FENCE } from "../topology/fence.ts";
+import { START_FENCE } from "../topology/durability.ts";
 import type { RedisNode } from "../topology/model.ts";
 import type { NodeReply } from "./ask.ts";
 import { NOT_YET } from "./trouble.ts";

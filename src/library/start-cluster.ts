@@ -10,7 +10,7 @@ import { TemporaryCluster } from "../runtimes/local/temporary-cluster.ts";
 import { removeTree } from "../runtimes/state/files.ts";
 import { makeSecrets, readSecrets } from "../runtimes/state/secrets.ts";
 import { loadTopology, parseTopology } from "../topology/load.ts";
-import { fillKeys, setKeys } from "../topology/set-keys.ts";
+import { fillKeys, setKeys } from "../topology/edit-file.ts";
 import type { RunningCluster } from "./cluster.ts";
 import { startNode, stopNode } from "../operations/one-node.ts";
 import type { NodeId } from "../topology/model.ts";

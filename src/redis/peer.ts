@@ -41,7 +41,12 @@ const FIRST_BYTES = 128 * 1024;
  * A table costs the kernel a walk over all places that it has for connections, free or not: a millisecond or two, which was the dearest
  * part of a connection. So the second one is read for those whom the first does not have.
  */
-async function userOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): Promise<number | null> {
+async function userOf({
+  localAddress,
+  localPort,
+  remoteAddress,
+  remotePort,
+}: Socket): Promise<number | null> {
   // A Unix socket has no addresses.
   if (!localAddress || !localPort || !remoteAddress || !remotePort) return null;
   const here = { address: localAddress, port: localPort };

@@ -1,9 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { VedetteError } from "../errors.ts";
-import { splitArguments } from "../topology/arguments.ts";
+import { splitArguments, parseConf } from "../topology/conf-lines.ts";
 import { formatLine, quote } from "./conf-syntax.ts";
-import { parseConf } from "../topology/conf-lines.ts";
 
 /** Text with the characters that matter here far more often than by chance. NUL cannot stand in a C string. */
 const nasty = fc

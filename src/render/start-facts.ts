@@ -1,4 +1,4 @@
-import { START_FENCE } from "../topology/fence.ts";
+import { START_FENCE } from "../topology/durability.ts";
 import { majority, settingOf, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
 import type { TlsFiles } from "../topology/security.ts";
 import { shellQuote } from "./shell-word.ts";

@@ -3,8 +3,7 @@ import { parse } from "yaml";
 import { commentedTopology } from "./commented.ts";
 import { loadTopology, parseTopology } from "./load.ts";
 import type { Topology } from "./model.ts";
-import { topologyJsonSchema } from "./json-schema.ts";
-import { keysAt } from "./schema.ts";
+import { topologyJsonSchema, keysAt } from "./schema.ts";
 
 const FILE = "/nowhere/vedette.yaml";
 

@@ -1,5 +1,6 @@
 import { isAlone, type Directive, type RedisNode, type SentinelNode, type Topology } from "./model.ts";
-import type { TlsFiles } from "./security.ts";
+import { keptIn, type TlsFiles, type SecuritySettings } from "./security.ts";
+import { objectName, type KubernetesSettings } from "./kubernetes.ts";
 
 /** Where a container keeps what must stay: its volume. */
 export const INSIDE_DATA = "/data";
@@ -48,7 +49,10 @@ export function containerView(topology: Topology): Topology {
 }
 
 /** `map` would forget that there is a first one. */
-function mapped<Node>([first, ...others]: [Node, ...Node[]], change: (node: Node) => Node): [Node, ...Node[]] {
+function mapped<Node>(
+  [first, ...others]: [Node, ...Node[]],
+  change: (node: Node) => Node,
+): [Node, ...Node[]] {
   return [change(first), ...others.map(change)];
 }
 
@@ -73,4 +77,20 @@ function open<Node extends RedisNode | SentinelNode>(topology: Topology, node: N
     announced: { from: "derived", why: "in a network of its own" },
     directives: given ? own : [...own, unprotected],
   };
+}
+
+/** How nodes let others in where they are pods. All have one certificate, from a Secret: nobody has to make another one where a node is added. */
+export function inPods(
+  settings: SecuritySettings,
+  stateDir: string,
+  { name, kubernetes: { tlsSecret } }: { name: string; kubernetes: KubernetesSettings },
+): SecuritySettings {
+  const { tls, ...security } = keptIn(settings, stateDir);
+  if (tls === null) return { ...security, tls };
+  const clients = tls.clients === "required" ? "required" : "off";
+  const secret =
+    tlsSecret === null
+      ? ({ name: objectName(name, "tls"), from: "vedette up" } as const)
+      : ({ name: tlsSecret, from: "user" } as const);
+  return { ...security, tls: { ...tls, own: TLS_INSIDE, clients, secret } };
 }

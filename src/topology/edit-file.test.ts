@@ -1,5 +1,6 @@
-import { expect, it } from "vitest";
-import { withKey } from "./edit-file.ts";
+import { expect, it, describe } from "vitest";
+import { withKey, fillKeys, setKeys } from "./edit-file.ts";
+import { parseTopology } from "./load.ts";
 
 const FILE = `# ours
 name: shop # short
@@ -18,4 +19,26 @@ it("adds what is not there, and takes it out again", () => {
   expect(withKey("", ["docker", "images", "redis"], "redis:8.0.1")).toBe(
     "docker:\n  images:\n    redis: redis:8.0.1\n",
   );
+});
+
+function topologyOf(text: string) {
+  return parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
+}
+
+describe("a topology's text", () => {
+  it.each(["", "# nothing\n", "redis:\nsentinel:\n", "name: x\n"])("takes keys that it lacks: %j", (text) => {
+    const filled = topologyOf(
+      fillKeys(text, { "redis.port": 20_000, "redis.replicas": 1, "sentinel.port": 20_100 }),
+    );
+    expect(filled.redis.nodes.map((node) => node.port)).toEqual([20_000, 20_001]);
+    expect(filled.sentinel.nodes[0].port).toBe(20_100);
+  });
+
+  it("keeps what it says, unless it is told otherwise", () => {
+    const text = "redis: { port: 7000, replicas: 0 } # mine\n";
+    expect(fillKeys(text, { "redis.port": 20_000 })).toContain("port: 7000");
+    const told = setKeys(text, { "redis.replicas": 2, "redis.port": undefined });
+    expect(topologyOf(told).redis.nodes.map((node) => node.port)).toEqual([7000, 7001, 7002]);
+    expect(told).toContain("# mine");
+  });
 });

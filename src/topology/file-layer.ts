@@ -1,10 +1,12 @@
 import { canonicalDirective, directiveShape, type ConfigFile } from "./directives.ts";
-import { includedLayer, type Including } from "./included.ts";
 import { merge, type Entry, type Layer } from "./layers.ts";
-import { isSensitive } from "./owned-directives.ts";
+import { isSensitive, refusedName, refusedValue, type Refusal } from "./owned-directives.ts";
 import type { Problems } from "./problems.ts";
-import { refusedName, refusedUser } from "./refused.ts";
-import { directiveLines, type RawValue } from "./values.ts";
+import { splitArguments } from "./conf-lines.ts";
+import { includedLayer, type Including } from "./included.ts";
+
+type RawScalar = string | number | boolean;
+type RawValue = RawScalar | RawScalar[];
 
 /** What the reading of a `config` mapping needs beside it. */
 export type Sources = Pick<Including, "problems" | "baseDir" | "read">;
@@ -46,24 +48,50 @@ function over(own: Layer, included: Layer): Layer {
 
 function readDirective(
   file: ConfigFile,
-  at: { name: string; path: string },
+  { name, path }: { name: string; path: string },
   value: RawValue,
   problems: Problems,
 ): Entry | null {
-  const { name, path } = at;
   const refusal = refusedName(file, name);
   if (refusal !== null) {
     problems.error(path, refusal.message, { atKey: true, hint: refusal.hint });
     return null;
   }
   const read = directiveLines(file, name, value);
-  const wrong =
-    "wrong" in read ? { message: read.wrong, hint: null } : name === "user" ? refusedUser(read.lines) : null;
-  if (wrong !== null || "wrong" in read) {
+  if (!("lines" in read)) {
     const found = isSensitive(name) ? {} : { found: value };
-    problems.error(path, wrong?.message ?? "is not valid", { ...found, hint: wrong?.hint ?? null });
+    problems.error(path, read.message, { ...found, hint: read.hint });
     return null;
   }
   const place = problems.places.keys.get(path) ?? { line: 1, column: 1 };
   return { lines: read.lines, origin: { from: "file", key: path, ...place } };
+}
+
+/** The lines of a directive (each a list of unquoted arguments), or what is wrong with its value. */
+export function directiveLines(
+  file: ConfigFile,
+  name: string,
+  value: RawValue,
+): { lines: string[][] } | Refusal {
+  const wrong = (message: string) => ({ message, hint: null });
+  const items = [value].flat().map(text);
+  if (items.some((item) => item.includes("\0")))
+    return wrong("must not contain a NUL character: Redis would read only what stands before it");
+  const shape = directiveShape(file, name);
+  if (shape === "word" && Array.isArray(value)) return wrong("takes one value, not a list");
+  const lines =
+    shape === "line" || shape === "lines" ? severalArguments(items, shape) : items.map((item) => [item]);
+  if (lines === null) return wrong("has quotes that do not balance");
+  return refusedValue(name, lines) ?? { lines };
+}
+
+function text(value: RawScalar): string {
+  return typeof value === "boolean" ? (value ? "yes" : "no") : String(value);
+}
+
+function severalArguments(items: readonly string[], shape: "line" | "lines"): string[][] | null {
+  const lines = items.map((item) => (item.trim() === "" ? [""] : splitArguments(item)));
+  if (lines.includes(null)) return null;
+  const split = lines.filter((line) => line !== null);
+  return shape === "lines" ? split : [split.flat()];
 }

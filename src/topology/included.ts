@@ -2,10 +2,8 @@ import path from "node:path";
 import { parseConf, type ConfLine } from "./conf-lines.ts";
 import { canonicalDirective, directiveShape, sentinelForm, type ConfigFile } from "./directives.ts";
 import type { Entry, Layer } from "./layers.ts";
-import { isOfAPlace } from "./owned-directives.ts";
-import { refusedName, refusedUser } from "./refused.ts";
+import { isOfAPlace, refusedName, refusedValue } from "./owned-directives.ts";
 import type { Problems } from "./problems.ts";
-import { wrongWord } from "./values.ts";
 import type { Origin } from "./values-with-origin.ts";
 
 /**
@@ -44,7 +42,7 @@ export function includedLayer(paths: readonly string[], including: Including): L
       places.push(`${name} (${line.at})`);
       continue;
     }
-    const wrong = wrongLine(including.file, name, args);
+    const wrong = refusedName(including.file, name) ?? refusedValue(name, [args]);
     if (wrong === null) layer.set(name, joined(layer.get(name), name, args, line.at, including));
     else
       including.problems.error(including.origin.key, `${line.at} ${name} ${wrong.message}`, {
@@ -91,17 +89,6 @@ function withoutPrefix(line: Line): ConfLine {
     name: key.toLowerCase(),
     args: sentinelForm(key.toLowerCase()) === "named" ? args.slice(1) : args,
   };
-}
-
-function wrongLine(
-  file: ConfigFile,
-  name: string,
-  args: string[],
-): { message: string; hint: string | null } | null {
-  const refusal = refusedName(file, name) ?? (name === "user" ? refusedUser([args]) : null);
-  if (refusal !== null) return refusal;
-  const wrong = wrongWord(name, args[0] ?? "");
-  return wrong === null ? null : { message: wrong, hint: null };
 }
 
 /** Of what may stand once, the last line counts. */

@@ -71,7 +71,11 @@ const KEYS = {
     "Of each node's disk",
   ),
   storage: defaulted(quantity, "8Gi", "Size of each data node's disk"),
-  stewardStorage: defaulted(quantity, "8Gi", "Size of Vedette's own disk, on which backups are made and kept"),
+  stewardStorage: defaulted(
+    quantity,
+    "8Gi",
+    "Size of Vedette's own disk, on which backups are made and kept",
+  ),
   image: defaulted(image, NODE_IMAGE, "Of Node.js, with which Vedette runs there"),
   vedetteImage: optional(
     image,

@@ -1,7 +1,19 @@
 import { sentinelForm } from "./directives.ts";
 import type { Directive } from "./model.ts";
-import type { DirectiveSet } from "./profiles.ts";
+import {
+  PROFILE_DIRECTIVES,
+  profileConflicts,
+  redisDefaults,
+  SIZE_DIRECTIVES,
+  type DirectiveSet,
+  type Profile,
+} from "./profiles.ts";
 import type { Origin } from "./values-with-origin.ts";
+import type { Problems } from "./problems.ts";
+import { parseSize } from "./units.ts";
+import type { Settings } from "./settings.ts";
+import { archiveDirectives } from "./backup.ts";
+import { durabilityDirectives } from "./durability.ts";
 
 /** Directives laid over one another: a later layer replaces all lines that an earlier one gave to a name. */
 
@@ -15,6 +27,29 @@ export type Layer = Map<string, Entry>;
 /** A layer of our own (defaults, a size, a profile), all with one origin. */
 export function ownLayer(directives: DirectiveSet, origin: Origin): Layer {
   return new Map(Object.entries(directives).map(([name, lines]) => [name, { lines, origin }]));
+}
+
+/** What every data node has before `redis.config`, the lowest first. */
+export function redisLayers(
+  { size, profile, durability, backup }: Settings,
+  replicas: number,
+  problems: Problems,
+): Layer[] {
+  const profiles: Profile[] = [profile ?? []].flat();
+  for (const conflict of profileConflicts(profiles)) {
+    problems.error("profile", `names profiles that contradict each other: ${conflict}`);
+  }
+  const defaults = ownLayer(redisDefaults(replicas), { from: "default" });
+  const followers = defaults.get("repl-diskless-sync-max-replicas");
+  if (followers !== undefined) followers.origin = { from: "derived", why: "the number of replicas" };
+  return [
+    defaults,
+    ...(size === null ? [] : [ownLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
+    ...profiles.map((name) => ownLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
+    // Above the profiles: `store` asks for one replica, and whoever asks for more durability means it.
+    ownLayer(durabilityDirectives(durability, replicas), { from: "durability", name: durability }),
+    ownLayer(archiveDirectives(backup), { from: "derived", why: "backup.pointInTime" }),
+  ];
 }
 
 /** The effective directives, in the order in which names first appear. */
@@ -35,4 +70,49 @@ export function toSentinelDirectives(layer: Layer, master: string): Directive[] 
     if (form === "plain") return { name, args, origin };
     return { name: "sentinel", args: form === "named" ? [name, master, ...args] : [name, ...args], origin };
   });
+}
+
+/** `replica-announced no`, which has Sentinels keep a replica from their clients. */
+export function isHidden(layer: Layer): boolean {
+  return layer.get("replica-announced")?.lines[0]?.[0]?.toLowerCase() === "no";
+}
+
+/**
+ * Sentinel itself would promote a hidden replica. Then clients would be sent to a node that they were not to know, and
+ * until then nobody could see whether the Sentinels find it fit.
+ */
+export function neverPromote(layer: Layer, problems: Problems): void {
+  const priority = layer.get("replica-priority");
+  if (priority?.origin.from === "file" && priority.lines[0]?.[0] !== "0")
+    problems.error(
+      priority.origin.key,
+      "would have a node promoted that replica-announced: no hides from clients",
+      {
+        found: priority.lines[0]?.[0],
+        hint: "leave one of them out",
+      },
+    );
+  layer.set("replica-priority", {
+    lines: [["0"]],
+    origin: { from: "derived", why: "a hidden node is never promoted" },
+  });
+}
+
+const OUTPUT_LIMIT = "client-output-buffer-limit";
+
+/**
+ * Lets the answer to one command grow no larger than all clients together may (`maxmemory-clients`), which is looked at only
+ * between commands: `SRANDMEMBER key -4000000000000000000` filled the machine's memory.
+ */
+export function limitReplies(layer: Layer): void {
+  const value = (name: string) => layer.get(name)?.lines.at(-1)?.[0] ?? "0";
+  const clients = value("maxmemory-clients");
+  const memory = parseSize(value("maxmemory")) ?? 0;
+  const bytes = clients.endsWith("%")
+    ? Math.floor((memory * Number.parseInt(clients)) / 100)
+    : parseSize(clients);
+  const given = layer.get(OUTPUT_LIMIT);
+  if (!bytes || given?.lines.some((args) => args.includes("normal"))) return;
+  const lines = [["normal", String(bytes), "0", "0"], ...(given?.lines ?? [])];
+  layer.set(OUTPUT_LIMIT, { lines, origin: given?.origin ?? { from: "derived", why: "maxmemory-clients" } });
 }

@@ -5,7 +5,7 @@ import { parseTopologyText } from "./document.ts";
 import type { ResolvedTopology, RuntimeKind } from "./model.ts";
 import { Problems, TopologyError } from "./problems.ts";
 import { resolveTopology, type CheckedTopology } from "./resolve.ts";
-import { checkShape } from "./check-shape.ts";
+import { checkShape } from "./schema.ts";
 
 const DEFAULT_FILE = "vedette.yaml";
 /** What others call such a file; the defaults in its place would be another cluster than the one that was meant. */

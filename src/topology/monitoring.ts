@@ -2,9 +2,10 @@ import * as z from "zod";
 import { ALERT_NAMES, ALERTS, type AlertDefault, type AlertName } from "./alerts.ts";
 import { withoutDefault, defaulted, duration, file, key, port, required, size, type Key } from "./keys.ts";
 import { maybe, section, shownWhenOn, switchable, type ValuesOf } from "./sections.ts";
-import * as shapes from "./shapes.ts";
 import { must, text } from "./shapes.ts";
 import { formatDuration } from "./units.ts";
+
+import * as shapes from "./shapes.ts";
 
 /** Between two scrapes where no Prometheus of ours makes them: ms. */
 export const SCRAPE_MS = 15_000;
@@ -149,4 +150,31 @@ export const MONITORING = shownWhenOn(switchable(section(KEYS), "on", "What watc
 export function secretFiles({ alertmanager }: Monitoring): string[] {
   const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
   return [webhookFile ?? [], email?.passwordFile ?? [], slack?.urlFile ?? []].flat();
+}
+
+/** One way on which Alertmanager tells people. */
+export interface Way {
+  /** As Alertmanager's log has it: kind and place among those of its kind. */
+  id: `${WayKind}[${number}]`;
+  kind: WayKind;
+  /** For people; never with what is as good as a password. */
+  name: string;
+}
+
+/** As the label `integration` of Alertmanager's figures has it. */
+export type WayKind = "webhook" | "email" | "slack";
+
+/** All ways that a topology has, each kind in the order in which alertmanager.yml has them. */
+export function waysOf({ webhook, webhookFile, email, slack }: AlertmanagerSettings): Way[] {
+  const webhooks = [
+    ...(webhook === null ? [] : [`the webhook at ${new URL(webhook).host}`]),
+    ...(webhookFile === null ? [] : [`the webhook in ${webhookFile}`]),
+  ];
+  return [
+    ...webhooks.map((name, at): Way => ({ id: `webhook[${at}]`, kind: "webhook", name })),
+    ...(email === null ? [] : [{ id: "email[0]", kind: "email", name: email.to } as const]),
+    ...(slack === null
+      ? []
+      : [{ id: "slack[0]", kind: "slack", name: `${slack.channel} in Slack` } as const]),
+  ];
 }

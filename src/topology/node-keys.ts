@@ -58,6 +58,7 @@ const SENTINEL_KEYS = {
   count: whole(1, 99, 3, "Number of Sentinels"),
   port: port(26_379, "The first Sentinel's port; the others take the next ones"),
   quorum: withoutDefault(() => shapes.whole(1, 99), "Sentinels that must find the master down; a majority"),
+  /** In force while the cluster runs. */
   downAfterMs: duration("downAfter", "5s", "Silence after which a Sentinel takes a node for down"),
   failoverTimeoutMs: duration("failoverTimeout", "10s", "Limit of each failover phase"),
   parallelSyncs: whole(1, 99, 1, "Replicas that follow a new master at the same time"),

@@ -1,6 +1,6 @@
-import { canonicalDirective, type ConfigFile } from "./directives.ts";
+import { canonicalDirective, directiveShape, sentinelForm, type ConfigFile } from "./directives.ts";
 
-/** Directives that are not the user's to set, and those whose values nobody may see. */
+/** Directives and values that are not the user's to set, and directives whose values nobody may see. */
 
 const WHO_IS_MASTER = "Sentinel decides who is master";
 const PASSWORD = "set security.auth: password or acl, which gives every node and Sentinel what it needs";
@@ -55,10 +55,7 @@ const OWNED_SENTINEL: Record<string, string> = {
 };
 
 /** A pass phrase in clear would stand in readable rendered files, so these are refused. */
-export const SECRET_DIRECTIVES: ReadonlySet<string> = new Set([
-  "tls-key-file-pass",
-  "tls-client-key-file-pass",
-]);
+const SECRET_DIRECTIVES: ReadonlySet<string> = new Set(["tls-key-file-pass", "tls-client-key-file-pass"]);
 
 /**
  * Names of settings whose values are passwords, as the source of a pattern that ignores case: in redis.conf, sentinel.conf,
@@ -92,4 +89,60 @@ export function isPassword(name: string): boolean {
 /** Whether the lines of a directive hold a password, or the hash of one: those of `user` have it among their rules. */
 export function isSensitive(name: string): boolean {
   return isPassword(name) || canonicalDirective(name) === "user";
+}
+
+/** Why a directive is not the user's to set. */
+export interface Refusal {
+  message: string;
+  hint: string | null;
+}
+
+/** Whether a name may stand in the configuration of this kind of node at all. */
+export function refusedName(file: ConfigFile, name: string): Refusal | null {
+  const owned = ownedHint(file, name);
+  if (owned !== null) return { message: "is written by Vedette itself", hint: owned };
+  if (SECRET_DIRECTIVES.has(name)) {
+    const hint = "use a key file without a pass phrase that only its owner can read";
+    return { message: "would put a secret into readable files", hint };
+  }
+  if (directiveShape(file, name) !== null) return null;
+  if (file === "redis" && sentinelForm(name) !== "plain") {
+    return { message: "is a Sentinel directive", hint: "set it in sentinel.config" };
+  }
+  if (!/^[a-z0-9_][a-z0-9_.-]*$/.test(name)) {
+    const rest = /^sentinel\s+([a-z-]+)/.exec(name)?.[1];
+    return { message: "is not the name of a directive", hint: rest === undefined ? null : `write "${rest}"` };
+  }
+  return null;
+}
+
+/** Vedette decides by these itself, long before a server could complain. */
+const READ_HERE = [
+  {
+    names: ["replica-priority", "min-replicas-to-write", "min-replicas-max-lag"],
+    form: /^\d{1,9}$/,
+    message: "must be a whole number without a unit",
+  },
+  { names: ["appendonly", "replica-announced"], form: /^(?:yes|no)$/i, message: "must be one of yes, no" },
+];
+
+/** Whether a directive may have these lines, be they of the topology file or of an included one. */
+export function refusedValue(name: string, lines: string[][]): Refusal | null {
+  if (name === "user") return refusedUser(lines);
+  const read = READ_HERE.find(({ names }) => names.includes(name));
+  if (read === undefined || read.form.test(lines[0]?.[0] ?? "")) return null;
+  return { message: read.message, hint: null };
+}
+
+/** Of `user` lines, which others may read: what stands in them, and whose they are. */
+function refusedUser(lines: string[][]): Refusal | null {
+  if (lines.some(([name]) => name === "default")) {
+    const hint = "every other name is free";
+    return { message: "changes the user default, by which Vedette, replicas and Sentinels log in", hint };
+  }
+  if (!lines.some((args) => args.some((rule) => rule.startsWith(">") || rule.startsWith("<")))) return null;
+  return {
+    message: "has a password in clear",
+    hint: "give its SHA-256 as #<hex>: printf %s PASSWORD | sha256sum",
+  };
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { loadTopology, parseTopology } from "./load.ts";
 import { allNodes, findNode, type RedisNode, type Topology } from "./model.ts";
 import { PROFILES, PROFILE_DIRECTIVES, SIZE_DIRECTIVES } from "./profiles.ts";
-import { directiveLines } from "./values.ts";
+import { directiveLines } from "./file-layer.ts";
 
 const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
 

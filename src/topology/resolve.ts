@@ -1,22 +1,48 @@
 import path from "node:path";
-import { archiveDirectives } from "./backup.ts";
-import { redisDefaults, SENTINEL_DEFAULTS } from "./defaults.ts";
+import { SENTINEL_DEFAULTS } from "./profiles.ts";
 import { addressOf } from "./subnet.ts";
-import { durabilityDirectives } from "./durability.ts";
 import { fastTiming, startDownAfterMs } from "./failover-profiles.ts";
 import { fileLayer, type Sources } from "./file-layer.ts";
-import { merge, ownLayer, toDirectives, toSentinelDirectives, type Layer } from "./layers.ts";
-import { isHidden, neverPromote } from "./hidden.ts";
-import { majorityOf, type RedisNode, type ResolvedTopology, type RuntimeKind, type SentinelNode, type Topology } from "./model.ts";
-import { REDIS, SENTINEL, type NodeSettings, type RedisSettings, type SentinelSettings } from "./node-keys.ts";
-import { inPods } from "./in-pods.ts";
+import {
+  merge,
+  ownLayer,
+  toDirectives,
+  toSentinelDirectives,
+  isHidden,
+  neverPromote,
+  limitReplies,
+  redisLayers,
+  type Layer,
+} from "./layers.ts";
+import {
+  majorityOf,
+  type RedisNode,
+  type ResolvedTopology,
+  type RuntimeKind,
+  type SentinelNode,
+  type Topology,
+} from "./model.ts";
+import {
+  REDIS,
+  SENTINEL,
+  type NodeSettings,
+  type RedisSettings,
+  type SentinelSettings,
+} from "./node-keys.ts";
+import { inPods } from "./container-view.ts";
 import { preferOnKubernetes, serviceHost } from "./kubernetes.ts";
-import { bindAddress, bindAddresses, canonicalHost, isWildcard, podIds, redisIds, sentinelIds } from "./names.ts";
-import { limitReplies } from "./reply-limit.ts";
+import {
+  bindAddress,
+  bindAddresses,
+  canonicalHost,
+  isWildcard,
+  podIds,
+  redisIds,
+  sentinelIds,
+} from "./names.ts";
 import { ValuesWithOrigin } from "./values-with-origin.ts";
 import { announceEverywhere, checkNodeNames, resolveHostNames } from "./peers.ts";
 import type { Problem } from "./problems.ts";
-import { PROFILE_DIRECTIVES, profileConflicts, SIZE_DIRECTIVES, type Profile } from "./profiles.ts";
 import { checkRules } from "./rules.ts";
 import type { RawTopology } from "./schema.ts";
 import { keptIn } from "./security.ts";
@@ -87,19 +113,34 @@ class Resolver {
   }
 
   resolve(): ResolvedTopology {
-    const { failover, fastFailover, spreadDecision, security, ...others } = this.#settings;
-    const { naming: _naming, profile: _profile, size: _size, bind: _bind, announce: _announce, ...settings } = others;
+    const { failover, fastFailover, spreadDecision, security, ...settings } = this.#settings;
+    // The order is that in which a support bundle shows them.
     const topology: Topology = {
-      ...settings,
+      name: settings.name,
+      runtime: settings.runtime,
+      programs: settings.programs,
+      docker: settings.docker,
+      kubernetes: settings.kubernetes,
+      production: settings.production,
+      durability: settings.durability,
       failover: { profile: failover, fast: fastFailover, spread: spreadDecision },
       file: this.#file,
       baseDir: this.#sources.baseDir,
       stateDir: this.#stateDir,
+      backupDir: settings.backupDir,
+      backup: settings.backup,
+      proxy: settings.proxy,
+      console: settings.console,
+      monitoring: settings.monitoring,
       redis: { nodes: this.#redisNodes() },
       sentinel: this.#sentinels(),
       security: this.#onKubernetes()
         ? inPods(security, this.#stateDir, settings)
         : keptIn(security, this.#stateDir),
+      supervise: settings.supervise,
+      logs: settings.logs,
+      lostWrites: settings.lostWrites,
+      slo: settings.slo,
     };
     announceEverywhere(topology);
     resolveHostNames(topology);
@@ -108,7 +149,10 @@ class Resolver {
 
   #redisNodes(): [RedisNode, ...RedisNode[]] {
     const { replicas, nodes: given } = this.#redis;
-    const common = this.#redisLayers(replicas);
+    const common = [
+      ...redisLayers(this.#settings, replicas, this.#sources.problems),
+      fileLayer("redis", "redis.config", this.#redis.config, this.#sources),
+    ];
     const ids = this.#onKubernetes()
       ? podIds("redis", replicas + 1)
       : redisIds(replicas, this.#settings.naming);
@@ -136,26 +180,6 @@ class Resolver {
       };
     });
     return nonEmpty(nodes);
-  }
-
-  #redisLayers(replicas: number): Layer[] {
-    const { size, profile, durability, backup } = this.#settings;
-    const profiles: Profile[] = [profile ?? []].flat();
-    for (const conflict of profileConflicts(profiles)) {
-      this.#sources.problems.error("profile", `names profiles that contradict each other: ${conflict}`);
-    }
-    const defaults = ownLayer(redisDefaults(replicas), { from: "default" });
-    const followers = defaults.get("repl-diskless-sync-max-replicas");
-    if (followers !== undefined) followers.origin = { from: "derived", why: "the number of replicas" };
-    return [
-      defaults,
-      ...(size === null ? [] : [ownLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
-      ...profiles.map((name) => ownLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
-      // Above the profiles: `store` asks for one replica, and whoever asks for more durability means it.
-      ownLayer(durabilityDirectives(durability, replicas), { from: "durability", name: durability }),
-      ownLayer(archiveDirectives(backup), { from: "derived", why: "backup.pointInTime" }),
-      fileLayer("redis", "redis.config", this.#redis.config, this.#sources),
-    ];
   }
 
   #sentinels(): Topology["sentinel"] {

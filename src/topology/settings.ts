@@ -52,6 +52,7 @@ const KEYS = {
     "Directory of the redis-server and redis-cli that nodes run; else they are looked for on PATH",
     "on PATH",
   ),
+  /** Says nothing with another runtime; nor does `kubernetes`. */
   docker: DOCKER,
   kubernetes: KUBERNETES,
   production: plain(yesNo, false, "Drills then ask for the cluster's name"),

@@ -1,4 +1,4 @@
-import { START_FENCE } from "../../topology/fence.ts";
+import { START_FENCE } from "../../topology/durability.ts";
 import type { Directive } from "../../topology/model.ts";
 import { isSensitive } from "../../topology/owned-directives.ts";
 import { parseSize, showBytes } from "../../topology/units.ts";

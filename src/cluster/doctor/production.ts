@@ -1,5 +1,5 @@
 import { allNodes, majority, type ClusterNode, type Topology } from "../../topology/model.ts";
-import { waysOf } from "../../topology/ways.ts";
+import { waysOf } from "../../topology/monitoring.ts";
 import type { Examination } from "./examination.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { agoOf, spanOf, within } from "./ages.ts";

@@ -5,7 +5,7 @@ import type { CompanionSeen, Snapshot, StewardSeen } from "../snapshot.ts";
 import { listed, type View } from "../view.ts";
 import { because } from "./cure.ts";
 import { keepsEnding, ofCompanion } from "./absence.ts";
-import { waysOf } from "../../topology/ways.ts";
+import { waysOf } from "../../topology/monitoring.ts";
 
 /**
  * What watches the cluster and does not run. It harms nobody now: nobody would be told of what does. A proxy is another

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { explain, VedetteError } from "../../errors.ts";
 import { ALERTMANAGER_USER } from "../../render/alertmanager.ts";
 import { textWithin } from "../../runtimes/text-within.ts";
-import type { WayKind } from "../../topology/ways.ts";
+import type { WayKind } from "../../topology/monitoring.ts";
 
 /** How long it may take to answer: ms. */
 const ASK_MS = 5_000;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { Way, WayKind } from "../../topology/ways.ts";
+import type { Way, WayKind } from "../../topology/monitoring.ts";
 import { attemptsIn, type Attempts } from "./alertmanager.ts";
 import { closedKinds, deliveriesOf } from "./deliveries.ts";
 

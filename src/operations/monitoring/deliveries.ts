@@ -1,5 +1,5 @@
 import type { Failure } from "../../runtimes/logs/deliveries.ts";
-import type { Way, WayKind } from "../../topology/ways.ts";
+import type { Way, WayKind } from "../../topology/monitoring.ts";
 import type { Attempts, AttemptsByKind } from "./alertmanager.ts";
 
 const NONE: Attempts = { made: 0, failed: 0, givenUp: 0 };

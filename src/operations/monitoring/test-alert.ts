@@ -7,7 +7,7 @@ import { undelivered, type Failure } from "../../runtimes/logs/deliveries.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import { TEST_ALERT } from "../../runtimes/notes.ts";
 import { monitoringOf } from "../../topology/companions.ts";
-import { waysOf } from "../../topology/ways.ts";
+import { waysOf } from "../../topology/monitoring.ts";
 import type { Context } from "../context.ts";
 import { AlertmanagerApi } from "./alertmanager.ts";
 import { prometheusOf, urlOfRunning, type PrometheusApi } from "./prometheus.ts";

@@ -1,5 +1,5 @@
 import { RedisError } from "../../redis/redis-error.ts";
-import { splitArguments } from "../../topology/arguments.ts";
+import { splitArguments } from "../../topology/conf-lines.ts";
 import type { ClusterNode } from "../../topology/model.ts";
 import { isPassword } from "../../topology/owned-directives.ts";
 import { withNode, type Context } from "../context.ts";

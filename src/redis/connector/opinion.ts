@@ -1,5 +1,11 @@
 import type { EventAddress } from "../events.ts";
-import { parseAddress, parseMaster, parseReplicas, type SentinelMaster, type SentinelReplica } from "../sentinel-replies.ts";
+import {
+  parseAddress,
+  parseMaster,
+  parseReplicas,
+  type SentinelMaster,
+  type SentinelReplica,
+} from "../sentinel-replies.ts";
 import { sameAddress, type SentinelSettings } from "./settings.ts";
 import { systemClock } from "../../clock.ts";
 import { explain } from "../../errors.ts";

@@ -1,4 +1,4 @@
-import { topologyJsonSchema } from "../../topology/json-schema.ts";
+import { topologyJsonSchema } from "../../topology/schema.ts";
 import { OWN_LABELS } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import { SIZES } from "../../topology/profiles.ts";

@@ -68,7 +68,7 @@ export function strangersMustAuthenticate(topology: Topology, { problems, once, 
     const open = node.bind.find((address) => !isLoopback(bindAddress(address)));
     const key = source(keyOf(node, "bind"));
     if (open === undefined) continue;
-once.error(key, "can be reached from other machines without a password", {
+    once.error(key, "can be reached from other machines without a password", {
       found: open,
       hint: "set security: on, or bind 127.0.0.1",
     });
@@ -100,13 +100,13 @@ export function announcedAddressesAreServed(topology: Topology, { once, source }
     const key = source(keyOf(node, "announce"));
     const onlyLoopback = node.bind.every((address) => isLoopback(bindAddress(address)));
     if (onlyLoopback && !isLoopback(node.host)) {
-once.error(key, `${node.id} announces an address on which it does not listen`, {
+      once.error(key, `${node.id} announces an address on which it does not listen`, {
         found: node.host,
         hint: "add it to bind",
       });
     } else if (isLoopback(node.host) && elsewhere) {
       const text = `${node.id} is known by ${node.host}, which other machines take for themselves`;
-once.info(key, text, { hint: "announce an address that every client can reach" });
+      once.info(key, text, { hint: "announce an address that every client can reach" });
     }
   }
 }

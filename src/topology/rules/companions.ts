@@ -41,9 +41,9 @@ export function companionPortsAreFree(topology: Topology, { problems, once }: Re
     const other = taken.get(port);
     taken.set(port, who);
     if (port > 65_535) {
-once.error(key, `leaves no port for ${who}: ports end at 65535`, { found: port });
+      once.error(key, `leaves no port for ${who}: ports end at 65535`, { found: port });
     } else if (other !== undefined) {
-once.error(key, `${who} and ${other} have the same port`, {
+      once.error(key, `${who} and ${other} have the same port`, {
         found: port,
         hint: "give one of them another port, or switch one off",
       });

@@ -13,7 +13,7 @@ export function writesArePossible(topology: Topology, { problems, once }: Report
     const key =
       origin?.from === "file" ? origin.key : origin?.from === "durability" ? "durability" : "profile";
     const text = `asks for ${node.minReplicas.toWrite} connected replicas before a write, and there are ${replicas}`;
-once.error(key, text, {
+    once.error(key, text, {
       hint: "no write would ever be accepted; add replicas or lower min-replicas-to-write",
     });
   }

@@ -51,7 +51,7 @@ export function nodesLetEachOtherIn(topology: Topology, { once }: Report): void 
   for (const { directives } of allNodes(topology)) {
     const { args, origin } = directives.findLast(({ name }) => name === "protected-mode") ?? {};
     if (args?.[0] !== "yes" || origin?.from !== "file") continue;
-once.error(origin.key, "keeps the nodes from each other, in containers and without a password", {
+    once.error(origin.key, "keeps the nodes from each other, in containers and without a password", {
       found: "yes",
       hint: "leave it out, or set security: on",
     });

@@ -14,7 +14,7 @@ export function minReplicasMatchDurability(topology: Topology, { problems, once 
     if (key === null) continue;
     const why =
       weak === "min-replicas-max-lag" ? "0 switches min-replicas-to-write off" : `it needs ${needed}`;
-once.error(key, `takes back what durability: ${topology.durability} promises: ${why}`, {
+    once.error(key, `takes back what durability: ${topology.durability} promises: ${why}`, {
       found: weak === "min-replicas-max-lag" ? maxLag : toWrite,
       hint: "leave it out, or choose another durability",
     });

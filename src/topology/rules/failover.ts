@@ -48,7 +48,8 @@ export function someoneCanBePromoted(topology: Topology, { problems }: Report): 
     return;
   }
   if (replicas.every((node) => node.priority === 0)) {
-    const key = keyOfDirective(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
+    const key =
+      keyOfDirective(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
     const what = first.hidden ? "replica-announced: no" : "replica-priority 0";
     problems.error(key, `${what} on every replica means that none may ever be promoted`, {
       hint: "leave at least one replica out",

@@ -8,7 +8,7 @@ import { shortenInfoPeriod } from "../sentinel-timing/sentinel-periods.ts";
 import { change } from "./switchover-record.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 import { parseInfo, replicationInfo } from "../../../redis/info.ts";
-import { START_FENCE } from "../../../topology/fence.ts";
+import { START_FENCE } from "../../../topology/durability.ts";
 
 // Settings that a switchover changes for a while. `change` notes each, so that whoever ends it can give it back.
 
