@@ -14,7 +14,15 @@ export interface Figure {
 }
 
 export type Unit =
-  "ms" | "in all" | "requests/s" | "MB" | "MB/s" | "% of a core" | "writes" | "turns" | "series";
+  | "ms"
+  | "in all"
+  | "requests/s"
+  | "MB"
+  | "MB/s"
+  | "% of a core"
+  | "writes"
+  | "turns"
+  | "series";
 
 export interface Target {
   of: "ours" | "ratio";

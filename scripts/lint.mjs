@@ -11,7 +11,8 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const CHECKS = [
   // Its type checker finds what tsc does, in a quarter of the time; `npm run types` asks tsc.
   ["oxlint", "--type-aware", "--type-check", "--deny-warnings"],
-  ["prettier", "--check", "."],
+  // Prettier's style, for which Prettier took 50 s of a processor.
+  ["oxfmt", "--check"],
   ["knip"],
 ];
 

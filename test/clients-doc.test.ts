@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
-import { format, resolveConfig } from "prettier";
 import { describe, expect, it } from "vitest";
 import { COMMANDS } from "../src/cli/commands.ts";
 import { CLIENTS } from "../src/render/clients/catalog.ts";
 import { clientCluster, standpointOf } from "../src/render/clients/cluster.ts";
 import { loadTopology } from "../src/topology/load.ts";
 import { guides } from "./kit/guides.ts";
+import { formatted } from "./markdown.ts";
 
 const FILE = "docs/clients.md";
 const { topology } = loadTopology(null, "/srv/app");
@@ -22,8 +22,7 @@ describe("docs/clients.md", () => {
       const block = `\`\`\`${language}\n${render(cluster)}\n\`\`\``;
       filled = filled.replace(place, () => `<!-- ${name} -->\n\n${block}\n\n<!-- end -->`);
     }
-    const options = (await resolveConfig(FILE)) ?? {};
-    await expect(await format(filled, { ...options, filepath: FILE })).toMatchFileSnapshot(`../${FILE}`);
+    await expect(await formatted(filled)).toMatchFileSnapshot(`../${FILE}`);
   });
 
   it("has it letter by letter, so that whoever tests the document tests the command", () => {

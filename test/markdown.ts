@@ -1,5 +1,7 @@
 import GithubSlugger from "github-slugger";
 import { marked, type Token, type Tokens } from "marked";
+import { format } from "oxfmt";
+import STYLE from "../.oxfmtrc.json" with { type: "json" };
 
 /** What the tests ask of a Markdown document. */
 export interface Page {
@@ -15,6 +17,11 @@ export interface Code {
   /** Of a block, empty when it has none; null for code within a sentence. */
   language: string | null;
   text: string;
+}
+
+/** As `npm run format` leaves it. */
+export async function formatted(markdown: string): Promise<string> {
+  return (await format("page.md", markdown, STYLE)).code;
 }
 
 export function readPage(markdown: string): Page {

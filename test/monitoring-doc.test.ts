@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import { parser } from "@prometheus-io/lezer-promql";
-import { format, resolveConfig } from "prettier";
 import { describe, expect, it } from "vitest";
 import { alertRules } from "../src/render/alert-rules.ts";
 import { BOARDS } from "../src/render/dashboards/catalog.ts";
@@ -8,6 +7,7 @@ import { recordingRules } from "../src/render/recording-rules.ts";
 import { StewardMetrics } from "../src/steward/metrics.ts";
 import { ALERTS } from "../src/topology/alerts.ts";
 import { loadTopology } from "../src/topology/load.ts";
+import { formatted } from "./markdown.ts";
 
 const FILE = "docs/monitoring.md";
 const { topology } = loadTopology(null, "/srv/app");
@@ -65,8 +65,7 @@ describe("docs/monitoring.md", () => {
       const content = await section();
       filled = filled.replace(place, () => `<!-- ${name} -->\n\n${content}\n\n<!-- end -->`);
     }
-    const options = (await resolveConfig(FILE)) ?? {};
-    await expect(await format(filled, { ...options, filepath: FILE })).toMatchFileSnapshot(`../${FILE}`);
+    await expect(await formatted(filled)).toMatchFileSnapshot(`../${FILE}`);
   });
 
   it("has queries that Prometheus would take", () => {

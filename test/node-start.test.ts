@@ -609,7 +609,11 @@ describe("two failures in a row", () => {
     over: { leader: after, others: after },
   };
   type Second =
-    "successor" | "leader" | "other Sentinel" | "successor, with a Sentinel away" | "all replicas";
+    | "successor"
+    | "leader"
+    | "other Sentinel"
+    | "successor, with a Sentinel away"
+    | "all replicas";
   type Outcome = "master" | "replica" | "waits";
 
   // What the old master and its successor are started as, and whether the Sentinels can replace them should they stay down.

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
-import { format, resolveConfig } from "prettier";
 import { expect, it } from "vitest";
 import { MODES, THREATS, type Attacker, type Mode } from "./kit/threats.ts";
+import { formatted } from "./markdown.ts";
 
 const FILE = "docs/security.md";
 const PLACE = /<!-- threats -->[\s\S]*?<!-- end -->/;
@@ -18,6 +18,5 @@ it("docs/security.md says who gets what, as it is tried", async () => {
   const text = readFileSync(FILE, "utf8");
   expect(text).toMatch(PLACE);
   const filled = text.replace(PLACE, () => `<!-- threats -->\n\n${table}\n\n<!-- end -->`);
-  const options = (await resolveConfig(FILE)) ?? {};
-  await expect(await format(filled, { ...options, filepath: FILE })).toMatchFileSnapshot(`../${FILE}`);
+  await expect(await formatted(filled)).toMatchFileSnapshot(`../${FILE}`);
 });

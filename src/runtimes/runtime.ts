@@ -19,7 +19,11 @@ export interface OwnedResource {
 }
 
 export type RedisProgram =
-  "redis-server" | "redis-cli" | "redis-check-rdb" | "redis-check-aof" | "redis-benchmark";
+  | "redis-server"
+  | "redis-cli"
+  | "redis-check-rdb"
+  | "redis-check-aof"
+  | "redis-benchmark";
 
 export interface ProgramUse {
   /** The program talks to a person. */

@@ -30,7 +30,8 @@ export interface SpreadFacts {
 }
 
 export type SpreadDecision =
-  { do: "spread"; id: string; promoted: RedisNode; others: RedisNode[] } | { do: "skip"; why: string };
+  | { do: "spread"; id: string; promoted: RedisNode; others: RedisNode[] }
+  | { do: "skip"; why: string };
 
 /** A promotion takes a few of Sentinel's ticks; whoever learns of it later than this was frozen, or it failed: ms. */
 export const PROMOTION_DEADLINE_MS = 3_000;

@@ -10,7 +10,15 @@ import type { ScenarioId } from "./scenario.ts";
  * replica without its master; `locked` wants another password; `silent` has a process that does not answer.
  */
 export type ObservedRole =
-  "master" | "refusing" | "replica" | "unlinked" | "watching" | "loading" | "locked" | "silent" | "down";
+  | "master"
+  | "refusing"
+  | "replica"
+  | "unlinked"
+  | "watching"
+  | "loading"
+  | "locked"
+  | "silent"
+  | "down";
 
 /** `ms`: from the first to the last of the writes, by the node's own clock; 0 for none. */
 export interface SecondMaster {

@@ -37,7 +37,12 @@ const OPEN_FILE = 0o644;
 const SHARED_DIR = 0o777;
 
 type SharedFile =
-  "wait" | "hold" | "force" | "clean-stop" | "places" | `rest${"" | ".next"}${"" | ".rendered"}`;
+  | "wait"
+  | "hold"
+  | "force"
+  | "clean-stop"
+  | "places"
+  | `rest${"" | ".next"}${"" | ".rendered"}`;
 
 /** The directory from which Compose makes the containers of `vedette up`. */
 export class ComposeProject {
