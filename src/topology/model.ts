@@ -62,7 +62,14 @@ export type RuntimeKind = Settings["runtime"];
 
 /** Keys that are worked into the nodes, or into `failover`. */
 type WorkedIn =
-  "naming" | "profile" | "size" | "bind" | "announce" | "failover" | "fastFailover" | "spreadDecision";
+  | "naming"
+  | "profile"
+  | "size"
+  | "bind"
+  | "announce"
+  | "failover"
+  | "fastFailover"
+  | "spreadDecision";
 
 /** The keys of settings.ts under their own names, a section that is off as null, and what follows from them. */
 export interface Topology extends Omit<Settings, WorkedIn> {
