@@ -12,7 +12,6 @@ interface Done {
 }
 
 const deed: Verb<{ costs: boolean }, { steps: string[] }, Done> = {
-  doing: () => "deleting",
   propose: async (_, { costs }) => ({
     plan: { steps: ["delete a"] },
     question: costs ? { text: "Delete a?", answer: "yes" } : null,

@@ -1,7 +1,7 @@
 import type { Context } from "../operations/context.ts";
 import type { Verb } from "../operations/verb.ts";
 import type { Invocation } from "./command.ts";
-import { interruptible, agreed, json } from "./io.ts";
+import { agreed, json } from "./io.ts";
 import { PLAIN, type Colours } from "./print/colours.ts";
 
 /** What a verb looks like in a terminal. */
@@ -9,9 +9,9 @@ export interface Screens<Plan, Result> {
   /** Empty where there is nothing to do; left out where the question, or the command itself, says all of it. */
   plan?: (plan: Plan, colours: Colours) => string;
   result: (result: Result, colours: Colours) => string;
-  /** What happens at Ctrl-C, for verbs that heed it; without it the process ends where it is, and the next call goes on. */
-  atInterrupt?: (plan: Plan) => string;
-  /** Of a command that could be interrupted before, in place of `atInterrupt`. */
+  /** Listens for Ctrl-C, for verbs that heed it; without it the process ends where it is, and the next call goes on. */
+  interrupt?: (plan: Plan) => AbortSignal;
+  /** Of a command that could be interrupted before, in place of `interrupt`. */
   signal?: AbortSignal;
   /** True for what was done and has not led where it should: exit code 1. */
   failed?: (result: Result) => boolean;
@@ -46,9 +46,7 @@ export async function carryOut<
   const shown = options.json === true ? "" : (screens.plan?.(plan, io.colours) ?? "");
   if (shown !== "") io.note(shown);
   if (question !== null && !(await agreed(io, options.yes === true, question, cluster))) return 1;
-  const { atInterrupt, signal: given = new AbortController().signal } = screens;
-  const doing = verb.doing(ctx.topology, request);
-  const signal = atInterrupt === undefined ? given : interruptible(io, doing, atInterrupt(plan));
+  const signal = screens.interrupt?.(plan) ?? screens.signal ?? new AbortController().signal;
   const result = await verb.run(ctx, request, plan, signal);
   if (options.json === true) json(io, { schema: 1, cluster, ...(verb.answer?.(result) ?? result) });
   else io.out(screens.result(result, io.colours));

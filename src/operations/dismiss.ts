@@ -24,7 +24,6 @@ export interface DismissedNotes {
 
 /** Leaves a note out of what `status` and `doctor` tell, for it is known and meant so. What becomes a warning is told all the same. */
 export const dismissVerb: Verb<DismissRequest, object, DismissedNotes> = {
-  doing: (_, { code, reason }) => `${reason === null ? "telling of" : "dismissing"} ${code}`,
   propose: async (ctx, { code, reason }) => {
     const doing = `dismissing ${code}`;
     if (!CODES.includes(code))

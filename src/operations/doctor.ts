@@ -32,7 +32,6 @@ export async function examined(ctx: Context): Promise<Examined> {
 
 /** Does what needs no person. */
 export const mendVerb: Verb<null, Examined & { remedies: Remedy[] }, Examined> = {
-  doing: ({ name }) => `mending cluster ${name}`,
   propose: async (ctx) => {
     const found = await examined(ctx);
     const remedies = remediesOf(found.diagnoses);

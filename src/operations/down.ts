@@ -35,7 +35,6 @@ export interface CleanPlan {
 
 /** `wasStarted`: a cluster was, from this state directory. */
 export const cleanVerb: Verb<{ wasStarted: boolean }, CleanPlan, { deleted: OwnedResource[] }> = {
-  doing: ({ name }) => `deleting ${name}`,
   propose: async (ctx, { wasStarted }) => {
     // One who has started nothing here means what answers.
     if (!wasStarted) assertOursToStop(ctx, await look(ctx));

@@ -36,7 +36,6 @@ export async function beforeFlush(ctx: Context): Promise<FlushSight> {
 }
 
 export const flushVerb: Verb<null, FlushSight, Flush> = {
-  doing: ({ name }) => `flushing ${name}`,
   propose: async (ctx) => {
     const plan = await beforeFlush(ctx);
     const isEmpty = Object.keys(plan.keys).length === 0;

@@ -44,7 +44,6 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
 type OneNode = { node: NodeId; force: boolean };
 
 export const startVerb: Verb<OneNode, object, { node: NodeId; state: "started" }> = {
-  doing: (_, { node }) => `starting ${node}`,
   propose: async (_, { node, force }) => {
     const text = `Start ${node} as master, whatever the Sentinels say? The others will copy it; what they hold now is kept aside. Two masters may take writes until the Sentinels settle it.`;
     return { plan: {}, question: force ? { text, answer: "yes" } : null };
@@ -57,7 +56,6 @@ export const startVerb: Verb<OneNode, object, { node: NodeId; state: "started" }
 
 /** `force`: kills it. */
 export const stopVerb: Verb<OneNode, object, { node: NodeId; state: "stopped" }> = {
-  doing: (_, { node }) => `stopping ${node}`,
   propose: async (ctx, { node }) => {
     const snapshot = await look(await asItRuns(ctx));
     const text = `${node} is the master: ${writesWithout(ctx.topology, snapshot, node)}. Stop it?`;

@@ -35,7 +35,6 @@ export interface PausedAnswer {
 }
 
 export const pauseVerb: Verb<PauseRequest, { steps: Step[] }, PausedAnswer> = {
-  doing: ({ name }) => `pausing ${name}`,
   propose: async (ctx, request, isShown) => ({
     plan: { steps: isShown ? (await plan(ctx, await look(ctx), request)).steps : [] },
     question: null,
@@ -60,7 +59,6 @@ interface ResumeRequest {
 
 /** What could not be put back yet is `left`, one sentence each; `paused`: there was something to end. */
 export const resumeVerb: Verb<ResumeRequest, { steps: Step[] }, { paused: boolean; left: string[] }> = {
-  doing: ({ name }) => `resuming ${name}`,
   propose: async ({ runtime }, _, isShown) => ({
     plan: { steps: isShown && (await runtime.store.read(PAUSE)) !== null ? planResume() : [] },
     question: null,

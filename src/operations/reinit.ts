@@ -24,7 +24,6 @@ export const reinitVerb: Verb<
   ReinitPlan,
   { node: NodeId; state: "in-sync"; seconds: number }
 > = {
-  doing: (_, { node }) => `rebuilding ${node}`,
   propose: async (ctx, request) => ({
     plan: await plan(ctx, request, await look(ctx)),
     question: { text: `Rebuild ${request.node}?`, answer: "yes" },

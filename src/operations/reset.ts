@@ -37,7 +37,6 @@ export interface ResetPlan {
 }
 
 export const resetVerb: Verb<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> = {
-  doing: ({ name }) => `resetting the Sentinels of ${name}`,
   propose: async (ctx, request) => {
     const { stale, steps } = await beforeReset(ctx, request);
     const nodes = steps.flatMap((step) => (step.do === "reset-sentinel" ? [step.node] : []));

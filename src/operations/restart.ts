@@ -4,7 +4,7 @@ import { unsettled, unsettledNode } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { masterName } from "../cluster/view.ts";
 import { VedetteError } from "../errors.ts";
-import { allNodes, type NodeId, type Topology } from "../topology/model.ts";
+import { allNodes, type NodeId } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { asItRuns, requireNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
@@ -42,7 +42,6 @@ const AT_ONCE = "vedette restart --all-at-once, for which nobody reads or writes
  * again, and the master after another node has taken over.
  */
 export const restartVerb: Verb<RestartRequest, RestartPlan, Restarted> = {
-  doing: doingOf,
   propose: (ctx, request) =>
     request.node === null ? proposeAll(ctx, request) : proposeOne(ctx, request.node),
   run: async (ctx, { node, waitMs }, plan, signal) => {
@@ -55,12 +54,9 @@ export const restartVerb: Verb<RestartRequest, RestartPlan, Restarted> = {
   },
 };
 
-function doingOf({ name }: Topology, { node }: Pick<RestartRequest, "node">): string {
-  return `restarting ${node ?? name}`;
-}
-
 async function proposeAll(ctx: Context, request: RestartRequest): Promise<Proposal<RestartPlan>> {
   const { topology } = ctx;
+  const doing = `restarting ${topology.name}`;
   const running = await look(await asItRuns(ctx));
   const everyNode = allNodes(topology).map(({ id }) => id);
   const rest = { order: everyNode, handsOver: null };
@@ -74,7 +70,7 @@ async function proposeAll(ctx: Context, request: RestartRequest): Promise<Propos
     const { master } = running;
     if (master !== null && master.node === null)
       throw new VedetteError(
-        `${doingOf(topology, request)}: its master is ${master.host}:${master.port}, which is no node of this topology; nothing was touched`,
+        `${doing}: its master is ${master.host}:${master.port}, which is no node of this topology; nothing was touched`,
         { next: "put that node back, or have another one take over first: vedette switchover --to NODE" },
       );
     const long = master?.node == null ? null : await whyLongStart(ctx, running, master.node);
@@ -82,7 +78,7 @@ async function proposeAll(ctx: Context, request: RestartRequest): Promise<Propos
     const question = askWhere(costs, `Restart all nodes of ${topology.name} at once?`);
     return { plan: { way: "all-at-once", ...rest, costs }, question };
   }
-  const plan = await planOnWhole(ctx, await assertWhole(ctx, doingOf(topology, request)), everyNode);
+  const plan = await planOnWhole(ctx, await assertWhole(ctx, doing), everyNode);
   return { plan, question: askWhere(plan.costs, "Restart one node after the other?") };
 }
 
@@ -168,7 +164,7 @@ async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPla
 
 async function restartAll(ctx: Context, { way }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
   const all = allNodes(ctx.topology).map(({ id }) => id);
-  if (way === "one-by-one") return oneByOne(ctx, doingOf(ctx.topology, { node: null }), all, signal);
+  if (way === "one-by-one") return oneByOne(ctx, `restarting ${ctx.topology.name}`, all, signal);
   if (way === "all-at-once") await down(ctx, false);
   await up(ctx, { force: null, steward: true });
   return all;

@@ -67,7 +67,6 @@ export async function beforeSwitchover(
 }
 
 export const switchoverVerb: Verb<Pick<SwitchoverWish, "to" | "reason">, SwitchoverPlan, SwitchoverResult> = {
-  doing: ({ name }) => `switching over ${name}`,
   propose: async (ctx, { to }, isShown) => {
     const plan = isShown ? await beforeSwitchover(ctx, to, { onlyAsks: true }) : await planOnceCalm(ctx, to);
     const text = `Move the master of ${ctx.topology.name} from ${plan.from} to ${plan.to}?`;

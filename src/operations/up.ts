@@ -190,7 +190,6 @@ interface BroughtUp {
 }
 
 export const upVerb: Verb<UpOptions, { steps: Step[] }, BroughtUp> = {
-  doing: ({ name }) => `bringing cluster ${name} up`,
   propose: async (ctx, request, isShown) => ({
     plan: { steps: isShown ? await stepsUp(ctx, request) : [] },
     question: questionOf(request.force, await evictionCost(ctx)),

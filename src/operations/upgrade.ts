@@ -41,7 +41,6 @@ export type Upgraded = Restarted & Pick<UpgradePlan, "to">;
  * older one as soon as a replica has it and can take over.
  */
 export const upgradeVerb: Verb<UpgradeRequest, UpgradePlan, Upgraded> = {
-  doing: doingOf,
   propose,
   run: async (ctx, { back }, plan, signal) => {
     const { from, to, away, rebuilt, handsOver } = plan;

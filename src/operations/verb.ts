@@ -1,4 +1,3 @@
-import type { Topology } from "../topology/model.ts";
 import type { Context } from "./context.ts";
 
 /** What a person has to agree to first. */
@@ -23,8 +22,6 @@ export interface Proposal<Plan> {
  * What to ask is decided here, so that no face forgets it. `On` is less than a context where no node can be reached.
  */
 export interface Verb<Request, Plan extends object, Result extends object, On = Context> {
-  /** Such as `restarting redis-ha`, for errors. */
-  doing: (topology: Topology, request: Request) => string;
   /**
    * Reads only. Throws with the reason where it is not allowed now. `isShown`: the plan itself is asked for, not only what to ask;
    * a verb that asks nothing may leave it empty otherwise.

@@ -3,28 +3,14 @@ import type { Context } from "../../operations/context.ts";
 import type { Through } from "../../operations/drill/record.ts";
 import type { Scenario } from "../../operations/drill/scenario.ts";
 import { findScenario, SCENARIOS } from "../../operations/drill/scenarios.ts";
-import {
-  drillSuiteJson,
-  drillVerb,
-  rememberPractice,
-  type DrillRequest,
-  type DrillSuite,
-  type SuiteEvents,
-} from "../../operations/drill/suite.ts";
+import { drillSuiteJson, drillVerb, rememberPractice, type DrillRequest, type DrillSuite, type SuiteEvents } from "../../operations/drill/suite.ts";
 import type { Topology } from "../../topology/model.ts";
 import { carryOut, type Screens } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { interruptible, json, writeNamed, type Io } from "../io.ts";
 import { open } from "../open.ts";
 import type { Options } from "../options.ts";
-import {
-  drillEventText,
-  printDrillEvent,
-  printDrillRun,
-  printDrillSuite,
-  printDrillTitle,
-  printScenarios,
-} from "../print/drill.ts";
+import { drillEventText, printDrillEvent, printDrillRun, printDrillSuite, printDrillTitle, printScenarios } from "../print/drill.ts";
 import type { EventNames } from "../print/events.ts";
 import { startSandbox } from "../sandbox.ts";
 import { VERSION } from "../version.ts";
@@ -37,11 +23,9 @@ export async function run(invocation: Invocation): Promise<number> {
   // Progress goes to stderr: it does not disturb JSON on stdout.
   const ctx = open(io, { ...options, json: false });
   if (request.through === "proxy") requireProxy(ctx.topology);
-  if (options.sandbox !== true) {
-    const atInterrupt = () => "putting things back, a moment";
-    return practise(invocation, ctx, { ...request, copy: null }, { atInterrupt });
-  }
-  const signal = interruptible(io, `practising on ${ctx.topology.name}`);
+  const interrupt = () => interruptible(io, `practising on ${ctx.topology.name}`);
+  if (options.sandbox !== true) return practise(invocation, ctx, { ...request, copy: null }, { interrupt });
+  const signal = interrupt();
   const smallDisk = scenarios.some((each) => each.needs.includes("small-disk"));
   io.note(`starting a throw-away copy of ${ctx.topology.name}`);
   const sandbox = await startSandbox(ctx.topology, { smallDisk }, ctx.report);
@@ -60,7 +44,7 @@ async function practise(
   invocation: Invocation,
   ctx: Context,
   request: DrillRequest,
-  end: Pick<Screens<object, DrillSuite>, "atInterrupt" | "signal">,
+  end: Pick<Screens<object, DrillSuite>, "interrupt" | "signal">,
   home: Context | null = null,
 ): Promise<number> {
   const { io, options } = invocation;

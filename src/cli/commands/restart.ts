@@ -5,6 +5,7 @@ import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { openToStart } from "../open.ts";
 import { waitMsOf } from "../options.ts";
+import { interruptible } from "../io.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
@@ -22,10 +23,7 @@ export async function run(invocation: Invocation): Promise<number> {
   return carryOut(invocation, ctx, restartVerb, request, {
     plan,
     result,
-    atInterrupt: ({ way }) =>
-      way === "one-by-one"
-        ? "waits for the node under way, and restarts no other"
-        : "goes on to the end, for half a cluster serves nobody",
+    interrupt: (shown) => interruptible(io, `restarting ${request.node ?? ctx.topology.name}`, atInterrupt(shown)),
   });
 }
 
@@ -37,6 +35,12 @@ function plan({ way, order, handsOver }: RestartPlan): string {
   return handsOver === null
     ? turns
     : `${turns}; before the turn of ${handsOver} another node takes over as master`;
+}
+
+function atInterrupt({ way }: RestartPlan): string {
+  return way === "one-by-one"
+    ? "waits for the node under way, and restarts no other"
+    : "goes on to the end, for half a cluster serves nobody";
 }
 
 function result({ restarted, master, seconds }: Restarted): string {

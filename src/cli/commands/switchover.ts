@@ -3,6 +3,7 @@ import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
 import { printSwitchover, printSwitchoverPlan } from "../print/switchover.ts";
+import { interruptible } from "../io.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
@@ -11,6 +12,6 @@ export async function run(invocation: Invocation): Promise<number> {
   return carryOut(invocation, ctx, switchoverVerb, request, {
     plan: (plan, colours) => printSwitchoverPlan(ctx.topology.name, plan, colours),
     result: printSwitchover,
-    atInterrupt: () => "putting things back, a moment",
+    interrupt: () => interruptible(io, `switching over ${ctx.topology.name}`),
   });
 }

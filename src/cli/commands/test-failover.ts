@@ -6,6 +6,7 @@ import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
 import { printDrillEvent } from "../print/drill.ts";
 import { printFailoverPlan, printFailoverTest } from "../print/failover-test.ts";
+import { interruptible } from "../io.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
@@ -21,7 +22,7 @@ export async function run(invocation: Invocation): Promise<number> {
   return carryOut(invocation, ctx, verb, request, {
     plan: ({ master, fast }, colours) => printFailoverPlan(master, fault, { downAfterMs, fast }, colours),
     result: printFailoverTest,
-    atInterrupt: () => "putting things back, a moment",
+    interrupt: () => interruptible(io, `testing the failover of ${topology.name}`),
     failed: ({ ok }) => !ok,
   });
 }

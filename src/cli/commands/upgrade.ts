@@ -14,11 +14,13 @@ import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { contextOf, openToStart } from "../open.ts";
 import type { Options } from "../options.ts";
+import { interruptible } from "../io.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = await openToStart(io, options);
-  const screens = { plan, result, atInterrupt: () => "waits for the node under way, and restarts no other" };
+  const first = "waits for the node under way, and restarts no other";
+  const screens = { plan, result, interrupt: () => interruptible(io, `upgrading ${ctx.topology.name}`, first) };
   if (options.to === undefined && options.back !== true)
     return carryOut(invocation, ctx, upgradeVerb, { back: false }, screens);
   refuseBoth(options);

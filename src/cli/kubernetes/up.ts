@@ -118,7 +118,6 @@ interface Upgrade {
 
 /** Has the topology file name the image, and is `up` from then on. */
 const upgradeVerb: Verb<object, Upgrade, Upgrade & { healthy: boolean }, FromOutside> = {
-  doing: ({ name }) => `upgrading ${name}`,
   propose: async (outside) => {
     const { topology } = outside;
     const images = await imagesOf(topology);

@@ -4,7 +4,7 @@ import { explain, VedetteError } from "../../errors.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import { GUEST, type Guest } from "../../runtimes/notes.ts";
-import { allNodes, type Topology } from "../../topology/model.ts";
+import { allNodes } from "../../topology/model.ts";
 import { renewProxy } from "../actions/companions.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
@@ -14,26 +14,8 @@ import { assertFits } from "../restore/fit.ts";
 import { run } from "../run/runner.ts";
 import type { Proposal, Verb } from "../verb.ts";
 import { finish, goBack, proposeBack, proposeFinish, stepsTo } from "./go-back.ts";
-import {
-  admissionsTo,
-  admitSentinels,
-  hearSentinels,
-  returnSentinels,
-  type OldSentinel,
-} from "./old-sentinels.ts";
-import {
-  admit,
-  connectTo,
-  countKeys,
-  dismiss,
-  enter,
-  examineServer,
-  forgetServer,
-  noteServer,
-  resolveServer,
-  type KeysOfBoth,
-  type Login,
-} from "./server.ts";
+import { admissionsTo, admitSentinels, hearSentinels, returnSentinels, type OldSentinel } from "./old-sentinels.ts";
+import { admit, connectTo, countKeys, dismiss, enter, examineServer, forgetServer, noteServer, resolveServer, type KeysOfBoth, type Login } from "./server.ts";
 import { keysOf, nameOf, sumOf, whyNot, type ServerSeen } from "./why-not.ts";
 
 export interface AdoptRequest {
@@ -60,7 +42,6 @@ export interface Adopted {
  * makes a node master, and the old server copies that until nobody needs it. Killed half way, the same command goes on.
  */
 export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
-  doing: doingOf,
   propose: (ctx, request) => {
     if (request.do === "copy") return proposeCopy(ctx, request);
     return request.do === "back" ? proposeBack(ctx) : proposeFinish(ctx);
@@ -78,10 +59,6 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
     return { master: masterName(await look(ctx)), server, keys, seconds };
   },
 };
-
-function doingOf({ name }: Pick<Topology, "name">, request: AdoptRequest): string {
-  return request.server === null ? `adopting a server into ${name}` : `adopting ${request.server}`;
-}
 
 async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposal<AdoptPlan>> {
   const server = await resolveServer(request.server ?? "");
@@ -105,7 +82,7 @@ async function assertAdoptable(
   server: Address,
   request: AdoptRequest,
 ): Promise<Asked> {
-  const doing = doingOf(ctx.topology, request);
+  const doing = `adopting ${request.server}`;
   const known = await ctx.runtime.store.read(GUEST);
   if (known !== null && (known.copied || nameOf(known) !== nameOf(server))) {
     const old = nameOf(known);

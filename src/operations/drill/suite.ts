@@ -67,7 +67,6 @@ export function drillVerb(
   eventsFor: (voters: ReadonlyMap<string, NodeId>) => SuiteEvents,
 ): Verb<DrillRequest, object, DrillSuite> {
   return {
-    doing: ({ name }) => `practising on ${name}`,
     propose: async ({ topology }, { scenarios, copy }) => ({
       plan: {},
       question: copy === null ? questionOf(topology, scenarios) : null,

@@ -64,7 +64,6 @@ export function failoverTestVerb(
   onEvent: (event: DrillEvent, plan: FailoverPlan) => void,
 ): Verb<{ fault: Failure }, FailoverPlan, FailoverTest> {
   return {
-    doing: ({ name }) => `testing the failover of ${name}`,
     propose: async (ctx, { fault }) => {
       const { name, production, failover } = ctx.topology;
       const { master, voters } = await beforeFailoverTest(ctx);

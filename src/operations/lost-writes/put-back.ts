@@ -45,7 +45,6 @@ export const putBackVerb: Verb<
   PutBackPlan,
   { done: readonly PutBackOf[] }
 > = {
-  doing: () => DOING,
   propose: async (ctx, { entries }) => {
     const { id: master } = await requireMaster(ctx, DOING);
     const found = await ofEach(entries, async (entry) => beforePutBack(ctx, master, entry));
@@ -91,7 +90,6 @@ export const forgetVerb: Verb<
   { count: number },
   { forgotten: string[]; count: number }
 > = {
-  doing: () => "deleting lost writes",
   propose: async (_, { entries }) => {
     const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
     const text = `Delete the ${count} kept writes of ${entries.length} failovers for good?`;

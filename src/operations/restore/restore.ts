@@ -60,7 +60,6 @@ export interface RestorePlan {
 }
 
 export const restoreVerb: Verb<RestoreRequest & { source: RestoreSource }, RestorePlan, RestoreResult> = {
-  doing: (_, { source }) => `restoring ${source.what}`,
   propose: async (ctx, { source, ...request }) => ({
     plan: await planRestore(ctx, source, request, `restoring ${source.what}`),
     question: { text: `Put it in the place of all data of ${ctx.topology.name}?`, answer: "yes" },
@@ -70,7 +69,6 @@ export const restoreVerb: Verb<RestoreRequest & { source: RestoreSource }, Resto
 
 /** Goes on with one that was cut short. */
 export const resumeRestoreVerb: Verb<Omit<RestoreJob, "signal">, object, RestoreResult> = {
-  doing: (_, { record }) => `restoring ${record.what}`,
   propose: async () => ({ plan: {}, question: null }),
   run: (ctx, job, _, signal) => restore(ctx, { ...job, signal }),
 };

@@ -17,7 +17,6 @@ interface Ended {
 }
 
 export const commitVerb: Verb<null, RestoreRecord, Ended> = {
-  doing: ({ name }) => `committing the restore of ${name}`,
   propose: async (ctx) => {
     const record = await requireRestore(ctx);
     const text = `Delete the data that ${ctx.topology.name} had before the restore of ${record.what}?`;
@@ -30,7 +29,6 @@ export const commitVerb: Verb<null, RestoreRecord, Ended> = {
 };
 
 export const rollBackVerb: Verb<null, RestoreRecord, Ended> = {
-  doing: ({ name }) => `rolling back the restore of ${name}`,
   propose: async (ctx) => {
     const record = await requireRestore(ctx);
     const text = `Bring back the data that ${ctx.topology.name} had before the restore of ${record.what}? What was written since is lost.`;

@@ -93,7 +93,6 @@ async function permissions(ctx: Context): Promise<Map<User, Permission[]> | null
 
 /** Gives the application its scripts back. A node that is down has them from its next start on. */
 export const allowScriptsVerb: Verb<null, object, { changed: boolean }> = {
-  doing: ({ name }) => `giving the application of ${name} its scripts back`,
   propose: async () => ({ plan: {}, question: null }),
   run: async (ctx) => ({ changed: await allowScripts(ctx) }),
 };

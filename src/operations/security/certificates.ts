@@ -46,7 +46,6 @@ async function stepsRenew(ctx: Context): Promise<Step[]> {
 }
 
 export const renewVerb: Verb<null, { steps: Step[] }, { state: "renewed" }> = {
-  doing: ({ name }) => `renewing the certificates of ${name}`,
   propose: async (ctx, _, isShown) => ({
     plan: { steps: isShown ? await stepsRenew(ctx) : [] },
     question: null,

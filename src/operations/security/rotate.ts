@@ -44,7 +44,6 @@ export interface RotateRequest {
 }
 
 export const rotateVerb: Verb<RotateRequest, { users: User[]; steps: Step[] }, { state: RotationState }> = {
-  doing: ({ name }) => `rotating passwords of ${name}`,
   propose: async (ctx, { users: asked }, isShown) => {
     const users = usersToRotate(ctx, asked);
     return { plan: { users, steps: isShown ? await stepsRotate(ctx, users) : [] }, question: null };
@@ -54,7 +53,6 @@ export const rotateVerb: Verb<RotateRequest, { users: User[]; steps: Step[] }, {
 
 /** Goes on with a rotation that waits for clients, or was cut short. */
 export const finishRotationVerb: Verb<Rotation, RotationRecord, { state: RotationState }> = {
-  doing: ({ name }) => `finishing the rotation of passwords of ${name}`,
   propose: async ({ runtime, topology }) => {
     const record = await runtime.store.read(ROTATION);
     if (record !== null) return { plan: record, question: null };

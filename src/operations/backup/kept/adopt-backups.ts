@@ -12,7 +12,6 @@ interface AdoptRequest extends Shelf {
 
 /** For a cluster that has taken the place of a lost one: what that one has left is its own from then on. */
 export const adoptBackupsVerb: Verb<AdoptRequest, { left: Left }, { left: Left }> = {
-  doing: (_, { name }) => `adopting ${name}`,
   propose: async ({ topology }, { store, owner, name }) => {
     const [{ others }, chains] = [await catalogOf(store, owner), await chainsOf(store, owner)];
     const all = leftBy([...others.map(keptOf), ...chains.others.map(keptOfChain)]);

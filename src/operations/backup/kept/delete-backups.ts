@@ -14,7 +14,6 @@ interface DeleteRequest extends Shelf {
 }
 
 export const deleteVerb: Verb<DeleteRequest, { going: BackupManifest[] }, Deletion & { place: string }> = {
-  doing: () => "deleting backups",
   propose: async (ctx, { store, owner, ids, force }) => {
     const catalog = await catalogOf(store, owner);
     const going = chosenToChange(catalog, ids, { place: store.place, owner, doing: "deleting backups" });

@@ -99,7 +99,6 @@ export const releaseVerb: Verb<
   { chosen: BackupManifest[] },
   { released: readonly string[] }
 > = {
-  doing: () => "letting backups go",
   propose: async (ctx, { store, owner, ids }) => {
     const catalog = await catalogOf(store, owner);
     // One that somebody has deleted may be missed all the same.

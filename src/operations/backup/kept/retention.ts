@@ -30,7 +30,6 @@ export const pruneVerb: Verb<
   { going: BackupManifest[] },
   Deletion & Pick<PruneRequest, "judged">
 > = {
-  doing: () => "deleting old backups",
   propose: async (_, { store, judged }) => {
     const going = goingOf(judged);
     const text = `Delete ${going.length} backups in ${store.place}?`;
