@@ -51,6 +51,11 @@ export function masterName({ master }: Snapshot): string | null {
   return master === null ? null : (master.node ?? `${master.host}:${master.port}`);
 }
 
+/** The node that the Sentinels name, where it answers. */
+export function servingMaster({ nodes, master }: Snapshot): RedisSeen | undefined {
+  return nodes.find(({ node, state }) => node === master?.node && state === "up");
+}
+
 export function configured(view: View, id: NodeId): RedisNode | null {
   return view.topology.redis.nodes.find((node) => node.id === id) ?? null;
 }

@@ -1,4 +1,3 @@
-import { until } from "../clock.ts";
 import { diagnose } from "../cluster/doctor/diagnose.ts";
 import type { Diagnosis, Remedy } from "../cluster/doctor/diagnosis.ts";
 import type { Dismissed } from "../cluster/upkeep-seen.ts";
@@ -9,6 +8,7 @@ import { assertOurs } from "./preconditions.ts";
 import { run } from "./run/runner.ts";
 import { sentence } from "./steps.ts";
 import type { Verb } from "./verb.ts";
+import { readUntil } from "../clock.ts";
 
 /** All that is wrong, looked at closely. Changes nothing. */
 export async function diagnosesOf(ctx: Context, options: Partial<ExamineOptions> = {}): Promise<Diagnosis[]> {
@@ -90,11 +90,6 @@ export async function applyRemedies(ctx: Context, remedies: readonly Remedy[]): 
 /** Looks until what was mended is gone, since a replica takes a second or two to be let in; what is left then. */
 export async function afterMending(ctx: Context, remedies: readonly Remedy[]): Promise<Diagnosis[]> {
   const done = new Set(remedies.map(sentence));
-  let last: Diagnosis[] = [];
-  const gone = async () => {
-    last = await diagnosesOf(ctx);
-    return !remediesOf(last).some((remedy) => done.has(sentence(remedy)));
-  };
-  await until(gone, { deadlineMs: 10 * ASK_DEADLINE_MS, clock: ctx.clock });
-  return last;
+  const isGone = (found: Diagnosis[]) => !remediesOf(found).some((remedy) => done.has(sentence(remedy)));
+  return readUntil(() => diagnosesOf(ctx), isGone, { deadlineMs: 10 * ASK_DEADLINE_MS, clock: ctx.clock });
 }

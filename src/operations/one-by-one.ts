@@ -14,19 +14,26 @@ import { NotNow } from "./preconditions.ts";
 import { beforeSwitchover, switchover } from "./switchover.ts";
 import { askInfo } from "../redis/client.ts";
 
+interface Turns {
+  /**
+   * `last`: before its own turn. `first`: to the first data node that is done, for nodes that get an older server than it has, and might not
+   * read what it sends.
+   */
+  masterMoves: "first" | "last";
+  /** What to do should it end half way. */
+  advice: string;
+}
+
 /**
  * Every restart is an operation of its own and looks before it acts: should one of them fail, the others serve, and a second call
  * begins anew. `signal` ends it between two nodes.
- *
- * @param masterMoves `last`: before its own turn. `first`: to the first data node that is done, for nodes that get an older server than it
- *   has, and might not read what it sends
  */
 export async function oneByOne(
   ctx: Context,
   doing: string,
   nodes: readonly NodeId[],
   signal: AbortSignal,
-  masterMoves: "first" | "last" = "last",
+  { masterMoves, advice }: Turns,
 ): Promise<NodeId[]> {
   const due = new Set(nodes);
   const restarted: NodeId[] = [];
@@ -48,10 +55,7 @@ export async function oneByOne(
       ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + due.size})`);
     }
   } catch (error) {
-    throw new VedetteError(`${explain(error)}; not restarted: ${[...due].join(", ")}`, {
-      cause: error,
-      next: "vedette status; once the cluster is whole, type it again",
-    });
+    throw new VedetteError(`${explain(error)}; not restarted: ${[...due].join(", ")}`, { cause: error, next: advice });
   }
 }
 
@@ -126,14 +130,13 @@ async function untilRewritten(ctx: Context, signal: AbortSignal): Promise<boolea
 
 /** Waits until the cluster would survive the loss of any node. */
 export async function whole(ctx: Context, doing: string, signal: AbortSignal): Promise<Snapshot> {
-  let last: Snapshot | null = null;
-  const [missing] = await awaitCluster(ctx, {
-    missing: (snapshot) => unsettled(ctx.topology, (last = snapshot)),
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (seen) => unsettled(ctx.topology, seen),
     patienceMs: SETTLE_DEADLINE_MS,
     signal,
     tell: true,
   });
   signal.throwIfAborted();
-  if (missing !== undefined || last === null) throw new VedetteError(`${doing}: ${missing}`);
-  return last;
+  if (missing.length > 0) throw new VedetteError(`${doing}: ${missing[0]}`);
+  return snapshot;
 }

@@ -2,7 +2,7 @@ import { backMsOf } from "../cluster/can-switchover.ts";
 import { can } from "../cluster/can.ts";
 import { unsettled, unsettledNode } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { masterName } from "../cluster/view.ts";
+import { masterName, servingMaster } from "../cluster/view.ts";
 import { VedetteError } from "../errors.ts";
 import { allNodes, type NodeId } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
@@ -100,22 +100,21 @@ export async function planOnWhole(
 export async function assertWhole(ctx: Context, doing: string): Promise<Snapshot> {
   await assertComesBack(ctx);
   const { topology } = ctx;
-  let snapshot = await look(ctx);
-  const refusal = () => can(topology, snapshot, { operation: "switchover", to: null, lastMoveAt: null });
-  const missing = (seen: Snapshot) => {
-    snapshot = seen;
-    const refused = refusal();
+  const refusal = (seen: Snapshot) => can(topology, seen, { operation: "switchover", to: null, lastMoveAt: null });
+  const missingIn = (seen: Snapshot) => {
+    const refused = refusal(seen);
     return refused === null ? unsettled(topology, seen) : [refused.reason];
   };
-  const [first] = await awaitCluster(ctx, {
-    missing,
+  await look(ctx); // patient with Sentinels on a busy machine, which the looks of the waiting are not
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: missingIn,
     hopeless: stays,
     patienceMs: backMsOf(topology),
   });
-  if (first !== undefined) {
-    const other = topology.redis.nodes.length === 1 ? AT_ONCE : (refusal()?.next ?? "vedette up");
+  if (missing.length > 0) {
+    const other = topology.redis.nodes.length === 1 ? AT_ONCE : (refusal(snapshot)?.next ?? "vedette up");
     const next = other.includes("--all-at-once") ? other : `${other}; or ${AT_ONCE}`;
-    throw new VedetteError(`${doing} node by node: ${first}; nothing was touched`, { next });
+    throw new VedetteError(`${doing} node by node: ${missing[0]}; nothing was touched`, { next });
   }
   await assertWayInStays(
     ctx,
@@ -148,9 +147,7 @@ async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPla
     costs: evicted === null ? [] : [evicted],
   };
   const question = askWhere(plan.costs, `Restart ${id}?`);
-  const serves =
-    snapshot.master?.node === id && snapshot.nodes.some(({ node, state }) => node === id && state === "up");
-  if (!serves) return { plan, question };
+  if (servingMaster(snapshot)?.node !== id) return { plan, question };
   const refusal = can(ctx.topology, await look(ctx), { operation: "switchover", to: null, lastMoveAt: null });
   if (refusal === null) return { plan: { ...plan, handsOver: id }, question };
   const long = await whyLongStart(ctx, snapshot, id);
@@ -164,7 +161,8 @@ async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPla
 
 async function restartAll(ctx: Context, { way }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
   const all = allNodes(ctx.topology).map(({ id }) => id);
-  if (way === "one-by-one") return oneByOne(ctx, `restarting ${ctx.topology.name}`, all, signal);
+  const advice = "vedette status; once the cluster is whole, type it again";
+  if (way === "one-by-one") return oneByOne(ctx, `restarting ${ctx.topology.name}`, all, signal, { masterMoves: "last", advice });
   if (way === "all-at-once") await down(ctx, false);
   await up(ctx, { force: null, steward: true });
   return all;
@@ -181,22 +179,18 @@ async function restartOne(
   if (plan.handsOver !== null) await handOver(ctx, id, signal);
   await restartNode(ctx, id);
   const over = ctx.clock.monotonic() + (waitMs ?? Infinity);
-  let isAlone = false;
-  const [missing] = await awaitCluster(ctx, {
-    missing: (snapshot) => unsettledNode(ctx.topology, snapshot, id),
-    hopeless: ({ master, nodes }) => {
-      const hasMaster = nodes.some(({ node, state }) => node === master?.node && state === "up");
-      isAlone = master?.node !== id && !hasMaster;
-      return isAlone || ctx.clock.monotonic() >= over;
-    },
+  const isAlone = (seen: Snapshot) => seen.master?.node !== id && servingMaster(seen) === undefined;
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (seen) => unsettledNode(ctx.topology, seen, id),
+    hopeless: (seen) => isAlone(seen) || ctx.clock.monotonic() >= over,
     patienceMs: waitMs ?? SETTLE_DEADLINE_MS,
     signal,
     tell: true,
   });
   signal.throwIfAborted();
-  if (missing === undefined) return [id];
-  if (!isAlone)
-    throw new VedetteError(`restarting ${id}: it runs again, but ${missing}`, { next: "vedette status" });
+  if (missing.length === 0) return [id];
+  if (!isAlone(snapshot))
+    throw new VedetteError(`restarting ${id}: it runs again, but ${missing[0]}`, { next: "vedette status" });
   ctx.report(`${id} runs; there is no master that it could follow`);
   return [id];
 }

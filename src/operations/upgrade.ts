@@ -16,6 +16,7 @@ import { assertWhole, planOnWhole, type Restarted } from "./restart.ts";
 import type { RestartPlan } from "./plans/plan-restart.ts";
 import { assertComesBack } from "./up.ts";
 import { askWhere, type Proposal, type Verb } from "./verb.ts";
+import { servingMaster } from "../cluster/view.ts";
 
 export interface UpgradePlan extends Pick<RestartPlan, "order" | "handsOver" | "costs"> {
   /** The server that is installed, or that of the image. */
@@ -56,29 +57,16 @@ export const upgradeVerb: Verb<UpgradeRequest, UpgradePlan, Upgraded> = {
       await whole(ctx, doingOf(ctx.topology), signal);
       await reinit(ctx, { node, keep: true });
     }
-    const moves = master !== undefined && isOlder(to, master) ? "first" : "last";
+    const masterMoves = master !== undefined && isOlder(to, master) ? "first" : "last";
+    const advice = "vedette status; then type it again to go on, or vedette upgrade --back";
+    const inTurns = () => oneByOne(ctx, doingOf(ctx.topology), due, signal, { masterMoves, advice });
     const isDone = due.length + first.length === 0;
-    const restarted = isDone ? [] : [...first, ...(await inTurns(ctx, due, signal, moves))];
+    const restarted = isDone ? [] : [...first, ...(await inTurns())];
     const now = await look(ctx);
     const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
     return { restarted, master: now.master?.node ?? null, seconds, to };
   },
 };
-
-async function inTurns(
-  ctx: Context,
-  due: readonly NodeId[],
-  signal: AbortSignal,
-  moves: "first" | "last",
-): Promise<NodeId[]> {
-  try {
-    return await oneByOne(ctx, doingOf(ctx.topology), due, signal, moves);
-  } catch (error) {
-    if (!(error instanceof VedetteError)) throw error;
-    const next = "vedette status; then type it again to go on, or vedette upgrade --back";
-    throw new VedetteError(error.message, { cause: error.cause, next });
-  }
-}
 
 /** @param first the master where it is due: others may have what an upgrade that has failed gave them */
 async function noteWayBack(
@@ -137,20 +125,20 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
  * Replicas that an upgrade has reached before it ended. Empty unless the master serves, and sends what `to` reads. Only those that follow
  * it: one that is down may have been master, and hold the only copy of writes.
  */
-function aheadOfMaster({ nodes, master }: Snapshot, to: Build): NodeId[] {
-  const serving = nodes.find(({ node, state }) => node === master?.node && state === "up");
+function aheadOfMaster(snapshot: Snapshot, to: Build): NodeId[] {
+  const serving = servingMaster(snapshot);
   if (serving === undefined || featureOf(serving) !== featureOf(to)) return [];
-  return nodes
+  return snapshot.nodes
     .filter((each) => each.link === "up" && featureOf(each) !== featureOf(to))
     .map(({ node }) => node);
 }
 
 /** Empty where anything else is amiss than that such nodes do not stay up: a restart one by one refuses then, and says why. */
-function awayBesideMaster({ nodes, sentinels, master, pause }: Snapshot): NodeId[] {
-  const silent = [...nodes, ...sentinels].filter(({ version }) => version === null);
-  const serves = nodes.some(({ node, state }) => node === master?.node && state === "up");
+function awayBesideMaster(snapshot: Snapshot): NodeId[] {
+  const silent = [...snapshot.nodes, ...snapshot.sentinels].filter(({ version }) => version === null);
+  const serves = servingMaster(snapshot) !== undefined;
   const fail = silent.every(({ pid, wanted, failing }) => wanted && (pid === null || failing != null));
-  return serves && fail && pause === null ? silent.map(({ node }) => node) : [];
+  return serves && fail && snapshot.pause === null ? silent.map(({ node }) => node) : [];
 }
 
 /** What another feature version has written may be closed to the master's server; Valkey 8.0 and Redis 8.0 share nothing but the number. */

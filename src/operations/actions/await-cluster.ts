@@ -1,10 +1,10 @@
-import { until } from "../../clock.ts";
 import { Pace, atWork } from "../../cluster/progress.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/pool.ts";
 import type { Context } from "../context.ts";
 import { look } from "../look.ts";
 import { WaitTeller } from "./wait-teller.ts";
+import { readUntil } from "../../clock.ts";
 
 export interface Awaited {
   /** What a look still lacks: one sentence each, the most important first. */
@@ -20,26 +20,24 @@ export interface Awaited {
   inShort?: (snapshot: Snapshot) => string | null;
 }
 
-/** Waits until nothing is missing. Returns what still is when nothing has moved for too long. */
-export async function awaitCluster(ctx: Context, awaited: Awaited): Promise<string[]> {
+/** Waits until nothing is missing, or nothing has moved for too long. Returns the last look, and what still is missing in it. */
+export async function awaitCluster(ctx: Context, awaited: Awaited): Promise<{ snapshot: Snapshot; missing: string[] }> {
   const { clock } = ctx;
   const { patienceMs, signal, hopeless, tell = false, inShort } = awaited;
   const pool = ctx.pool ?? new ConnectionPool();
   const pace = new Pace();
   const teller = tell ? new WaitTeller(ctx, pace) : null;
-  let missing: string[] = [];
-  const over = async () => {
+  const lookOnce = async () => {
     const snapshot = await look(ctx, pool);
     const working = atWork(snapshot);
     pace.note(clock.monotonic(), working);
-    missing = awaited.missing(snapshot);
+    const missing = awaited.missing(snapshot);
     teller?.note(missing, working, inShort?.(snapshot) ?? null);
-    return missing.length === 0 || hopeless?.(snapshot, missing) === true;
+    return { snapshot, missing };
   };
-  const progress = () => pace.advances;
+  const patience = { deadlineMs: patienceMs, everyMs: 100, clock, progress: () => pace.advances, ...(signal && { signal }) };
   try {
-    await until(over, { deadlineMs: patienceMs, everyMs: 100, clock, progress, ...(signal && { signal }) });
-    return missing;
+    return await readUntil(lookOnce, ({ snapshot, missing }) => missing.length === 0 || hopeless?.(snapshot, missing) === true, patience);
   } finally {
     if (pool !== ctx.pool) pool.close();
   }

@@ -197,11 +197,11 @@ export class DrillTrial {
     let missing: string[];
     await shortenInfoPeriod(ctx);
     try {
-      missing = await awaitCluster(ctx, {
+      ({ missing } = await awaitCluster(ctx, {
         missing: (now) => unsettled(ctx.topology, now).filter((line) => !mentions(line, troubled)),
         patienceMs: SETTLE_DEADLINE_MS,
         signal: this.signal,
-      });
+      }));
       this.signal.throwIfAborted();
     } finally {
       await setPeriods(ctx);

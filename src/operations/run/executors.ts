@@ -1,18 +1,6 @@
 import { withNode, type Context } from "../context.ts";
-import {
-  awaitCompanions,
-  prepareCompanions,
-  releaseProxy,
-  reloadCompanion,
-  startCompanion,
-} from "../actions/companions.ts";
-import {
-  settleDownAfter,
-  cutPause,
-  endPauseStep,
-  raiseDownAfter,
-  timePause,
-} from "../actions/sentinel-timing/pause-timing.ts";
+import { awaitCompanions, prepareCompanions, releaseProxy, reloadCompanion, startCompanion } from "../actions/companions.ts";
+import { settleDownAfter, cutPause, raiseDownAfter, timePause, endPause, afterPauseDeadlineMs } from "../actions/sentinel-timing/pause-timing.ts";
 import { endScript, keepData } from "../actions/keep-data.ts";
 import { restoreSettings } from "../actions/switchover/conclude-switchover.ts";
 import { moveMaster } from "../actions/switchover/move-master.ts";
@@ -31,7 +19,7 @@ import { shortenInfoPeriod, setPeriods } from "../actions/sentinel-timing/sentin
 import { resourceName, type StepKind, type StepOf } from "../steps.ts";
 import { PAUSE } from "../../runtimes/notes.ts";
 
-type Executors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<void> };
+type Executors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<unknown> };
 
 /** Freed in the background (ASYNC), but the command itself still walks the keyspace once: ms. */
 const FLUSH_DEADLINE_MS = 60_000;
@@ -90,7 +78,7 @@ export const executors: Executors = {
   "time-pause": timePause,
   "raise-down-after": async (ctx, step) => raiseDownAfter(ctx, step.ms),
   "cut-pause": cutPause,
-  "end-pause": endPauseStep,
+  "end-pause": async (ctx) => endPause(ctx, "vedette resume", afterPauseDeadlineMs(ctx.topology)),
   "reset-sentinel": async (ctx, step) => resetSentinel(ctx, step.node),
   rest: async (ctx, step) => ctx.clock.sleep(step.ms),
   "set-aside": async (ctx, step) => {
@@ -118,9 +106,7 @@ export const executors: Executors = {
   "settle-configuration": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
   "begin-new-way": async (ctx, step) => beginNewWay(ctx, step.oldWay),
   "go-over": goOver,
-  "start-again": async (ctx, step) => {
-    await Promise.all(step.nodes.map((node) => executors.start(ctx, { do: "start", node, force: false })));
-  },
+  "start-again": async (ctx, step) => Promise.all(step.nodes.map((node) => executors.start(ctx, { do: "start", node, force: false }))),
   "note-places": async (ctx) => newWayOf(ctx).done(),
   "end-new-way": endNewWay,
   "end-old-way": endOldWay,

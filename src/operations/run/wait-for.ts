@@ -15,27 +15,21 @@ const LOOK_YOURSELF = "type `vedette status` for the whole picture, `vedette log
 /** Waits for a condition; at the end it says what is missing, node by node, and what helps. */
 export async function waitFor(ctx: Context, condition: Condition, patienceMs: number): Promise<void> {
   const begun = ctx.clock.monotonic();
-  let hopeless = false;
-  let cures = (): string[] => [];
-  const missing = await awaitCluster(ctx, {
-    missing: (snapshot) => {
-      const lines = missingFor(ctx, condition, snapshot);
-      cures = () => curesFor(ctx, snapshot, lines);
-      return lines;
-    },
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (seen) => missingFor(ctx, condition, seen),
     patienceMs,
-    hopeless: (snapshot, lines) => (hopeless = isHopeless(snapshot, lines)),
+    hopeless: isHopeless,
     tell: true,
-    inShort: (snapshot) => (condition === "settled" ? settling(ctx.topology, snapshot) : null),
+    inShort: (seen) => (condition === "settled" ? settling(ctx.topology, seen) : null),
   });
   if (missing.length === 0) return;
   const seconds = Math.round((ctx.clock.monotonic() - begun) / 1000);
   const still =
-    !hopeless && seconds > patienceMs / 1000
+    !isHopeless(snapshot, missing) && seconds > patienceMs / 1000
       ? `, the last ${patienceMs / 1000} s of them without any progress`
       : "";
   const lines = missing.map((line) => `\n  ${line}`).join("");
-  const helps = cures();
+  const helps = curesFor(ctx, snapshot, missing);
   throw new VedetteError(`waiting for cluster ${ctx.topology.name}: after ${seconds} s${still}${lines}`, {
     next: helps.length > 0 ? helps.join("\n  ") : LOOK_YOURSELF,
   });
@@ -127,13 +121,13 @@ function hasEnded({ pid, complaints }: RedisSeen | SentinelSeen): boolean {
 export async function awaitSynced(ctx: Context, id: NodeId, patienceMs: number): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const priority = node.kind === "redis" ? node.priority : 0;
-  const [missing] = await awaitCluster(ctx, {
+  const { missing } = await awaitCluster(ctx, {
     missing: (snapshot) => [lacking(ctx, snapshot, id, priority)].filter((line) => line !== null),
     patienceMs,
     tell: true,
   });
-  if (missing === undefined) return;
-  throw new VedetteError(`waiting for ${id}: ${missing}, and for ${patienceMs / 1000} s nothing has moved`, {
+  if (missing.length === 0) return;
+  throw new VedetteError(`waiting for ${id}: ${missing[0]}, and for ${patienceMs / 1000} s nothing has moved`, {
     next: `vedette logs ${id}`,
   });
 }

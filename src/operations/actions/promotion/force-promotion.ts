@@ -17,35 +17,24 @@ const PROMOTION_DEADLINE_MS = 30_000;
 export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   if (node.kind !== "redis") throw new VedetteError(`promoting ${id}: it is a Sentinel`);
-  const asked = await until(() => ask(ctx, node), {
-    deadlineMs: PROMOTION_DEADLINE_MS,
-    everyMs: 250,
-    clock: ctx.clock,
-  });
-  try {
-    if (asked !== "named")
-      throw new VedetteError(
-        `promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`,
-        {
-          next: "type `vedette sentinel-status` to see what each of them says",
-        },
-      );
-  } finally {
-    await askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
-  }
+  const patience = { deadlineMs: PROMOTION_DEADLINE_MS, everyMs: 250, clock: ctx.clock };
+  const isNamed = await until(() => ask(ctx, node), patience);
+  await askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
+  if (isNamed) return;
+  throw new VedetteError(`promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`, { next: "type `vedette sentinel-status` to see what each of them says" });
 }
 
-/** One attempt; "named" once the Sentinels name the node. Replies such as NOGOODSLAVE and INPROG pass with time. */
-async function ask(ctx: Context, node: RedisNode): Promise<"named" | null> {
+/** One attempt; true once the Sentinels name the node. Replies such as NOGOODSLAVE and INPROG pass with time. */
+async function ask(ctx: Context, node: RedisNode): Promise<boolean> {
   const snapshot = await look(ctx);
-  if (snapshot.master?.node === node.id) return "named";
-  if (snapshot.nodes.find((each) => each.node === node.id)?.state !== "up") return null;
+  if (snapshot.master?.node === node.id) return true;
+  if (snapshot.nodes.find((each) => each.node === node.id)?.state !== "up") return false;
   const refusal = noStrangerFirst(viewOf(ctx.topology, snapshot));
   if (refusal !== null)
     throw new VedetteError(`promoting ${node.id}: ${refusal.reason}`, { next: refusal.next });
   const inProgress = snapshot.sentinels.some((each) => each.flags.includes("failover_in_progress"));
   const sentinel = snapshot.sentinels.find((each) => each.up);
-  if (inProgress || sentinel === undefined) return null;
+  if (inProgress || sentinel === undefined) return false;
   await askNode(ctx, node, "CONFIG", "SET", "replica-priority", FIRST_CHOICE);
   try {
     await askNode(ctx, sentinel.node, "SENTINEL", "FAILOVER", ctx.topology.name);
@@ -53,5 +42,5 @@ async function ask(ctx: Context, node: RedisNode): Promise<"named" | null> {
   } catch (error) {
     ctx.report(`${sentinel.node}: ${explain(error)}; asking again`);
   }
-  return null;
+  return false;
 }

@@ -1,8 +1,8 @@
-import { until } from "../../../clock.ts";
+import { until, readUntil } from "../../../clock.ts";
 import { afterPauseDownAfter } from "../../../cluster/pause.ts";
 import { explain, VedetteError } from "../../../errors.ts";
 import { lasts } from "../../../topology/span.ts";
-import type { NodeId, Topology } from "../../../topology/model.ts";
+import type { NodeId, Topology, SentinelNode } from "../../../topology/model.ts";
 import { tellHistory, withNode, type Context } from "../../context.ts";
 import { look } from "../../look.ts";
 import { setPeriods, setTiming } from "./sentinel-periods.ts";
@@ -18,16 +18,15 @@ import { parseMaster } from "../../../redis/sentinel-replies.ts";
  * Returns what is still to be done, one sentence each.
  */
 export async function endPause(ctx: Context, by: string, patienceMs = 0): Promise<string[]> {
-  let left: string[] = [];
   let said = "";
   const tried = async () => {
     const record = await ctx.runtime.store.read(PAUSE);
-    left = record === null || lasts(record, ctx.clock.now()) ? [] : await putBack(ctx, record, by);
+    const left = record === null || lasts(record, ctx.clock.now()) ? [] : await putBack(ctx, record, by);
     if (left[0] !== undefined && left[0] !== said) ctx.report((said = left[0]));
-    return left.length === 0;
+    return left;
   };
-  await until(tried, { deadlineMs: patienceMs, everyMs: 250, clock: ctx.clock });
-  return left;
+  const patience = { deadlineMs: patienceMs, everyMs: 250, clock: ctx.clock };
+  return readUntil(tried, (left) => left.length === 0, patience);
 }
 
 /** How long the Sentinels may take to replace a master that died in the pause, with one failed attempt: ms. */
@@ -45,29 +44,14 @@ async function putBack(ctx: Context, record: PauseRecord, by: string): Promise<s
     return ["the master died in the pause: waiting until the Sentinels have replaced it"];
   }
   // One without a process gets its down-after when it is started.
-  const alive = new Set(snapshot.sentinels.filter((each) => each.pid !== null).map((each) => each.node));
-  const left = await tellTiming(ctx, alive);
-  if (left.length > 0) return left;
+  const alive = ctx.topology.sentinel.nodes.filter(({ id }) => snapshot.sentinels.some(({ node, pid }) => node === id && pid !== null));
+  const untold = await tellEach(alive, (node) => setTiming(ctx, node, ctx.topology.sentinel));
+  if (untold.length > 0) return untold.map(({ node, problem }) => `${node} keeps its down-after of the pause: ${problem}`);
   const cause = record.cut === true ? "ended on request" : "its time was over";
   await tellHistory(ctx, { kind: "resume", cause, by });
   // Last: who waits for the end of a pause waits for this, and finds it in the history.
   await ctx.runtime.store.write(PAUSE, null);
   return [];
-}
-
-/** Sets the topology's timing on these Sentinels again. Returns who could not be told, one sentence each. */
-async function tellTiming(ctx: Context, alive: ReadonlySet<NodeId>): Promise<string[]> {
-  const told = ctx.topology.sentinel.nodes
-    .filter((node) => alive.has(node.id))
-    .map(async (node) => {
-      try {
-        await setTiming(ctx, node, ctx.topology.sentinel);
-        return [];
-      } catch (error) {
-        return [`${node.id} keeps its down-after of the pause: ${explain(error)}`];
-      }
-    });
-  return (await Promise.all(told)).flat();
 }
 
 /** Tells every Sentinel the timing that is right now, paused or not. Those that do not answer are no reason to stop. */
@@ -106,18 +90,21 @@ export async function cutPause(ctx: Context): Promise<void> {
     await ctx.runtime.store.write(PAUSE, { ...record, until: now, cut: true });
 }
 
-export async function endPauseStep(ctx: Context): Promise<void> {
-  await endPause(ctx, "vedette resume", afterPauseDeadlineMs(ctx.topology));
-}
-
 /**
  * Brings the down-after of every Sentinel to `ms`, and asks each whether it took. Never throws for one that does not answer: returns
  * who does not have it now, and why.
  */
-export async function setDownAfter(ctx: Context, ms: number): Promise<{ node: NodeId; problem: string }[]> {
-  const told = ctx.topology.sentinel.nodes.map(async (node) => {
+export function setDownAfter(ctx: Context, ms: number): Promise<Untold[]> {
+  const { sentinel, name } = ctx.topology;
+  return tellEach(sentinel.nodes, (node) => withNode(ctx, node, (redis) => setDownAfterAt(redis, name, ms)));
+}
+
+type Untold = { node: NodeId; problem: string };
+
+async function tellEach(nodes: readonly SentinelNode[], tell: (node: SentinelNode) => Promise<unknown>): Promise<Untold[]> {
+  const told = nodes.map(async (node) => {
     try {
-      await withNode(ctx, node, (redis) => setDownAfterAt(redis, ctx.topology.name, ms));
+      await tell(node);
       return [];
     } catch (error) {
       return [{ node: node.id, problem: explain(error) }];

@@ -1,4 +1,4 @@
-import { until } from "../../../clock.ts";
+import { until, readUntil } from "../../../clock.ts";
 import { VedetteError } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";
 import type { Context } from "../../context.ts";
@@ -21,21 +21,11 @@ export async function preferReplica(ctx: Context, to: NodeId): Promise<void> {
     await change(ctx, node, "replica-priority", String(priority));
   }
   await shortenInfoPeriod(ctx);
-  let missing: string | null = null;
-  const convinced = await until(
-    async () => {
-      missing = notConvinced(ctx.topology, await look(ctx), to);
-      return missing === null;
-    },
-    { deadlineMs: CONVINCED_DEADLINE_MS, everyMs: 100, clock: ctx.clock },
-  );
-  if (convinced !== null) return;
-  throw new VedetteError(
-    `preferring ${to}: after ${CONVINCED_DEADLINE_MS / 1000} s ${missing ?? "nothing"}`,
-    {
-      next: "vedette sentinel-status",
-    },
-  );
+  const doubt = async () => notConvinced(ctx.topology, await look(ctx), to);
+  const patience = { deadlineMs: CONVINCED_DEADLINE_MS, everyMs: 100, clock: ctx.clock };
+  const missing = await readUntil(doubt, (last) => last === null, patience);
+  if (missing === null) return;
+  throw new VedetteError(`preferring ${to}: after ${CONVINCED_DEADLINE_MS / 1000} s ${missing}`, { next: "vedette sentinel-status" });
 }
 
 // What keeps a master that is being replaced from taking writes that would be lost.
