@@ -19,6 +19,11 @@ export class VedetteError extends Error {
   }
 }
 
+/** The refusal of an operation that has changed nothing yet. */
+export function untouched(message: string, next: string): VedetteError {
+  return new VedetteError(`${message}; nothing was touched`, { next });
+}
+
 /** Wrong usage or configuration; nothing was touched. */
 export class UsageError extends VedetteError {
   override readonly name = "UsageError";

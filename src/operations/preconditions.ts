@@ -7,7 +7,7 @@ import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { NOT_YET } from "../cluster/trouble.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
-import { VedetteError } from "../errors.ts";
+import { VedetteError, untouched } from "../errors.ts";
 import { APPLY_WAY } from "../topology/apply-way.ts";
 import { allNodes, type NodeId, type RedisNode } from "../topology/model.ts";
 import { asItRuns, requireNode, type Context } from "./context.ts";
@@ -82,12 +82,7 @@ export async function assertKept(
   );
   for (const { node, reason } of silent) {
     if (await runtime.leavesData(node)) continue;
-    throw new VedetteError(
-      `stopping ${node}: it runs and cannot be asked whether all its data is on disk: ${reason}; nothing was touched`,
-      {
-        next: `wait until it answers or another node is master (vedette status); vedette stop ${node} --force ends it with what is on disk`,
-      },
-    );
+    throw untouched(`stopping ${node}: it runs and cannot be asked whether all its data is on disk: ${reason}`, `wait until it answers or another node is master (vedette status); vedette stop ${node} --force ends it with what is on disk`);
   }
 }
 
@@ -116,10 +111,7 @@ export async function assertRoomToMove(ctx: Context): Promise<void> {
 export async function assertWhole({ runtime, topology }: Context): Promise<void> {
   const record = await runtime.store.read(RESTORE);
   if (record === null || record.phase === "done") return;
-  throw new VedetteError(
-    `starting cluster ${topology.name}: the restore of ${record.what} was cut short; nothing was touched`,
-    { next: "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back" },
-  );
+  throw untouched(`starting cluster ${topology.name}: the restore of ${record.what} was cut short`, "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back");
 }
 
 /**
@@ -134,19 +126,11 @@ export async function assertWayIn(
 ): Promise<void> {
   const [first] = [...pending].filter(([, changes]) => changesWayIn(changes)).map(([id]) => id);
   if (first !== undefined)
-    throw new VedetteError(
-      `${doing}: \`security\` has changed in vedette.yaml, and ${first} runs as it was before; nothing was touched`,
-      { next: APPLY_WAY },
-    );
+    throw untouched(`${doing}: \`security\` has changed in vedette.yaml, and ${first} runs as it was before`, APPLY_WAY);
   const { nodes, sentinels } = await look(ctx);
   const running = [...nodes, ...sentinels].filter(({ pid }) => pid !== null);
   if (running.length === 0 || running.some(({ authError }) => !authError)) return;
-  throw new VedetteError(
-    `${doing}: the cluster runs, and its nodes reject our password; nothing was touched`,
-    {
-      next: "if it was changed, vedette restart --all-at-once has all nodes take it (nobody reads or writes for some seconds)",
-    },
-  );
+  throw untouched(`${doing}: the cluster runs, and its nodes reject our password`, "if it was changed, vedette restart --all-at-once has all nodes take it (nobody reads or writes for some seconds)");
 }
 
 /** The same for nodes that are restarted one by one. While passwords are rotated both are valid everywhere. */

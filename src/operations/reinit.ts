@@ -1,5 +1,5 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain, VedetteError } from "../errors.ts";
+import { explain, VedetteError, untouched } from "../errors.ts";
 import type { DataRoom } from "../runtimes/node-data.ts";
 import type { NodeId } from "../topology/model.ts";
 import { assertCan, withoutOwnOperation } from "./preconditions.ts";
@@ -61,7 +61,7 @@ async function plan(ctx: Context, request: ReinitRequest, snapshot: Snapshot): P
     const next = request.keep
       ? "make room; or copy its old data elsewhere, and have it deleted first: --no-keep"
       : "make room on the disk of its data directory";
-    throw new VedetteError(`${doing}: ${lack}; nothing was touched`, { next });
+    throw untouched(`${doing}: ${lack}`, next);
   }
   const costs = costsOfReinit(ctx.topology, snapshot, request.node);
   return {

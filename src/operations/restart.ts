@@ -3,7 +3,7 @@ import { can } from "../cluster/can.ts";
 import { unsettled, unsettledNode } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { masterName, servingMaster } from "../cluster/view.ts";
-import { VedetteError } from "../errors.ts";
+import { VedetteError, untouched } from "../errors.ts";
 import { allNodes, type NodeId } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { asItRuns, requireNode, type Context } from "./context.ts";
@@ -69,10 +69,7 @@ async function proposeAll(ctx: Context, request: RestartRequest): Promise<Propos
     const evicted = await evictionCost(ctx);
     const { master } = running;
     if (master !== null && master.node === null)
-      throw new VedetteError(
-        `${doing}: its master is ${master.host}:${master.port}, which is no node of this topology; nothing was touched`,
-        { next: "put that node back, or have another one take over first: vedette switchover --to NODE" },
-      );
+      throw untouched(`${doing}: its master is ${master.host}:${master.port}, which is no node of this topology`, "put that node back, or have another one take over first: vedette switchover --to NODE");
     const long = master?.node == null ? null : await whyLongStart(ctx, running, master.node);
     const costs = ["nobody reads or writes for some seconds", long, evicted].filter((cost) => cost !== null);
     const question = askWhere(costs, `Restart all nodes of ${topology.name} at once?`);
@@ -114,7 +111,7 @@ export async function assertWhole(ctx: Context, doing: string): Promise<Snapshot
   if (missing.length > 0) {
     const other = topology.redis.nodes.length === 1 ? AT_ONCE : (refusal(snapshot)?.next ?? "vedette up");
     const next = other.includes("--all-at-once") ? other : `${other}; or ${AT_ONCE}`;
-    throw new VedetteError(`${doing} node by node: ${missing[0]}; nothing was touched`, { next });
+    throw untouched(`${doing} node by node: ${missing[0]}`, next);
   }
   await assertWayInStays(
     ctx,

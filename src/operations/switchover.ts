@@ -1,7 +1,7 @@
 import { until } from "../clock.ts";
 import { backMsOf, calmMsOf } from "../cluster/can-switchover.ts";
 import { masterName } from "../cluster/view.ts";
-import { explain, VedetteError } from "../errors.ts";
+import { explain, VedetteError, untouched } from "../errors.ts";
 import type { Lease } from "../runtimes/cluster-store.ts";
 import { findNode, type NodeId } from "../topology/model.ts";
 import { assertCan, withoutOwnOperation } from "./preconditions.ts";
@@ -55,10 +55,7 @@ export async function beforeSwitchover(
   assertCan(ctx, snapshot, { operation: "switchover", to, lastMoveAt }, doing);
   const master = masterName(snapshot);
   if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
-    throw new VedetteError(
-      `${doing}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now; nothing was touched`,
-      { next: "look again: vedette status" },
-    );
+    throw untouched(`${doing}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now`, "look again: vedette status");
   }
   const plan = planSwitchover(ctx.topology, snapshot, to);
   if (plan === null) throw new VedetteError(`${doing}: there is nobody to move it to; nothing was touched`);
@@ -140,10 +137,7 @@ async function refuseFullDisk(
   if (then.freeBytes >= LEAST_ROOM) return;
   const isOurs = findNode(topology, from) !== null; // it may be a foreign server that was promoted
   if (isOurs && (await runtime.data.room(from)).disk === then.disk) return;
-  throw new VedetteError(
-    `${doing}: the disk of ${to} is full, and as master it would refuse writes; nothing was touched`,
-    { next: `make room there, or choose another one with --to` },
-  );
+  throw untouched(`${doing}: the disk of ${to} is full, and as master it would refuse writes`, `make room there, or choose another one with --to`);
 }
 
 /**

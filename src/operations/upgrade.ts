@@ -1,6 +1,6 @@
 import { featureOf, isOlder, runsOther, type Build, type Installed } from "../cluster/build.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { VedetteError } from "../errors.ts";
+import { VedetteError, untouched } from "../errors.ts";
 import { parseInfo } from "../redis/info.ts";
 import { GUEST, RAN_BEFORE } from "../runtimes/notes.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
@@ -99,10 +99,7 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
   if (isKnown && runsOther(topology, snapshot, to).length === 0) return nothing;
   const guest = await ctx.runtime.store.read(GUEST);
   if (guest !== null)
-    throw new VedetteError(
-      `${doingOf(topology)}: ${guest.host}:${guest.port} is being adopted, and might not read what ${to.version} writes; nothing was touched`,
-      { next: "vedette adopt --finish once it is needed no more, or vedette adopt --back" },
-    );
+    throw untouched(`${doingOf(topology)}: ${guest.host}:${guest.port} is being adopted, and might not read what ${to.version} writes`, "vedette adopt --finish once it is needed no more, or vedette adopt --back");
   const away = awayBesideMaster(snapshot);
   const rebuilt = await unreadable(ctx, aheadOfMaster(snapshot, to));
   const first = [...away, ...rebuilt];

@@ -1,6 +1,6 @@
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { masterName } from "../../cluster/view.ts";
-import { explain, VedetteError } from "../../errors.ts";
+import { explain, VedetteError, untouched } from "../../errors.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import { GUEST, type Guest } from "../../runtimes/notes.ts";
@@ -92,7 +92,7 @@ async function assertAdoptable(
         : known.copied
           ? ["has been adopted, and may be the way back", "once it is stopped: vedette adopt --finish"]
           : ["is being adopted", "vedette adopt --back is the way back"];
-    throw new VedetteError(`${doing}: ${old} ${state}; nothing was touched`, { next });
+    throw untouched(`${doing}: ${old} ${state}`, next);
   }
   // One that was cut short leaves a cluster that is not whole, and keys in it.
   if (known === null)
@@ -101,7 +101,7 @@ async function assertAdoptable(
   const seen = await asked(ctx, server, request.login, doing);
   const refusal = whyNot(ctx.topology, snapshot, server, seen, known !== null);
   if (refusal !== null)
-    throw new VedetteError(`${doing}: ${refusal.reason}; nothing was touched`, { next: refusal.next });
+    throw untouched(`${doing}: ${refusal.reason}`, refusal.next);
   const bytes = seen.bytes ?? 0;
   const last = Math.max(0, ...Object.keys(seen.keys).map((database) => Number(database.slice(2))));
   await assertFits(ctx, snapshot, { memoryBytes: bytes, rdbBytes: bytes, databases: last + 1 }, doing);

@@ -1,7 +1,7 @@
 import { until } from "../../clock.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { isGuest } from "../../cluster/guest.ts";
-import { VedetteError } from "../../errors.ts";
+import { VedetteError, untouched } from "../../errors.ts";
 import { OPEN } from "../../redis/access.ts";
 import { askInfo, type RedisConnection } from "../../redis/client.ts";
 import { parseInfo, replicationInfo } from "../../redis/info.ts";
@@ -81,12 +81,7 @@ async function whereWeAre(ctx: Context): Promise<{ guest: Guest; snapshot: Snaps
   const snapshot = withoutOwnOperation(await look(ctx));
   const heir = snapshot.master?.node ?? null;
   if (leaves && guest.copied && heir !== null && guest.leaving !== true)
-    throw new VedetteError(
-      `${doing}: ${heir} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks; nothing was touched`,
-      {
-        next: "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster",
-      },
-    );
+    throw untouched(`${doing}: ${heir} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`, "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster");
   if (leaves) await assertOurs(ctx, doing);
   else assertCan(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, doing);
   return { guest, snapshot, leaves };
@@ -166,12 +161,8 @@ async function assertGone(ctx: Context, guest: Guest): Promise<void> {
   redis.close();
   const { master } = await look(ctx);
   if (master !== null && isGuest({ guest }, master))
-    throw new VedetteError(`forgetting ${nameOf(guest)}: it is the master; nothing was touched`, {
-      next: "vedette switchover has a node of the cluster take over first",
-    });
-  throw new VedetteError(`forgetting ${nameOf(guest)}: it runs; nothing was touched`, {
-    next: "stop it once no client is there any more, then type this again",
-  });
+    throw untouched(`forgetting ${nameOf(guest)}: it is the master`, "vedette switchover has a node of the cluster take over first");
+  throw untouched(`forgetting ${nameOf(guest)}: it runs`, "stop it once no client is there any more, then type this again");
 }
 
 /** What was typed, or else what has opened the old server when it was adopted. */
@@ -182,7 +173,5 @@ async function loginOf({ runtime }: Context, typed: Login): Promise<Login> {
 async function requireGuest({ runtime, topology }: Context): Promise<Guest> {
   const guest = await runtime.store.read(GUEST);
   if (guest !== null) return guest;
-  throw new VedetteError(`no server is being adopted into ${topology.name}; nothing was touched`, {
-    next: "vedette adopt HOST:PORT",
-  });
+  throw untouched(`no server is being adopted into ${topology.name}`, "vedette adopt HOST:PORT");
 }

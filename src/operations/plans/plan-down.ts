@@ -4,9 +4,9 @@ import type { CompanionChange } from "../../runtimes/companion-host.ts";
 import { companions } from "../../topology/companions.ts";
 import { PROXY } from "../../topology/proxy.ts";
 import type { Step } from "../steps.ts";
-import { VedetteError } from "../../errors.ts";
 import type { Records } from "../../runtimes/records.ts";
 import type { StopMode } from "../../runtimes/node-host.ts";
+import { untouched } from "../../errors.ts";
 
 /** A node may take this long to save and end before it is killed: ms. */
 export const STOP_DEADLINE_MS = 60_000;
@@ -102,10 +102,5 @@ export function refuseLoss({ name, redis }: Topology, { nodes }: Snapshot, recor
   const holds = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
   const written = records.redis.some(({ hasData }) => hasData);
   if (!holds || written || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
-  throw new VedetteError(
-    `stopping cluster ${name}: the files of every node are gone, and its data is in memory alone; nothing was touched`,
-    {
-      next: "vedette doctor says how each node gets its files again; vedette down --force stops it without its data",
-    },
-  );
+  throw untouched(`stopping cluster ${name}: the files of every node are gone, and its data is in memory alone`, "vedette doctor says how each node gets its files again; vedette down --force stops it without its data");
 }
