@@ -72,7 +72,11 @@ export async function until<T>(
 }
 
 /** As `until`, for whoever has to tell how far it came: returns what was read last, whether that was enough or not. */
-export async function readUntil<T>(read: () => Promise<T>, isEnough: (last: T) => boolean, options: Until): Promise<T> {
+export async function readUntil<T>(
+  read: () => Promise<T>,
+  isEnough: (last: T) => boolean,
+  options: Until,
+): Promise<T> {
   let last: T | undefined;
   await until(async () => isEnough((last = await read())), options);
   return last as T; // `until` asks at least once

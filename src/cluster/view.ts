@@ -56,6 +56,12 @@ export function servingMaster({ nodes, master }: Snapshot): RedisSeen | undefine
   return nodes.find(({ node, state }) => node === master?.node && state === "up");
 }
 
+/** Data nodes and Sentinels that do not answer. */
+export function silentNodes({ nodes, sentinels }: Snapshot): NodeId[] {
+  const silent = [...nodes.filter(({ state }) => state !== "up"), ...sentinels.filter(({ up }) => !up)];
+  return silent.map(({ node }) => node);
+}
+
 export function configured(view: View, id: NodeId): RedisNode | null {
   return view.topology.redis.nodes.find((node) => node.id === id) ?? null;
 }

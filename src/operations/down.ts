@@ -14,7 +14,6 @@ export const downVerb: Verb<
   { steps: Step[] },
   { state: "down"; seconds: number; kept: string }
 > = {
-  doing: ({ name }) => `taking ${name} down`,
   // What it would do is looked at when it does it: nobody is asked, and a look costs half a second.
   propose: async (ctx, { force }, isShown) => ({
     plan: { steps: isShown ? await stepsDown(ctx, force) : [] },

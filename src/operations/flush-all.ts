@@ -1,4 +1,3 @@
-import { until } from "../clock.ts";
 import { nothingKept } from "../cluster/key-fall.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { VedetteError } from "../errors.ts";
@@ -10,6 +9,7 @@ import { run } from "./run/runner.ts";
 import type { Verb } from "./verb.ts";
 import { KEYS } from "../runtimes/notes.ts";
 import type { Step } from "./steps.ts";
+import { readUntil } from "../clock.ts";
 
 export interface FlushSight {
   master: NodeId;
@@ -112,11 +112,8 @@ async function followed(ctx: Context, before: Snapshot): Promise<Flush["replicas
     }
   };
   note(after);
-  const all = async () => {
-    if (linked.every((node) => done.has(node))) return true;
-    note(await look(ctx));
-    return linked.every((node) => done.has(node));
-  };
-  await until(all, { deadlineMs: FOLLOW_DEADLINE_MS, everyMs: 50, clock: ctx.clock });
+  const isDone = () => linked.every((node) => done.has(node));
+  const patience = { deadlineMs: FOLLOW_DEADLINE_MS, everyMs: 50, clock: ctx.clock };
+  if (!isDone()) await readUntil(async () => note(await look(ctx)), isDone, patience);
   return linked.map((node) => ({ node, empty: done.has(node) }));
 }

@@ -19,6 +19,7 @@ import {
 } from "./plans/plan-new-way.ts";
 import { assertRoomToMove } from "./preconditions.ts";
 import type { Step } from "./steps.ts";
+import { silentNodes } from "../cluster/view.ts";
 
 /** So long after somebody was last seen to come the old way nobody is expected to any more: ms. */
 const QUIET_MS = 600_000;
@@ -56,14 +57,9 @@ export async function stepsToNewWay(ctx: Context, { steward, finish = false }: W
     return planNewWay(topology, { running: was.topology, snapshot }, finish ? closed(before) : before);
   }
   // All have the same; one that was stopped by name tells nothing.
-  const ups = new Set(
-    [
-      ...snapshot.nodes.filter(({ state }) => state === "up"),
-      ...snapshot.sentinels.filter(({ up }) => up),
-    ].map(({ node }) => node),
-  );
+  const silent = silentNodes(snapshot);
   const usersOf = async (nodes: readonly ClusterNode[]) => {
-    const node = nodes.find(({ id }) => ups.has(id));
+    const node = nodes.find(({ id }) => !silent.includes(id));
     return node === undefined ? [] : usersAt(was, node);
   };
   const facts: OldWayFacts = {

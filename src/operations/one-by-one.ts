@@ -55,7 +55,10 @@ export async function oneByOne(
       ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + due.size})`);
     }
   } catch (error) {
-    throw new VedetteError(`${explain(error)}; not restarted: ${[...due].join(", ")}`, { cause: error, next: advice });
+    throw new VedetteError(`${explain(error)}; not restarted: ${[...due].join(", ")}`, {
+      cause: error,
+      next: advice,
+    });
   }
 }
 

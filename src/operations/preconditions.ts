@@ -82,7 +82,10 @@ export async function assertKept(
   );
   for (const { node, reason } of silent) {
     if (await runtime.leavesData(node)) continue;
-    throw untouched(`stopping ${node}: it runs and cannot be asked whether all its data is on disk: ${reason}`, `wait until it answers or another node is master (vedette status); vedette stop ${node} --force ends it with what is on disk`);
+    throw untouched(
+      `stopping ${node}: it runs and cannot be asked whether all its data is on disk: ${reason}`,
+      `wait until it answers or another node is master (vedette status); vedette stop ${node} --force ends it with what is on disk`,
+    );
   }
 }
 
@@ -111,7 +114,10 @@ export async function assertRoomToMove(ctx: Context): Promise<void> {
 export async function assertWhole({ runtime, topology }: Context): Promise<void> {
   const record = await runtime.store.read(RESTORE);
   if (record === null || record.phase === "done") return;
-  throw untouched(`starting cluster ${topology.name}: the restore of ${record.what} was cut short`, "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back");
+  throw untouched(
+    `starting cluster ${topology.name}: the restore of ${record.what} was cut short`,
+    "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",
+  );
 }
 
 /**
@@ -126,11 +132,17 @@ export async function assertWayIn(
 ): Promise<void> {
   const [first] = [...pending].filter(([, changes]) => changesWayIn(changes)).map(([id]) => id);
   if (first !== undefined)
-    throw untouched(`${doing}: \`security\` has changed in vedette.yaml, and ${first} runs as it was before`, APPLY_WAY);
+    throw untouched(
+      `${doing}: \`security\` has changed in vedette.yaml, and ${first} runs as it was before`,
+      APPLY_WAY,
+    );
   const { nodes, sentinels } = await look(ctx);
   const running = [...nodes, ...sentinels].filter(({ pid }) => pid !== null);
   if (running.length === 0 || running.some(({ authError }) => !authError)) return;
-  throw untouched(`${doing}: the cluster runs, and its nodes reject our password`, "if it was changed, vedette restart --all-at-once has all nodes take it (nobody reads or writes for some seconds)");
+  throw untouched(
+    `${doing}: the cluster runs, and its nodes reject our password`,
+    "if it was changed, vedette restart --all-at-once has all nodes take it (nobody reads or writes for some seconds)",
+  );
 }
 
 /** The same for nodes that are restarted one by one. While passwords are rotated both are valid everywhere. */

@@ -6,7 +6,7 @@ import { planReset, RESET_SPACING_MS, staleOf, type Stale } from "./plans/plan-r
 import { run } from "./run/runner.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { Step } from "./steps.ts";
-import type { Verb } from "./verb.ts";
+import type { Verb, Question } from "./verb.ts";
 
 export interface ResetRequest {
   /** Every Sentinel, also those without stale entries. */
@@ -40,10 +40,10 @@ export const resetVerb: Verb<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> 
   propose: async (ctx, request) => {
     const { stale, steps } = await beforeReset(ctx, request);
     const nodes = steps.flatMap((step) => (step.do === "reset-sentinel" ? [step.node] : []));
-    const question = nodes.length === 0 ? null : `Reset ${nodes.join(", ")}, one at a time?`;
+    const question: Question = { text: `Reset ${nodes.join(", ")}, one at a time?`, answer: "yes" };
     return {
       plan: { stale, reset: nodes, left: stale, steps },
-      question: question === null ? null : { text: question, answer: "yes" },
+      question: nodes.length > 0 ? question : null,
     };
   },
   run: async (ctx, request, { stale, reset: nodes }) => ({

@@ -69,7 +69,10 @@ async function proposeAll(ctx: Context, request: RestartRequest): Promise<Propos
     const evicted = await evictionCost(ctx);
     const { master } = running;
     if (master !== null && master.node === null)
-      throw untouched(`${doing}: its master is ${master.host}:${master.port}, which is no node of this topology`, "put that node back, or have another one take over first: vedette switchover --to NODE");
+      throw untouched(
+        `${doing}: its master is ${master.host}:${master.port}, which is no node of this topology`,
+        "put that node back, or have another one take over first: vedette switchover --to NODE",
+      );
     const long = master?.node == null ? null : await whyLongStart(ctx, running, master.node);
     const costs = ["nobody reads or writes for some seconds", long, evicted].filter((cost) => cost !== null);
     const question = askWhere(costs, `Restart all nodes of ${topology.name} at once?`);
@@ -97,7 +100,8 @@ export async function planOnWhole(
 export async function assertWhole(ctx: Context, doing: string): Promise<Snapshot> {
   await assertComesBack(ctx);
   const { topology } = ctx;
-  const refusal = (seen: Snapshot) => can(topology, seen, { operation: "switchover", to: null, lastMoveAt: null });
+  const refusal = (seen: Snapshot) =>
+    can(topology, seen, { operation: "switchover", to: null, lastMoveAt: null });
   const missingIn = (seen: Snapshot) => {
     const refused = refusal(seen);
     return refused === null ? unsettled(topology, seen) : [refused.reason];
@@ -159,7 +163,8 @@ async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPla
 async function restartAll(ctx: Context, { way }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
   const all = allNodes(ctx.topology).map(({ id }) => id);
   const advice = "vedette status; once the cluster is whole, type it again";
-  if (way === "one-by-one") return oneByOne(ctx, `restarting ${ctx.topology.name}`, all, signal, { masterMoves: "last", advice });
+  if (way === "one-by-one")
+    return oneByOne(ctx, `restarting ${ctx.topology.name}`, all, signal, { masterMoves: "last", advice });
   if (way === "all-at-once") await down(ctx, false);
   await up(ctx, { force: null, steward: true });
   return all;

@@ -55,7 +55,10 @@ export async function beforeSwitchover(
   assertCan(ctx, snapshot, { operation: "switchover", to, lastMoveAt }, doing);
   const master = masterName(snapshot);
   if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
-    throw untouched(`${doing}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now`, "look again: vedette status");
+    throw untouched(
+      `${doing}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now`,
+      "look again: vedette status",
+    );
   }
   const plan = planSwitchover(ctx.topology, snapshot, to);
   if (plan === null) throw new VedetteError(`${doing}: there is nobody to move it to; nothing was touched`);
@@ -137,7 +140,10 @@ async function refuseFullDisk(
   if (then.freeBytes >= LEAST_ROOM) return;
   const isOurs = findNode(topology, from) !== null; // it may be a foreign server that was promoted
   if (isOurs && (await runtime.data.room(from)).disk === then.disk) return;
-  throw untouched(`${doing}: the disk of ${to} is full, and as master it would refuse writes`, `make room there, or choose another one with --to`);
+  throw untouched(
+    `${doing}: the disk of ${to} is full, and as master it would refuse writes`,
+    `make room there, or choose another one with --to`,
+  );
 }
 
 /**

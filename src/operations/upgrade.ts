@@ -99,7 +99,10 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
   if (isKnown && runsOther(topology, snapshot, to).length === 0) return nothing;
   const guest = await ctx.runtime.store.read(GUEST);
   if (guest !== null)
-    throw untouched(`${doingOf(topology)}: ${guest.host}:${guest.port} is being adopted, and might not read what ${to.version} writes`, "vedette adopt --finish once it is needed no more, or vedette adopt --back");
+    throw untouched(
+      `${doingOf(topology)}: ${guest.host}:${guest.port} is being adopted, and might not read what ${to.version} writes`,
+      "vedette adopt --finish once it is needed no more, or vedette adopt --back",
+    );
   const away = awayBesideMaster(snapshot);
   const rebuilt = await unreadable(ctx, aheadOfMaster(snapshot, to));
   const first = [...away, ...rebuilt];

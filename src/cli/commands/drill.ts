@@ -3,14 +3,28 @@ import type { Context } from "../../operations/context.ts";
 import type { Through } from "../../operations/drill/record.ts";
 import type { Scenario } from "../../operations/drill/scenario.ts";
 import { findScenario, SCENARIOS } from "../../operations/drill/scenarios.ts";
-import { drillSuiteJson, drillVerb, rememberPractice, type DrillRequest, type DrillSuite, type SuiteEvents } from "../../operations/drill/suite.ts";
+import {
+  drillSuiteJson,
+  drillVerb,
+  rememberPractice,
+  type DrillRequest,
+  type DrillSuite,
+  type SuiteEvents,
+} from "../../operations/drill/suite.ts";
 import type { Topology } from "../../topology/model.ts";
 import { carryOut, type Screens } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { interruptible, json, writeNamed, type Io } from "../io.ts";
 import { open } from "../open.ts";
 import type { Options } from "../options.ts";
-import { drillEventText, printDrillEvent, printDrillRun, printDrillSuite, printDrillTitle, printScenarios } from "../print/drill.ts";
+import {
+  drillEventText,
+  printDrillEvent,
+  printDrillRun,
+  printDrillSuite,
+  printDrillTitle,
+  printScenarios,
+} from "../print/drill.ts";
 import type { EventNames } from "../print/events.ts";
 import { startSandbox } from "../sandbox.ts";
 import { VERSION } from "../version.ts";

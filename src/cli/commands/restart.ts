@@ -23,7 +23,8 @@ export async function run(invocation: Invocation): Promise<number> {
   return carryOut(invocation, ctx, restartVerb, request, {
     plan,
     result,
-    interrupt: (shown) => interruptible(io, `restarting ${request.node ?? ctx.topology.name}`, atInterrupt(shown)),
+    interrupt: (shown) =>
+      interruptible(io, `restarting ${request.node ?? ctx.topology.name}`, atInterrupt(shown)),
   });
 }
 

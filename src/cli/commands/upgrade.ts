@@ -20,7 +20,11 @@ export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = await openToStart(io, options);
   const first = "waits for the node under way, and restarts no other";
-  const screens = { plan, result, interrupt: () => interruptible(io, `upgrading ${ctx.topology.name}`, first) };
+  const screens = {
+    plan,
+    result,
+    interrupt: () => interruptible(io, `upgrading ${ctx.topology.name}`, first),
+  };
   if (options.to === undefined && options.back !== true)
     return carryOut(invocation, ctx, upgradeVerb, { back: false }, screens);
   refuseBoth(options);

@@ -1,8 +1,8 @@
 import type { SwitchoverPlan } from "../../operations/plans/plan-switchover.ts";
-import { sentence } from "../../operations/steps.ts";
 import type { SwitchoverResult } from "../../operations/switchover.ts";
 import { table, right } from "./table.ts";
 import type { Colours } from "./colours.ts";
+import { printSteps } from "./steps.ts";
 
 /** What a switchover is going to do, with the cluster before and after. */
 export function printSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colours: Colours): string {
@@ -11,13 +11,8 @@ export function printSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colou
     [colours.bold("master"), from, colours.green(to)],
     ["replicas", replicas.before.join(", "), replicas.after.join(", ")],
   ];
-  return [
-    colours.bold(`switchover of ${cluster} would`),
-    ...steps.map((step, i) => `  ${String(i + 1).padStart(2)}. ${sentence(step)}`),
-    "",
-    ...table(["", "NOW", "AFTERWARDS"], rows),
-    "",
-  ].join("\n");
+  const told = printSteps(`switchover of ${cluster}`, steps, colours);
+  return [told, ...table(["", "NOW", "AFTERWARDS"], rows), ""].join("\n");
 }
 
 /** What it did: how long writes waited, that none was lost, and who is where. */

@@ -21,7 +21,10 @@ export interface Awaited {
 }
 
 /** Waits until nothing is missing, or nothing has moved for too long. Returns the last look, and what still is missing in it. */
-export async function awaitCluster(ctx: Context, awaited: Awaited): Promise<{ snapshot: Snapshot; missing: string[] }> {
+export async function awaitCluster(
+  ctx: Context,
+  awaited: Awaited,
+): Promise<{ snapshot: Snapshot; missing: string[] }> {
   const { clock } = ctx;
   const { patienceMs, signal, hopeless, tell = false, inShort } = awaited;
   const pool = ctx.pool ?? new ConnectionPool();
@@ -35,9 +38,19 @@ export async function awaitCluster(ctx: Context, awaited: Awaited): Promise<{ sn
     teller?.note(missing, working, inShort?.(snapshot) ?? null);
     return { snapshot, missing };
   };
-  const patience = { deadlineMs: patienceMs, everyMs: 100, clock, progress: () => pace.advances, ...(signal && { signal }) };
+  const patience = {
+    deadlineMs: patienceMs,
+    everyMs: 100,
+    clock,
+    progress: () => pace.advances,
+    ...(signal && { signal }),
+  };
   try {
-    return await readUntil(lookOnce, ({ snapshot, missing }) => missing.length === 0 || hopeless?.(snapshot, missing) === true, patience);
+    return await readUntil(
+      lookOnce,
+      ({ snapshot, missing }) => missing.length === 0 || hopeless?.(snapshot, missing) === true,
+      patience,
+    );
   } finally {
     if (pool !== ctx.pool) pool.close();
   }

@@ -66,10 +66,11 @@ export async function reloadCompanion(ctx: Context, id: NodeId): Promise<void> {
 /** It was held while no Sentinel ran. */
 export async function releaseProxy(ctx: Context): Promise<void> {
   await prepareCompanions(ctx);
-  const runs = (await ctx.runtime.companions.inspect()).some(
-    ({ kind, pid }) => kind === "proxy" && pid !== null,
-  );
-  await (runs ? reloadCompanion(ctx, PROXY) : startCompanion(ctx, PROXY));
+  await ((await proxyRuns(ctx)) ? reloadCompanion(ctx, PROXY) : startCompanion(ctx, PROXY));
+}
+
+export async function proxyRuns({ runtime }: Context): Promise<boolean> {
+  return (await runtime.companions.inspect()).some(({ node, pid }) => node === PROXY && pid !== null);
 }
 
 /** Has a running proxy take what was noted since it read its configuration: runtimes/state/proxy-for-now.ts. */

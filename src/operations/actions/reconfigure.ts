@@ -7,7 +7,7 @@ import type { ConfChange } from "../../render/merge-conf.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { isSensitive } from "../../topology/owned-directives.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
-import { persist } from "./set-settings.ts";
+import { persist, userCommand } from "./set-settings.ts";
 import { PAUSE } from "../../runtimes/notes.ts";
 
 /** What SENTINEL SET may change on a running Sentinel. */
@@ -91,10 +91,9 @@ async function setLive(
 /** Null when it was set, else why it was not. Who is logged in under that name stays so. */
 async function setUser(redis: RedisConnection, { name, to }: ConfChange): Promise<string | null> {
   const [line] = parseConf(to.join("\n"));
-  const [user = "", ...rules] = line?.args ?? [name.slice("user ".length)];
   try {
-    if (line === undefined) await redis.call("ACL", "DELUSER", user);
-    else await redis.call("ACL", "SETUSER", user, "reset", ...rules);
+    if (line === undefined) await redis.call("ACL", "DELUSER", name.slice("user ".length));
+    else await redis.call(...userCommand(line.args));
     return null;
   } catch (error) {
     return explain(error);

@@ -41,15 +41,17 @@ export async function setUsers(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const lines = authLines(ctx.topology, node, ctx.secrets).filter(({ name }) => name === "user");
   await withNode(ctx, node, async (redis) => {
-    for (const { args } of lines) {
-      const [user = "", ...rules] = args;
-      await redis.call("ACL", "SETUSER", user, "reset", ...rules);
-    }
+    for (const { args } of lines) await redis.call(...userCommand(args));
     if (node.kind === "redis" && (await ctx.runtime.store.read(SCRIPTS_REFUSED)) !== null)
       await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, NO_SCRIPTS);
     await persist(redis, node);
   });
   ctx.report(`${id}: its users are as vedette.yaml says`);
+}
+
+/** Gives a user these rules and no others; they begin with his name, as in a configuration. */
+export function userCommand([name = "", ...rules]: readonly string[]): [string, ...string[]] {
+  return ["ACL", "SETUSER", name, "reset", ...rules];
 }
 
 /**

@@ -14,8 +14,26 @@ import { assertFits } from "../restore/fit.ts";
 import { run } from "../run/runner.ts";
 import type { Proposal, Verb } from "../verb.ts";
 import { finish, goBack, proposeBack, proposeFinish, stepsTo } from "./go-back.ts";
-import { admissionsTo, admitSentinels, hearSentinels, returnSentinels, type OldSentinel } from "./old-sentinels.ts";
-import { admit, connectTo, countKeys, dismiss, enter, examineServer, forgetServer, noteServer, resolveServer, type KeysOfBoth, type Login } from "./server.ts";
+import {
+  admissionsTo,
+  admitSentinels,
+  hearSentinels,
+  returnSentinels,
+  type OldSentinel,
+} from "./old-sentinels.ts";
+import {
+  admit,
+  connectTo,
+  countKeys,
+  dismiss,
+  enter,
+  examineServer,
+  forgetServer,
+  noteServer,
+  resolveServer,
+  type KeysOfBoth,
+  type Login,
+} from "./server.ts";
 import { keysOf, nameOf, sumOf, whyNot, type ServerSeen } from "./why-not.ts";
 
 export interface AdoptRequest {
@@ -100,8 +118,7 @@ async function assertAdoptable(
   else await assertOurs(ctx, doing);
   const seen = await asked(ctx, server, request.login, doing);
   const refusal = whyNot(ctx.topology, snapshot, server, seen, known !== null);
-  if (refusal !== null)
-    throw untouched(`${doing}: ${refusal.reason}`, refusal.next);
+  if (refusal !== null) throw untouched(`${doing}: ${refusal.reason}`, refusal.next);
   const bytes = seen.bytes ?? 0;
   const last = Math.max(0, ...Object.keys(seen.keys).map((database) => Number(database.slice(2))));
   await assertFits(ctx, snapshot, { memoryBytes: bytes, rdbBytes: bytes, databases: last + 1 }, doing);

@@ -81,7 +81,10 @@ async function whereWeAre(ctx: Context): Promise<{ guest: Guest; snapshot: Snaps
   const snapshot = withoutOwnOperation(await look(ctx));
   const heir = snapshot.master?.node ?? null;
   if (leaves && guest.copied && heir !== null && guest.leaving !== true)
-    throw untouched(`${doing}: ${heir} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`, "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster");
+    throw untouched(
+      `${doing}: ${heir} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`,
+      "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster",
+    );
   if (leaves) await assertOurs(ctx, doing);
   else assertCan(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, doing);
   return { guest, snapshot, leaves };
@@ -161,8 +164,14 @@ async function assertGone(ctx: Context, guest: Guest): Promise<void> {
   redis.close();
   const { master } = await look(ctx);
   if (master !== null && isGuest({ guest }, master))
-    throw untouched(`forgetting ${nameOf(guest)}: it is the master`, "vedette switchover has a node of the cluster take over first");
-  throw untouched(`forgetting ${nameOf(guest)}: it runs`, "stop it once no client is there any more, then type this again");
+    throw untouched(
+      `forgetting ${nameOf(guest)}: it is the master`,
+      "vedette switchover has a node of the cluster take over first",
+    );
+  throw untouched(
+    `forgetting ${nameOf(guest)}: it runs`,
+    "stop it once no client is there any more, then type this again",
+  );
 }
 
 /** What was typed, or else what has opened the old server when it was adopted. */

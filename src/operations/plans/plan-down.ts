@@ -102,5 +102,8 @@ export function refuseLoss({ name, redis }: Topology, { nodes }: Snapshot, recor
   const holds = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
   const written = records.redis.some(({ hasData }) => hasData);
   if (!holds || written || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
-  throw untouched(`stopping cluster ${name}: the files of every node are gone, and its data is in memory alone`, "vedette doctor says how each node gets its files again; vedette down --force stops it without its data");
+  throw untouched(
+    `stopping cluster ${name}: the files of every node are gone, and its data is in memory alone`,
+    "vedette doctor says how each node gets its files again; vedette down --force stops it without its data",
+  );
 }

@@ -32,8 +32,8 @@ export function planReinit({ node, keep }: ReinitRequest, stamp: number, appendO
 
 /** Why the disk will not hold the old data and the new one, or null. */
 export function tooLittleRoom(snapshot: Snapshot, room: DataRoom, keep: boolean): string | null {
-  // The received RDB and the append-only file that is made of it; either is smaller than the data in memory.
-  const needed = 2 * dataOf(snapshot);
+  // The received RDB and the append-only file that is made of it; either is smaller than the master's data in memory.
+  const needed = 2 * (snapshot.nodes.find(({ node }) => node === snapshot.master?.node)?.memoryBytes ?? 0);
   const free = room.freeBytes + (keep ? 0 : room.bytes);
   if (free >= needed) return null;
   return `a fresh copy may need ${prettyBytes(needed)} and ${prettyBytes(free)} are free`;
@@ -58,9 +58,4 @@ export function costsOfReinit(topology: Topology, snapshot: Snapshot, id: NodeId
       `${master.node} refuses writes meanwhile: ${left} replicas are left, min-replicas-to-write asks for ${needed}`,
     );
   return costs;
-}
-
-/** Bytes of data that a replica has to copy, as the master holds them in memory. */
-function dataOf(snapshot: Snapshot): number {
-  return snapshot.nodes.find((each) => each.node === snapshot.master?.node)?.memoryBytes ?? 0;
 }

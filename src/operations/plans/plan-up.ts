@@ -56,9 +56,12 @@ export function planUp(topology: Topology, facts: UpFacts): Step[] {
   const redis = masterFirst(topology, first).filter(
     (node) => !running.has(node.id) || node.id === facts.force,
   );
-  const all = [...topology.sentinel.nodes, ...topology.redis.nodes].map((node) => node.id);
+  const sentinelIds = topology.sentinel.nodes.map(({ id }) => id);
+  const all = [...sentinelIds, ...topology.redis.nodes.map(({ id }) => id)];
   const able = facts.companions.filter((each) => each.missing === null).map((each) => each.node);
   const changed = facts.changed.filter((id) => answering.has(id));
+  // A forced master that the Sentinels do not name is started as a replica like any other; then Sentinel is asked to fail over to it. The
+  // decision, and the epoch, stay Sentinel's.
   const forced = facts.force !== null && !isFirstOfSentinels(topology, facts) ? facts.force : null;
   return [
     { do: "claim-state" },
@@ -73,7 +76,7 @@ export function planUp(topology: Topology, facts: UpFacts): Step[] {
     ...starts(redis, forced === null ? facts.force : null),
     ...facts.droppedNodes.map((node) => stopStep(node)),
     ...(changed.length > 0 ? [{ do: "reconfigure", nodes: changed } as const] : []),
-    ...promotion(forced),
+    ...(forced === null ? [] : [{ do: "promote-only", node: forced } as const]),
     // Before the cluster is whole: one that does not become so is what one wants to watch.
     ...companionSteps(facts),
     { do: "await", condition: "settled", patienceMs: SETTLE_DEADLINE_MS },
@@ -81,12 +84,7 @@ export function planUp(topology: Topology, facts: UpFacts): Step[] {
     { do: "set-down-after" },
     ...(facts.endsOldWay === true ? [{ do: "end-old-way" } as const] : []),
     // Sentinel's lists only grow: a node that was dropped would count as a candidate, or a voter, for ever.
-    ...(facts.droppedNodes.length > 0 && !facts.paused
-      ? planReset(
-          topology.sentinel.nodes.map(({ id }) => id),
-          0,
-        )
-      : []),
+    ...(facts.droppedNodes.length > 0 && !facts.paused ? planReset(sentinelIds, 0) : []),
     ...(able.length > 0 ? [{ do: "await-companions", deadlineMs: 10_000 } as const] : []),
   ];
 }
@@ -126,15 +124,6 @@ function companionSteps({ companions, companionChanges }: UpFacts): Step[] {
 
 function starts(nodes: readonly ClusterNode[], force: NodeId | null): Step[] {
   return nodes.map((node) => ({ do: "start", node: node.id, force: node.id === force }));
-}
-
-/**
- * A forced master that the Sentinels do not name is started as a replica like any other; then Sentinel is asked
- * to fail over to it. The decision, and the epoch, stay Sentinel's.
- */
-function promotion(node: NodeId | null): Step[] {
-  if (node === null) return [];
-  return [{ do: "promote-only", node }];
 }
 
 function chooseFirst(topology: Topology, facts: UpFacts): InitialMaster {

@@ -1,6 +1,19 @@
 import { withNode, type Context } from "../context.ts";
-import { awaitCompanions, prepareCompanions, releaseProxy, reloadCompanion, startCompanion } from "../actions/companions.ts";
-import { settleDownAfter, cutPause, raiseDownAfter, timePause, endPause, afterPauseDeadlineMs } from "../actions/sentinel-timing/pause-timing.ts";
+import {
+  awaitCompanions,
+  prepareCompanions,
+  releaseProxy,
+  reloadCompanion,
+  startCompanion,
+} from "../actions/companions.ts";
+import {
+  settleDownAfter,
+  cutPause,
+  raiseDownAfter,
+  timePause,
+  endPause,
+  afterPauseDeadlineMs,
+} from "../actions/sentinel-timing/pause-timing.ts";
 import { endScript, keepData } from "../actions/keep-data.ts";
 import { restoreSettings } from "../actions/switchover/conclude-switchover.ts";
 import { moveMaster } from "../actions/switchover/move-master.ts";
@@ -106,7 +119,8 @@ export const executors: Executors = {
   "settle-configuration": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
   "begin-new-way": async (ctx, step) => beginNewWay(ctx, step.oldWay),
   "go-over": goOver,
-  "start-again": async (ctx, step) => Promise.all(step.nodes.map((node) => executors.start(ctx, { do: "start", node, force: false }))),
+  "start-again": async (ctx, step) =>
+    Promise.all(step.nodes.map((node) => executors.start(ctx, { do: "start", node, force: false }))),
   "note-places": async (ctx) => newWayOf(ctx).done(),
   "end-new-way": endNewWay,
   "end-old-way": endOldWay,

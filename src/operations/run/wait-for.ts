@@ -127,9 +127,10 @@ export async function awaitSynced(ctx: Context, id: NodeId, patienceMs: number):
     tell: true,
   });
   if (missing.length === 0) return;
-  throw new VedetteError(`waiting for ${id}: ${missing[0]}, and for ${patienceMs / 1000} s nothing has moved`, {
-    next: `vedette logs ${id}`,
-  });
+  throw new VedetteError(
+    `waiting for ${id}: ${missing[0]}, and for ${patienceMs / 1000} s nothing has moved`,
+    { next: `vedette logs ${id}` },
+  );
 }
 
 function lacking(ctx: Context, { nodes, master }: Snapshot, id: NodeId, priority: number): string | null {

@@ -6,6 +6,7 @@ import { planRenew, secretReaders } from "../plans/plan-secrets.ts";
 import { run } from "../run/runner.ts";
 import type { Step } from "../steps.ts";
 import type { Verb } from "../verb.ts";
+import { silentNodes } from "../../cluster/view.ts";
 
 /** A certificate of this machine, and what its node shows to those who connect. */
 export interface CertificateReport extends CertificateSeen {
@@ -26,10 +27,7 @@ async function stepsRenew(ctx: Context): Promise<Step[]> {
   const doing = `renewing the certificates of ${ctx.topology.name}`;
   requireTls(ctx, doing);
   const snapshot = await look(ctx);
-  const silent = [
-    ...snapshot.nodes.filter(({ state }) => state !== "up").map(({ node }) => node),
-    ...snapshot.sentinels.filter(({ up }) => !up).map(({ node }) => node),
-  ];
+  const silent = silentNodes(snapshot);
   // With one away the others could not be seen to agree again after the restart of each Sentinel.
   if (silent.length > 0)
     throw new VedetteError(

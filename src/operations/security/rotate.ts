@@ -1,8 +1,8 @@
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import { until } from "../../clock.ts";
-import { listed } from "../../cluster/view.ts";
+import { listed, silentNodes } from "../../cluster/view.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import { allNodes } from "../../topology/model.ts";
+import { allNodes, type ClusterNode } from "../../topology/model.ts";
 import type { User } from "../../topology/users.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
@@ -48,10 +48,10 @@ export const rotateVerb: Verb<RotateRequest, { users: User[]; steps: Step[] }, {
     const users = usersToRotate(ctx, asked);
     return { plan: { users, steps: isShown ? await stepsRotate(ctx, users) : [] }, question: null };
   },
-  run: async (ctx, { given, reopen }, { users }) => ({ state: await rotate(ctx, users, given, reopen) }),
+  run: async (ctx, request, { users }) => ({ state: await rotate(ctx, users, request) }),
 };
 
-/** Goes on with a rotation that waits for clients, or was cut short. */
+/** Goes on with a rotation that waits for clients, or was cut short, from the phase that was written down. */
 export const finishRotationVerb: Verb<Rotation, RotationRecord, { state: RotationState }> = {
   propose: async ({ runtime, topology }) => {
     const record = await runtime.store.read(ROTATION);
@@ -60,7 +60,11 @@ export const finishRotationVerb: Verb<Rotation, RotationRecord, { state: Rotatio
       next: "vedette rotate password begins one",
     });
   },
-  run: async (_, rotation, record) => ({ state: await finishRotation(record, rotation) }),
+  run: async (_, rotation, record) => {
+    // Of an application's password nobody has been told before the new one was in force: then both stay valid, and this is typed once more.
+    const pause = record.phase !== "retire" && record.users.includes("application");
+    return { state: await goOn(record, rotation, pause) };
+  },
 };
 
 /** Whose passwords change: with one password for all it is the one. */
@@ -85,61 +89,42 @@ function usersToRotate({ topology }: Context, asked: readonly string[]): User[] 
 
 /** What beginning would do. Throws when something stands in the way; nothing was touched then. */
 async function stepsRotate(ctx: Context, users: readonly User[]): Promise<Step[]> {
-  const doing = `rotating passwords of ${ctx.topology.name}`;
-  await refuseHalfRotated(ctx, doing);
+  const { topology, runtime } = ctx;
+  const doing = `rotating passwords of ${topology.name}`;
+  const record = await runtime.store.read(ROTATION);
+  // Half of the nodes may know the new passwords alone.
+  if (record !== null)
+    throw new VedetteError(`${doing}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
+      next: "vedette rotate finish brings it to its end",
+    });
   await requireAll(ctx, doing);
-  const { topology } = ctx;
   return [...planAccept(topology, users), ...planUse(topology, users, await readersOf(ctx, users))];
 }
 
-/** Half of the nodes may know the new passwords alone. */
-async function refuseHalfRotated({ runtime }: Context, doing: string): Promise<void> {
-  const record = await runtime.store.read(ROTATION);
-  if (record === null) return;
-  throw new VedetteError(`${doing}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
-    next: "vedette rotate finish brings it to its end",
-  });
-}
-
 /** Begins a rotation and goes as far as it can without the application. */
-async function rotate(
-  ctx: Context,
-  users: readonly User[],
-  given: string | null,
-  reopen: Rotation["reopen"],
-): Promise<RotationState> {
+async function rotate(ctx: Context, users: User[], { given, reopen }: RotateRequest): Promise<RotationState> {
   if (given !== null && (users.length > 1 || users[0] !== "application"))
     throw new UsageError(`rotating passwords of ${ctx.topology.name}: only the application's can be given`, {
       next: `add --user ${ctx.topology.security.application.name}, or leave --from out`,
     });
   await stepsRotate(ctx, users);
   await ctx.runtime.makeNextPasswords(users, given);
-  const record: RotationRecord = { schema: 1, users: [...users], phase: "accept", since: null };
+  const record: RotationRecord = { schema: 1, users, phase: "accept", since: null };
   await ctx.runtime.store.write(ROTATION, record);
   return goOn(record, { reopen, force: false }, users.includes("application"));
-}
-
-/**
- * Goes on with a rotation from the phase that was written down. Of an application's password nobody has been told before the
- * new one was in force: then both stay valid, and this is to be called once more.
- */
-async function finishRotation(record: RotationRecord, rotation: Rotation): Promise<RotationState> {
-  return goOn(record, rotation, record.phase !== "retire" && record.users.includes("application"));
 }
 
 /** Under one lease from beginning to end: a steward that restarted a node in between would have it start with old secrets. */
 async function goOn(from: RotationRecord, rotation: Rotation, pause: boolean): Promise<RotationState> {
   const ctx = rotation.reopen();
+  const doing = `rotating passwords of ${ctx.topology.name}`;
   return underLease(ctx, OPERATION, "rotate", async (lease) => {
-    await requireAll(ctx, `rotating passwords of ${ctx.topology.name}`);
+    await requireAll(ctx, doing);
     const record = await bringIntoUse(from, rotation.reopen, lease).catch((cause: unknown) => {
-      throw new VedetteError(
-        `rotating passwords of ${ctx.topology.name}: it was cut short, and both are valid`,
-        {
-          cause,
-          next: "vedette rotate finish goes on with it, once vedette status shows every node up",
-        },
-      );
+      throw new VedetteError(`${doing}: it was cut short, and both are valid`, {
+        cause,
+        next: "vedette rotate finish goes on with it, once vedette status shows every node up",
+      });
     });
     if (pause) return "waits-for-clients";
     await takeOldAway(record, rotation, lease);
@@ -189,7 +174,8 @@ async function takeOldAway(record: RotationRecord, { reopen, force }: Rotation, 
 
 /** One that is down would come back with the old passwords alone. */
 async function requireAll(ctx: Context, doing: string): Promise<void> {
-  const { nodes, sentinels } = await look(ctx);
+  const snapshot = await look(ctx);
+  const { nodes, sentinels } = snapshot;
   const shut = [...nodes, ...sentinels].filter(({ authError }) => authError).map(({ node }) => node);
   if (shut.length > 0)
     throw new VedetteError(`${doing}: ${listed(shut)} reject${shut.length === 1 ? "s" : ""} our password`, {
@@ -198,10 +184,7 @@ async function requireAll(ctx: Context, doing: string): Promise<void> {
           ? `vedette restart ${shut[0]}`
           : "vedette restart --all-at-once has all nodes take the one there is",
     });
-  const silent = [
-    ...nodes.filter(({ state }) => state !== "up").map(({ node }) => node),
-    ...sentinels.filter(({ up }) => !up).map(({ node }) => node),
-  ];
+  const silent = silentNodes(snapshot);
   if (silent.length === 0) return;
   throw new VedetteError(`${doing}: ${listed(silent)} ${silent.length === 1 ? "does" : "do"} not answer`, {
     next: "vedette up; every node and Sentinel must learn the new passwords before any of them uses them",
@@ -248,12 +231,8 @@ async function bringBackIfMissed(
   };
   const found = await until(missed, { deadlineMs: WATCH_MS, everyMs: 250, clock: ctx.clock });
   if (found === null) return;
-  const bothAgain = allNodes(ctx.topology).map(({ id }): Step => ({
-    do: "accept-passwords",
-    node: id,
-    users,
-  }));
-  await run(ctx, OPERATION, lease, bothAgain);
+  const accept = ({ id }: ClusterNode): Step => ({ do: "accept-passwords", node: id, users });
+  await run(ctx, OPERATION, lease, allNodes(ctx.topology).map(accept));
   throw new VedetteError(
     `taking the old password away: ${found.join(", ")} still came with it; it is valid again`,
     { next: "give those clients the new one, then vedette rotate finish" },

@@ -1,7 +1,7 @@
 import { allNodes, type NodeId } from "../../topology/model.ts";
 import { PROXY_CLIENT } from "../../topology/proxy.ts";
 import type { User } from "../../topology/users.ts";
-import { withNode, type Context } from "../context.ts";
+import { askNode, type Context } from "../context.ts";
 import { nameOf } from "../actions/passwords.ts";
 import { OLD_WAY } from "../../runtimes/old-way.ts";
 import { usersNow } from "../actions/new-way/old-way.ts";
@@ -22,15 +22,11 @@ export async function usersLeft(ctx: Context, user: User, since: number): Promis
   const name = nameOf(ctx.topology, user);
   const age = (ctx.clock.now() - since) / 1000;
   const found = await Promise.all(
-    allNodes(ctx.topology).map((node) =>
-      withNode(ctx, node, async (redis) =>
-        parseClients(node.id, String(await redis.call("CLIENT", "LIST")), name).filter((each) =>
-          mayBeOlder(each, age),
-        ),
-      ),
+    allNodes(ctx.topology).map(async (node) =>
+      parseClients(node.id, String(await askNode(ctx, node, "CLIENT", "LIST")), name),
     ),
   );
-  return found.flat();
+  return found.flat().filter((each) => mayBeOlder(each, age));
 }
 
 /** Redis takes one whole second from another: one that may have been made before counts as older. */
@@ -54,11 +50,8 @@ export function parseClients(node: NodeId, text: string, user: string): UserLeft
 export async function turnedAway(ctx: Context, user: User, seconds: () => number): Promise<string[]> {
   const name = nameOf(ctx.topology, user);
   const found = await Promise.all(
-    allNodes(ctx.topology).map((node) =>
-      withNode(ctx, node, async (redis) => {
-        const log = await redis.call("ACL", "LOG");
-        return parseLog(log, name, seconds());
-      }),
+    allNodes(ctx.topology).map(async (node) =>
+      parseLog(await askNode(ctx, node, "ACL", "LOG"), name, seconds()),
     ),
   );
   return [...new Set(found.flat())];
@@ -84,7 +77,7 @@ export async function clientsOfOldUsers(ctx: Context): Promise<string[]> {
       const names = way.users[node.kind].flatMap(([name]) => name ?? []);
       if (names.length === 0) return [];
       const now = await usersNow(ctx, node.kind);
-      const list = await withNode(ctx, node, (redis) => redis.call("CLIENT", "LIST")).catch(() => "");
+      const list = await askNode(ctx, node, "CLIENT", "LIST").catch(() => "");
       return names.flatMap((name) => {
         // With a password of its own in the new way, too, only who came before the change comes in the old one for certain.
         const isStill = now.some((rules) => rules[0] === name && rules.includes("on"));

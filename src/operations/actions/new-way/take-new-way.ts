@@ -10,7 +10,7 @@ import { isWay } from "../../../runtimes/way-in.ts";
 import type { NodeId, RedisNode } from "../../../topology/model.ts";
 import { asInForce, requireNode, withNode, connectNode, PATIENT_MS, type Context } from "../../context.ts";
 import type { StepOf } from "../../steps.ts";
-import { persist } from "../set-settings.ts";
+import { persist, userCommand } from "../set-settings.ts";
 import { assertObeyed } from "../promotion/pending-demotion.ts";
 import { valuesOf } from "../reconfigure.ts";
 import { usersNow } from "./old-way.ts";
@@ -72,7 +72,7 @@ async function takeNewWay(ctx: Context, id: NodeId, oldLine: RedisConnection): P
   await atOnce(oldLine, [
     ...(await usersFirst(ctx, changes)),
     ...settings(changes),
-    ...kept.map((rules) => setUser(rules)),
+    ...kept.map(userCommand),
   ]);
   // Through the new door: it has to be open before anybody is told of it.
   await withNode(ctx, node, async (line) => {
@@ -176,11 +176,7 @@ async function reach(ctx: Context, id: NodeId): Promise<RedisConnection> {
 /** Without a moment in which a node would let in whoever comes, or nobody. */
 async function usersFirst(ctx: Context, changes: readonly ConfChange[]): Promise<Command[]> {
   if (!changes.some(({ name }) => name.startsWith("user ") || name === "requirepass")) return [];
-  return (await usersNow(ctx, "redis")).map((rules) => setUser(rules));
-}
-
-function setUser([name = "", ...rules]: readonly string[]): Command {
-  return ["ACL", "SETUSER", name, "reset", ...rules];
+  return (await usersNow(ctx, "redis")).map(userCommand);
 }
 
 /** In one command, so that it takes all or none; ports are given up before others are opened. */

@@ -21,7 +21,10 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const isNamed = await until(() => ask(ctx, node), patience);
   await askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
   if (isNamed) return;
-  throw new VedetteError(`promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`, { next: "type `vedette sentinel-status` to see what each of them says" });
+  throw new VedetteError(
+    `promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`,
+    { next: "type `vedette sentinel-status` to see what each of them says" },
+  );
 }
 
 /** One attempt; true once the Sentinels name the node. Replies such as NOGOODSLAVE and INPROG pass with time. */

@@ -1,4 +1,4 @@
-import { until, readUntil } from "../../../clock.ts";
+import { readUntil } from "../../../clock.ts";
 import { afterPauseDownAfter } from "../../../cluster/pause.ts";
 import { explain, VedetteError } from "../../../errors.ts";
 import { lasts } from "../../../topology/span.ts";
@@ -44,9 +44,12 @@ async function putBack(ctx: Context, record: PauseRecord, by: string): Promise<s
     return ["the master died in the pause: waiting until the Sentinels have replaced it"];
   }
   // One without a process gets its down-after when it is started.
-  const alive = ctx.topology.sentinel.nodes.filter(({ id }) => snapshot.sentinels.some(({ node, pid }) => node === id && pid !== null));
+  const alive = ctx.topology.sentinel.nodes.filter(({ id }) =>
+    snapshot.sentinels.some(({ node, pid }) => node === id && pid !== null),
+  );
   const untold = await tellEach(alive, (node) => setTiming(ctx, node, ctx.topology.sentinel));
-  if (untold.length > 0) return untold.map(({ node, problem }) => `${node} keeps its down-after of the pause: ${problem}`);
+  if (untold.length > 0)
+    return untold.map(({ node, problem }) => `${node} keeps its down-after of the pause: ${problem}`);
   const cause = record.cut === true ? "ended on request" : "its time was over";
   await tellHistory(ctx, { kind: "resume", cause, by });
   // Last: who waits for the end of a pause waits for this, and finds it in the history.
@@ -101,7 +104,10 @@ export function setDownAfter(ctx: Context, ms: number): Promise<Untold[]> {
 
 type Untold = { node: NodeId; problem: string };
 
-async function tellEach(nodes: readonly SentinelNode[], tell: (node: SentinelNode) => Promise<unknown>): Promise<Untold[]> {
+async function tellEach(
+  nodes: readonly SentinelNode[],
+  tell: (node: SentinelNode) => Promise<unknown>,
+): Promise<Untold[]> {
   const told = nodes.map(async (node) => {
     try {
       await tell(node);

@@ -9,7 +9,6 @@ import { connect, askInfo, type RedisConnection } from "../../../redis/client.ts
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, persistenceInfo, replicationInfo, serverInfo } from "../../../redis/info.ts";
 import { dialAt, findNode, type ClusterNode, type NodeId, type RedisNode } from "../../../topology/model.ts";
-import { PROXY } from "../../../topology/proxy.ts";
 import { withoutOwnOperation } from "../../preconditions.ts";
 import { candidatesFor } from "../../history/promotion-choice.ts";
 import { requireNode, withLines, withNode, type Context } from "../../context.ts";
@@ -20,6 +19,7 @@ import { COMMAND_DEADLINE_MS as TELL_MS } from "../promotion/spread.ts";
 import { fenceAgainstDetachment, fenceIfLate } from "./switchover-settings.ts";
 import { change, ownSwitchover, SWITCHOVER, type Moved } from "./switchover-record.ts";
 import type { StepOf } from "../../steps.ts";
+import { proxyRuns } from "../companions.ts";
 
 type Move = StepOf<"move-master">;
 
@@ -215,10 +215,6 @@ async function demote(line: RedisConnection, { host, port }: RedisNode): Promise
   ]);
   if (followed instanceof Error) throw followed;
   return written(replication, persistence);
-}
-
-async function proxyRuns({ runtime }: Context): Promise<boolean> {
-  return (await runtime.companions.inspect()).some(({ node, pid }) => node === PROXY && pid !== null);
 }
 
 /**

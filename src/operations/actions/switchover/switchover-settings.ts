@@ -1,4 +1,4 @@
-import { until, readUntil } from "../../../clock.ts";
+import { readUntil } from "../../../clock.ts";
 import { VedetteError } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";
 import type { Context } from "../../context.ts";
@@ -25,7 +25,9 @@ export async function preferReplica(ctx: Context, to: NodeId): Promise<void> {
   const patience = { deadlineMs: CONVINCED_DEADLINE_MS, everyMs: 100, clock: ctx.clock };
   const missing = await readUntil(doubt, (last) => last === null, patience);
   if (missing === null) return;
-  throw new VedetteError(`preferring ${to}: after ${CONVINCED_DEADLINE_MS / 1000} s ${missing}`, { next: "vedette sentinel-status" });
+  throw new VedetteError(`preferring ${to}: after ${CONVINCED_DEADLINE_MS / 1000} s ${missing}`, {
+    next: "vedette sentinel-status",
+  });
 }
 
 // What keeps a master that is being replaced from taking writes that would be lost.
