@@ -81,3 +81,13 @@ export async function readUntil<T>(
   await until(async () => isEnough((last = await read())), options);
   return last as T; // `until` asks at least once
 }
+
+/** As `until`, for as long as it takes. Throws the reason of `signal` once that has aborted. */
+export async function untilFound<T>(
+  options: Pick<Until, "everyMs" | "clock"> & { signal: AbortSignal },
+  condition: () => Promise<T | null>,
+): Promise<T> {
+  const found = await until(condition, { ...options, deadlineMs: Infinity });
+  if (found === null || options.signal.aborted) throw options.signal.reason;
+  return found;
+}

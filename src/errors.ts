@@ -9,7 +9,7 @@ export class VedetteError extends Error {
   /** What the user can do about it: one sentence, usually with the command to type. */
   readonly next: string | null;
 
-  constructor(message: string, options: { cause?: unknown; next?: string } = {}) {
+  constructor(message: string, options: { cause?: unknown; next?: string | null | undefined } = {}) {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
     this.next = options.next ?? null;
   }

@@ -11,31 +11,23 @@ import { scheduled, type Scheduled } from "../runtimes/notes.ts";
 /** Schedules are told in minutes: ms. */
 const LOOK_EVERY_MS = 5_000;
 
+const COMMANDS: Record<Scheduled, string[]> = {
+  backup: ["backup"],
+  prune: ["backup", "prune", "--apply", "--yes"],
+  drill: ["drill", "restore", "--sandbox"],
+};
+
 /** What the steward does by a schedule. */
 interface Work {
   what: Scheduled;
   schedule: Schedule;
-  command: string[];
-  /** Once that has ended well; what comes of it is no matter of the work itself. */
-  afterwards: { what: Scheduled; command: string[] } | null;
 }
 
 function worksOf({ name, backup }: Topology): Work[] {
   const { timeZone, jitterMs } = backup;
-  const work = (
-    what: Scheduled,
-    cron: string | null,
-    command: string[],
-    afterwards: Work["afterwards"],
-  ): Work[] =>
-    cron === null
-      ? []
-      : [{ what, schedule: { name: `${name} ${what}`, cron, timeZone, jitterMs }, command, afterwards }];
-  const prune: Work["afterwards"] = { what: "prune", command: ["backup", "prune", "--apply", "--yes"] };
-  return [
-    ...work("backup", backup.schedule, ["backup"], prune),
-    ...work("drill", backup.drill, ["drill", "restore", "--sandbox"], null),
-  ];
+  const work = (what: Scheduled, cron: string | null): Work[] =>
+    cron === null ? [] : [{ what, schedule: { name: `${name} ${what}`, cron, timeZone, jitterMs } }];
+  return [...work("backup", backup.schedule), ...work("drill", backup.drill)];
 }
 
 /**
@@ -69,7 +61,7 @@ export class StewardSchedule {
     }
   }
 
-  private async look({ what, schedule, command, afterwards }: Work, now: number): Promise<void> {
+  private async look({ what, schedule }: Work, now: number): Promise<void> {
     const { runtime } = this;
     const before = await runtime.store.read(scheduled(what));
     if (before === null) return runtime.store.write(scheduled(what), fromNowOn(schedule, now));
@@ -77,14 +69,15 @@ export class StewardSchedule {
     if (begun === null) return;
     await runtime.store.write(scheduled(what), begun);
     this.log(`the ${what} of ${new Date(begun.handled).toISOString()} begins`);
-    const failed = await this.run(what, command, begun);
-    if (failed === null && afterwards !== null) await this.run(afterwards.what, afterwards.command, begun);
+    const failed = await this.run(what, begun);
+    // What comes of that is no matter of the backup itself.
+    if (failed === null && what === "backup") await this.run("prune", begun);
   }
 
   /** Notes what came of it, and returns why it failed; null: it did not. */
-  private async run(what: Scheduled, command: string[], begun: ScheduledSeen): Promise<string | null> {
+  private async run(what: Scheduled, begun: ScheduledSeen): Promise<string | null> {
     const { runtime, topology } = this;
-    const failed = await this.runCommand(topology, `${runtime.paths.logs}/${what}.log`, ...command);
+    const failed = await this.runCommand(topology, `${runtime.paths.logs}/${what}.log`, ...COMMANDS[what]);
     await runtime.store.write(scheduled(what), { ...begun, running: false, failed });
     this.log(failed === null ? `the ${what} is done` : `the ${what} failed: ${failed}`);
     return failed;

@@ -4,7 +4,7 @@ import { UsageError } from "../errors.ts";
 import type { Access } from "../redis/access.ts";
 import { connect, type RedisConnection, type RedisArgument } from "../redis/client.ts";
 import { ConnectionPool } from "../redis/pool.ts";
-import type { Lease } from "../runtimes/cluster-store.ts";
+import type { Lease, SideWork } from "../runtimes/cluster-store.ts";
 import { GUEST } from "../runtimes/notes.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { accessOf, type Secrets } from "../runtimes/secrets.ts";
@@ -162,6 +162,20 @@ export async function underLease<T>(
     return await work(lease);
   } finally {
     await lease.release();
+  }
+}
+
+/** Runs `work` in the one place of a work that goes on beside operations; throws naming who has it. */
+export async function exclusively<T>(
+  { runtime }: Context,
+  name: SideWork,
+  work: () => Promise<T>,
+): Promise<T> {
+  const claim = await runtime.store.exclusive(name);
+  try {
+    return await work();
+  } finally {
+    await claim.release();
   }
 }
 

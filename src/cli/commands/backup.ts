@@ -72,7 +72,7 @@ export async function verify({ io, args, options }: Invocation): Promise<number>
   const backups: BackupManifest[] = [];
   const found = options.all === true ? await catalogOf(store, owner) : null;
   if (found !== null) backups.push(...found.backups);
-  else for (const id of args) backups.push(await findBackup(store, owner, id, `verifying ${id}`));
+  else for (const id of args) backups.push(await findBackup({ store, owner }, id, `verifying ${id}`));
   const identities = readIdentities(topology, options.identity ?? null);
   const request = { store, backups, identities, full: options.full === true };
   const done = await verifyBackups(ctx, request, interruptible(io, "verifying backups"));

@@ -39,7 +39,7 @@ export async function list({ io, options }: Invocation): Promise<number> {
 
 export async function show({ io, args: [id = ""], options }: Invocation): Promise<number> {
   const { ctx, store, owner } = await openBackups(io, options);
-  const manifest = await findBackup(store, owner, id, `showing ${id}`);
+  const manifest = await findBackup({ store, owner }, id, `showing ${id}`);
   if (options.json) json(io, manifest);
   else io.out(printManifest(manifest, store.place, ctx.clock.now(), io.colours));
   return 0;

@@ -5,7 +5,7 @@ import type { Shelf } from "../../operations/backup/kept/catalog.ts";
 import { readIdentities } from "../../operations/backup/packing/packing.ts";
 import { withScratch } from "../../operations/backup/proof/scratch-server.ts";
 import { withWorkDir } from "../../operations/backup/room.ts";
-import type { Context } from "../../operations/context.ts";
+import { exclusively, type Context } from "../../operations/context.ts";
 import { bringHere } from "../../operations/restore/bring-here.ts";
 import { latestBackup } from "../../operations/restore/latest.ts";
 import {
@@ -16,6 +16,7 @@ import {
   restoreVerb,
   resumeRestoreVerb,
   type RestoreResult,
+  type RestorePlan,
 } from "../../operations/restore/restore.ts";
 import type { RestoreSource } from "../../operations/restore/source.ts";
 import { commitVerb, requireRestore, rollBackVerb } from "../../operations/restore/undo.ts";
@@ -29,9 +30,12 @@ import { printRestorePlan, printRestored } from "../print/restore.ts";
 import { ProgressLine } from "../progress.ts";
 import { handOver } from "../redis-cli.ts";
 import { readTime } from "../span.ts";
+import { MANY_DATABASES } from "../../operations/restore/from-path.ts";
+import type { Colours } from "../print/colours.ts";
 
 /** What a restore is typed with: the cluster that gets the data, and where the data is. */
 interface Asked {
+  io: Io;
   ctx: Context;
   what: string;
   options: Options;
@@ -62,27 +66,17 @@ export async function run(invocation: Invocation): Promise<number> {
     throw new UsageError("restoring: which backup?", {
       next: "vedette backup list; `latest` is the newest good one, and the path of a dump.rdb will do as well",
     });
-  const asked = { ctx, what, options, signal: interruptible(io, `restoring ${what}`) };
-  if (options.look === true)
-    return withSource(io, asked, (source) =>
-      lookAt(io, ctx, source, { command: rest, signal: asked.signal }),
-    );
+  const asked = { io, ctx, what, options, signal: interruptible(io, `restoring ${what}`) };
+  if (options.look === true) return withSource(asked, (source) => lookAt(asked, source, rest));
   await assertNoRestore(ctx, `restoring ${what}`);
   const request = { node: options.node ?? null, parallel, keepExpired: options.keepExpired === true };
   const withSteps = options.dryRun === true || options.yes !== true;
-  return withSource(io, asked, (source) =>
-    carryOut(
-      invocation,
-      ctx,
-      restoreVerb,
-      { source, ...request },
-      {
-        plan: (plan, colours) => printRestorePlan(ctx.topology.name, source, plan, { colours, withSteps }),
-        ...restored,
-        signal: asked.signal,
-      },
-    ),
-  );
+  return withSource(asked, (source) => {
+    const plan = (proposed: RestorePlan, colours: Colours) =>
+      printRestorePlan(ctx.topology.name, source, proposed, { colours, withSteps });
+    const screens = { plan, ...restored, signal: asked.signal };
+    return carryOut(invocation, ctx, restoreVerb, { source, ...request }, screens);
+  });
 }
 
 const restored = {
@@ -119,11 +113,8 @@ function wantedOf(id: string | undefined, { toTime }: Options): string | undefin
 }
 
 /** Brings the data here, loads it, and hands it over. */
-async function withSource(
-  io: Io,
-  { ctx, what, options, signal }: Asked,
-  use: (source: RestoreSource) => Promise<number>,
-): Promise<number> {
+async function withSource(asked: Asked, use: (source: RestoreSource) => Promise<number>): Promise<number> {
+  const { io, ctx, what, options, signal } = asked;
   const doing = `restoring ${what}`;
   // A backup belongs to the cluster that it was taken from, wherever it goes.
   const { ctx: home, store, owner } = await openBackups(io, options);
@@ -131,23 +122,18 @@ async function withSource(
   const chosen = what === "latest" ? await latest(io, { store, owner }, options.yes === true, looks) : what;
   const identities = readIdentities(home.topology, options.identity ?? null);
   const line = new ProgressLine(io);
-  const claim = await ctx.runtime.store.exclusive("backup");
-  try {
-    return await withWorkDir(ctx, async (dir) => {
-      const onBytes = (done: number, total: number) => {
-        if (options.json !== true) line.show({ phase: "fetching", done, total, unit: "bytes" });
-      };
-      const keepExpired = options.keepExpired === true;
-      const from = { store, owner, what: chosen, identities, keepExpired, cwd: process.cwd() };
-      const source = await bringHere({ ctx, ...from, dir, doing, signal, onBytes });
-      line.end();
-      signal.throwIfAborted();
-      return use(source);
-    });
-  } finally {
+  const bringAndUse = async (dir: string) => {
+    const onBytes = (done: number, total: number) => {
+      if (options.json !== true) line.show({ phase: "fetching", done, total, unit: "bytes" });
+    };
+    const keepExpired = options.keepExpired === true;
+    const from = { store, owner, what: chosen, identities, keepExpired, cwd: process.cwd() };
+    const source = await bringHere({ ctx, ...from, dir, doing, signal, onBytes });
     line.end();
-    await claim.release();
-  }
+    signal.throwIfAborted();
+    return use(source);
+  };
+  return exclusively(ctx, "backup", () => withWorkDir(ctx, "backup", bringAndUse).finally(() => line.end()));
 }
 
 /** The id that `latest` stands for. @param looks nothing is replaced: the newest will do, and the others are told of */
@@ -175,30 +161,21 @@ async function resume(invocation: Invocation, ctx: Context): Promise<number> {
   assertResumable(record);
   const { what, place, keepExpired } = record;
   const signal = interruptible(io, `restoring ${what}`);
+  const screens = { plan: () => `goes on with the restore of ${what}`, ...restored, signal };
   const goOn = (source: RestoreSource | null) =>
-    carryOut(
-      invocation,
-      ctx,
-      resumeRestoreVerb,
-      { record, source },
-      { plan: () => `goes on with the restore of ${what}`, ...restored, signal },
-    );
+    carryOut(invocation, ctx, resumeRestoreVerb, { record, source }, screens);
   if (!needsSource(record)) return goOn(null);
   const from = { ...options, keepExpired, ...(place !== null && options.to === undefined && { to: place }) };
-  return withSource(io, { ctx, what, options: from, signal }, goOn);
+  return withSource({ io, ctx, what, options: from, signal }, goOn);
 }
-
-/** As many as any file may have. */
-const DATABASES = 1024;
 
 /** redis-cli on a server that has loaded a backup; behind `--`, a command for it. No cluster is touched. */
 async function lookAt(
-  io: Io,
-  ctx: Context,
+  { io, ctx, signal }: Asked,
   { rdb, what }: RestoreSource,
-  { command, signal }: { command: readonly string[]; signal: AbortSignal },
+  command: readonly string[],
 ): Promise<number> {
-  const use = { rdb, databases: DATABASES, doing: `looking into ${what}`, signal };
+  const use = { rdb, databases: MANY_DATABASES, doing: `looking into ${what}`, signal };
   return withScratch(ctx, use, async (_, socket) => {
     if (command.length === 0) io.note(`a server of its own has loaded ${what}; it ends with redis-cli`);
     const terminal = io.terminal && io.interactive;

@@ -5,7 +5,12 @@ import { isFromFuture } from "../../operations/backup/kept/future.ts";
 import type { Unread } from "../../operations/backup/kept/manifests.ts";
 import type { Left } from "../../operations/backup/kept/owner.ts";
 import type { Judged } from "../../operations/backup/kept/retention.ts";
-import { totalOf, type BackupManifest, type Verification } from "../../operations/backup/manifest.ts";
+import {
+  totalOf,
+  showKeys,
+  type BackupManifest,
+  type Verification,
+} from "../../operations/backup/manifest.ts";
 import { showBytes } from "../../topology/units.ts";
 import type { Colours } from "./colours.ts";
 import { table, right } from "./table.ts";
@@ -15,10 +20,9 @@ import { age } from "./text.ts";
 export function printBackup(manifest: BackupManifest, place: string, colours: Colours): string {
   const { id, file, bytes, rdb, source, durationsMs, expected, epoch } = manifest;
   const packed = bytes === rdb.bytes ? "" : ` (${showBytes(rdb.bytes)} unpacked)`;
-  const keys = totalOf(expected.keys);
   return [
     colours.bold(`${place}/${file}`),
-    `  ${keys} ${keys === 1 ? "key" : "keys"}, ${showBytes(bytes)}${packed}, in ${prettyMs(durationsMs.total)}`,
+    `  ${showKeys(expected.keys)}, ${showBytes(bytes)}${packed}, in ${prettyMs(durationsMs.total)}`,
     `  from ${source.node} (${source.role}) at offset ${expected.offset ?? "unknown"}, epoch ${epoch ?? "-"}; manifest ${id}.json`,
     `  ${verdict(manifest.verified, colours)}`,
     "",

@@ -3,6 +3,7 @@ import type { PutBack } from "../../operations/lost-writes/put-back.ts";
 import type { LostWrites } from "../../runtimes/lost-writes.ts";
 import { table } from "./table.ts";
 import type { Colours } from "./colours.ts";
+import { partsOf } from "../../operations/lost-writes/key-states.ts";
 
 /** One failover, and its writes as far as they are shown. */
 export interface ShownEntry {
@@ -66,9 +67,8 @@ export function printPutBack(all: readonly (readonly [LostWrites, PutBack])[], d
 
 function named(keys: readonly string[]): string {
   const names = keys.slice(0, MOST_KEYS).map((id) => {
-    const colon = id.indexOf(":");
-    const key = Buffer.from(id.slice(colon + 1), "latin1").toString();
-    return id.startsWith("0:") ? short(key) : `${short(key)} (db ${id.slice(0, colon)})`;
+    const { db, key } = partsOf(id);
+    return db === 0 ? short(key.toString()) : `${short(key.toString())} (db ${db})`;
   });
   const more = keys.length - names.length;
   return names.join(", ") + (more > 0 ? ` and ${more} more` : "");
@@ -90,21 +90,8 @@ export function lostWritesJson(cluster: string, shown: readonly ShownEntry[], va
   return {
     schema: 1,
     cluster,
-    lostWrites: shown.map(({ entry, commands }) => ({
-      id: entry.id,
-      at: entry.at,
-      epoch: entry.epoch,
-      node: entry.node,
-      to: entry.to,
-      from: entry.from,
-      until: entry.until,
-      commands: entry.commands,
-      doubtful: entry.doubtful,
-      gone: entry.gone,
-      bytes: entry.bytes,
-      missing: entry.missing,
-      cause: entry.cause,
-      advice: entry.advice,
+    lostWrites: shown.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
+      ...entry,
       writes: commands.map(({ words, ...command }) => ({
         ...command,
         ...(values && { arguments: words.slice(1) }),

@@ -1,5 +1,5 @@
 import prettyMs from "pretty-ms";
-import { totalOf } from "../../operations/backup/manifest.ts";
+import { totalOf, showKeys } from "../../operations/backup/manifest.ts";
 import type { RestorePlan, RestoreResult } from "../../operations/restore/restore.ts";
 import type { RestoreSource } from "../../operations/restore/source.ts";
 import { printSteps } from "./steps.ts";
@@ -13,7 +13,7 @@ export function printRestorePlan(
   { record, steps }: RestorePlan,
   { colours, withSteps }: { colours: Colours; withSteps: boolean },
 ): string {
-  const all = countOf(totalOf(keys));
+  const all = showKeys(keys);
   const gone = `${expired} of ${all} ${expired === 1 ? "has" : "have"} run out since`;
   const lines = [
     `${colours.bold(what)}: ${all}, ${showBytes(size.memoryBytes)} in memory; it was loaded and is good.`,
@@ -33,10 +33,6 @@ export function printRestorePlan(
   return lines.join("\n") + (withSteps ? printSteps(`restore ${what}`, steps, colours) : "");
 }
 
-function countOf(keys: number): string {
-  return keys === 1 ? "1 key" : `${keys} keys`;
-}
-
 function howMany(parallel: number | null): string {
   if (parallel === null) return ", all at once";
   return parallel === 1 ? ", one by one" : `, ${parallel} at a time`;
@@ -45,11 +41,11 @@ function howMany(parallel: number | null): string {
 /** How it went, and the two ways on from there. */
 export function printRestored(result: RestoreResult, colours: Colours): string {
   const { cluster, what, master, keys, expected, problems, epoch, ms } = result;
-  const [found, gone] = [totalOf(keys), totalOf(expected) - totalOf(keys)];
+  const gone = totalOf(expected) - totalOf(keys);
   const head =
     problems.length === 0
       ? colours.green(
-          `${cluster} holds ${what}: ${countOf(found)}${gone > 0 ? `; ${gone} more had run out` : ", as many as it should"}`,
+          `${cluster} holds ${what}: ${showKeys(keys)}${gone > 0 ? `; ${gone} more had run out` : ", as many as it should"}`,
         )
       : colours.red(`${cluster} does not hold all of ${what}: ${problems.join("; ")}`);
   return [

@@ -5,9 +5,10 @@ import type { Snapshot as ClusterSnapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { assertCan, withoutOwnOperation } from "../preconditions.ts";
-import { requireNode, type Context } from "../context.ts";
+import { requireNode, exclusively, tellHistory, type Context } from "../context.ts";
 import { look } from "../look.ts";
-import { take, type BackupProgress, type BackupRequest, type Job, type Taken } from "./take.ts";
+import { take, type BackupRequest, type Job, type Taken } from "./take.ts";
+import type { BackupProgress } from "./snapshot.ts";
 import { compareWithLast } from "./kept/falls.ts";
 import { nameOfOrigin, ownMark } from "./kept/owner.ts";
 import { totalOf, manifestText, type BackupManifest } from "./manifest.ts";
@@ -39,11 +40,10 @@ export async function backup(
   assertCan(ctx, snapshot, { operation: "backup" }, doing);
   const { node, source } = sourceOf(ctx, snapshot, request.from, doing);
   ctx.report(`taken from ${source.node}: ${source.why}`);
-  const claim = await ctx.runtime.store.exclusive("backup");
-  try {
+  return exclusively(ctx, "backup", async () => {
     const origin = await ownMark(ctx);
     await request.store.prepare(nameOfOrigin({ cluster: ctx.topology.name, origin }));
-    return await withWorkDir(ctx, async (dir) => {
+    return withWorkDir(ctx, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;
       const job = { ctx, doing, origin, node, source, epoch, request, rdb, signal, onProgress };
@@ -53,9 +53,7 @@ export async function backup(
       if (notLoadable !== null) throw keptAs(manifest, notLoadable);
       return manifest;
     });
-  } finally {
-    await claim.release();
-  }
+  });
 }
 
 function sourceOf(ctx: Context, snapshot: ClusterSnapshot, from: NodeId | null, doing: string) {
@@ -137,14 +135,13 @@ function anotherState(doing: string, node: RedisNode): VedetteError {
 }
 
 function keptAs({ id }: BackupManifest, { message, next }: VedetteError): VedetteError {
-  return new VedetteError(`${message}; it is kept as ${id}, not verified`, next === null ? {} : { next });
+  return new VedetteError(`${message}; it is kept as ${id}, not verified`, { next });
 }
 
 async function remember(ctx: Context, manifest: BackupManifest, store: BackupStore): Promise<void> {
   const { id, bytes, source, epoch, durationsMs, verified, expected } = manifest;
   const how = verified === null ? "not verified" : verified.ok ? "verified" : "NOT GOOD";
-  await ctx.runtime.store.tell({
-    time: ctx.clock.now(),
+  await tellHistory(ctx, {
     kind: "backup",
     node: source.node,
     epoch,

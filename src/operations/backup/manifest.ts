@@ -4,6 +4,7 @@ import { Origin } from "../../runtimes/origin.ts";
 import { COMPRESSIONS } from "../../topology/backup.ts";
 import { CLUSTER_NAME } from "../../topology/names.ts";
 import type { Clock } from "../../clock.ts";
+import { jsonOrNull } from "../../runtimes/file-reads.ts";
 
 /** Of bytes or keys: whoever may write to a store may write any number. */
 export const count = z.number().int().nonnegative();
@@ -122,7 +123,7 @@ export function parseManifest(text: string): BackupManifest {
  * @param form its `schema` is a number that grows when older versions cannot read it any more
  */
 export function readAs<T>(form: z.ZodType<T>, schema: number, text: string): T {
-  const read = parsed(text);
+  const read = jsonOrNull(text);
   const found: unknown = typeof read === "object" && read !== null ? Reflect.get(read, "schema") : null;
   if (typeof found === "number" && found > schema)
     throw new Error(`it is of a newer Vedette (form ${found}, and this one reads ${schema})`);
@@ -130,15 +131,6 @@ export function readAs<T>(form: z.ZodType<T>, schema: number, text: string): T {
   if (error === undefined) return data;
   const [first] = error.issues;
   throw new Error(first?.code === "custom" ? first.message : "its manifest is damaged");
-}
-
-/** Null for what is half written, or written over. */
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 }
 
 export function manifestText(manifest: BackupManifest): string {
@@ -163,6 +155,12 @@ export function nameOfTime(kind: string, time: number, attempt: number): string 
 
 export function totalOf(keys: Record<string, number>): number {
   return Object.values(keys).reduce((sum, count) => sum + count, 0);
+}
+
+/** `1 key`, `5 keys`: of all databases. */
+export function showKeys(keys: Record<string, number>): string {
+  const total = totalOf(keys);
+  return total === 1 ? "1 key" : `${total} keys`;
 }
 
 /** Loaded, and nothing was missing. */

@@ -50,14 +50,14 @@ function refuse(doing: string, place: string, free: number | null, needed: numbe
 
 /**
  * A private directory for plain data, beside the nodes' own so that a file of theirs can be had as a link; what an earlier
- * one that was killed has left goes first. Only for whoever holds the claim on backups, or on the archive.
+ * one that was killed has left goes first. Only for whoever holds `claim`.
  */
 export async function withWorkDir<T>(
   ctx: Context,
+  claim: "backup" | "archive",
   work: (dir: string) => Promise<T>,
-  name: "work" | "archive-work" = "work",
 ): Promise<T> {
-  const root = join(ctx.topology.stateDir, name);
+  const root = join(ctx.topology.stateDir, claim === "archive" ? "archive-work" : "work");
   await rm(root, { recursive: true, force: true });
   await mkdir(root, { recursive: true, mode: 0o700 });
   const dir = await mkdtemp(join(root, "rdb-"));

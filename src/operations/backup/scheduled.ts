@@ -1,5 +1,5 @@
 import { Cron } from "croner";
-import { until } from "../../clock.ts";
+import { until, untilFound } from "../../clock.ts";
 import type { ScheduledSeen } from "../../cluster/upkeep-seen.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
 import { scheduled } from "../../runtimes/notes.ts";
@@ -61,10 +61,9 @@ export async function backupAsScheduled(ctx: Context, signal: AbortSignal): Prom
     if (backup.failed !== null) return backup;
     return prune?.at === backup.at ? prune : null;
   };
-  const done = await until(over, { ...options, deadlineMs: Infinity });
-  signal.throwIfAborted();
-  if (done === null || done.failed !== null)
-    throw new VedetteError(`${doing}: ${done?.failed ?? "nobody noted what came of it"}`, {
+  const done = await untilFound(options, over);
+  if (done.failed !== null)
+    throw new VedetteError(`${doing}: ${done.failed}`, {
       next: "mend that; vedette up gives the steward what your shell has now",
     });
   return done;

@@ -1,4 +1,3 @@
-import { until } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
 import {
@@ -14,6 +13,7 @@ import { dial, type RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { randomKeys, readSample, sampleCommand } from "./proof/digest.ts";
 import type { Expected, SampledKey } from "./manifest.ts";
+import { untilFound } from "../../clock.ts";
 
 /** A source that does not answer for so long is given up; how long it takes to save is nobody's business: ms. */
 const SILENCE_MS = 15_000;
@@ -34,8 +34,22 @@ export interface Snapshot {
   file: string;
 }
 
-/** Keys that are saved, and of how many. */
-type OnProgress = (done: number, total: number) => void;
+export interface BackupProgress {
+  phase: "saving" | "storing" | "verifying";
+  done: number;
+  /** 0 while nobody knows. */
+  total: number;
+  unit: "keys" | "bytes";
+}
+
+/** The node that is to save, and for whom. */
+export interface SaveJob {
+  ctx: Context;
+  doing: string;
+  node: RedisNode;
+  signal: AbortSignal;
+  onProgress: (progress: BackupProgress) => void;
+}
 
 export interface Save {
   snapshot: Snapshot;
@@ -50,25 +64,14 @@ export interface Save {
  * a stream to `redis-cli --rdb` begins at a moment that nobody is told. Whether something came between shows in the file,
  * which has the offset of its own moment.
  */
-export async function saveOn(
-  ctx: Context,
-  node: RedisNode,
-  doing: string,
-  signal: AbortSignal,
-  onProgress: OnProgress,
-): Promise<Save> {
+export async function saveOn(job: SaveJob): Promise<Save> {
+  const { ctx, node, signal } = job;
   const { file, databases } = await settingsOf(ctx, node);
   const redis = await connect({ ...dial(node), ...ctx.accessOf("backup"), deadlineMs: SILENCE_MS });
   try {
     const sampled = await chooseSamples(ctx, redis);
-    const begun = await until(() => begin(redis, sampled, doing, signal), {
-      deadlineMs: Infinity,
-      everyMs: RETRY_EVERY_MS,
-      signal,
-    });
-    signal.throwIfAborted();
-    if (begun === null) throw new VedetteError(`${doing}: ${node.id} began no save`);
-    const ended = saved(redis, node, doing, signal, onProgress).finally(() => redis.close());
+    const begun = await untilFound({ everyMs: RETRY_EVERY_MS, signal }, () => begin(job, redis, sampled));
+    const ended = saved(job, redis).finally(() => redis.close());
     return { snapshot: { ...begun, file, databases }, ended };
   } catch (error) {
     redis.close();
@@ -107,10 +110,9 @@ async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<
 
 /** Null while another save or rewrite is under way. */
 async function begin(
+  { doing, signal }: SaveJob,
   redis: RedisConnection,
   sampled: Map<number, string[]>,
-  doing: string,
-  signal: AbortSignal,
 ): Promise<Omit<Snapshot, "file" | "databases"> | null> {
   signal.throwIfAborted();
   const questions = [...sampled].flatMap(([db, keys]) => [
@@ -130,7 +132,7 @@ async function begin(
     const cause = queued.find((reply) => reply instanceof Error) ?? results;
     throw new VedetteError(`${doing}: asking what it holds`, { cause });
   }
-  const [info, time, ...answers] = results as unknown[];
+  const [text, time, ...answers] = results as unknown[];
   if (started instanceof Error) {
     if (/in progress|child process is active|another/i.test(started.message)) return null;
     throw new VedetteError(`${doing}: asking for a save`, { cause: started });
@@ -140,13 +142,10 @@ async function begin(
     const found = sample === null ? null : readSample(sample.db, sample.key, answers[i], now);
     return found === null ? [] : [found];
   });
-  return told(parseInfo(String(info)), samples, now);
-}
-
-function told(info: Info, samples: SampledKey[], time: number): Omit<Snapshot, "file" | "databases"> {
+  const info = parseInfo(String(text));
   return {
     expected: { ...countsOf(info), offset: offsetOf(info), replId: replicationInfo(info).replId, samples },
-    time,
+    time: now,
     version: serverInfo(info).version,
     memoryBytes: memoryInfo(info).usedBytes ?? 0,
   };
@@ -176,13 +175,7 @@ function milliseconds(time: unknown): number {
   return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
 }
 
-async function saved(
-  redis: RedisConnection,
-  node: RedisNode,
-  doing: string,
-  signal: AbortSignal,
-  onProgress: OnProgress,
-): Promise<void> {
+async function saved({ node, doing, signal, onProgress }: SaveJob, redis: RedisConnection): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
     const { saveInProgress, lastSaveOk, savedKeys, saveKeys } = persistenceInfo(
@@ -195,7 +188,8 @@ async function saved(
       });
     }
     // Redis before 7 does not tell.
-    if (saveKeys !== null && saveKeys > 0) onProgress(savedKeys ?? 0, saveKeys);
+    if (saveKeys !== null && saveKeys > 0)
+      onProgress({ phase: "saving", done: savedKeys ?? 0, total: saveKeys, unit: "keys" });
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS)); // allow-sleep: between two looks
   }
 }

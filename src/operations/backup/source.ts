@@ -14,15 +14,12 @@ export interface BackupSource {
  * client would feel. Null when there is neither.
  */
 export function chooseSource(snapshot: Snapshot): BackupSource | null {
-  const lag = ({ lagBytes }: RedisSeen) => lagBytes ?? Infinity;
+  const lag = ({ lagBytes }: RedisSeen) => lagBytes ?? Number.MAX_SAFE_INTEGER;
   const linked = snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && node.link === "up",
   );
-  const best = linked.reduce<RedisSeen | null>(
-    (found, node) => (found === null || lag(node) < lag(found) ? node : found),
-    null,
-  );
-  if (best !== null)
+  const [best] = linked.toSorted((a, b) => lag(a) - lag(b));
+  if (best !== undefined)
     return sourceOf(best, "replica", `the most caught-up replica (${behind(best.lagBytes)})`);
   const master = snapshot.nodes.find((node) => node.node === snapshot.master?.node && node.role === "master");
   if (master?.state !== "up") return null;

@@ -5,9 +5,9 @@ import { nameOfTime, type BackupManifest } from "./manifest.ts";
 import { Meter, through } from "./packing/meter.ts";
 import { isPacked, pack, suffix } from "./packing/packing.ts";
 import { isTaken, type BackupStore } from "./store/store.ts";
-import { saveOn, type Snapshot } from "./snapshot.ts";
+import { saveOn, type Snapshot, type SaveJob } from "./snapshot.ts";
 import { heldDir } from "../../runtimes/node-data.ts";
-import type { NodeId, RedisNode } from "../../topology/model.ts";
+import type { NodeId } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import type { Origin } from "../../runtimes/origin.ts";
 import type { BackupSource } from "./source.ts";
@@ -22,28 +22,15 @@ export interface BackupRequest {
   underLease?: boolean;
 }
 
-export interface BackupProgress {
-  phase: "saving" | "storing" | "verifying";
-  done: number;
-  /** 0 while nobody knows. */
-  total: number;
-  unit: "keys" | "bytes";
-}
-
 /** One backup under way. */
-export interface Job {
-  ctx: Context;
-  doing: string;
+export interface Job extends SaveJob {
   /** Null in a cluster that was brought up before there were any. */
   origin: Origin | null;
-  node: RedisNode;
   source: BackupSource;
   epoch: number | null;
   request: BackupRequest;
   /** The RDB, in a directory of its own. */
   rdb: string;
-  signal: AbortSignal;
-  onProgress: (progress: BackupProgress) => void;
 }
 
 /** What is in the store, under its final name. */
@@ -57,16 +44,14 @@ export interface Taken {
 
 /** What a node saves is stored while it is written; then the file is brought here, to be proved. */
 export async function take(job: Job): Promise<Taken> {
-  const { ctx, doing, node, rdb, onProgress } = job;
+  const { ctx, node, rdb } = job;
   const { data } = ctx.runtime;
   const failed = new AbortController();
   const signal = AbortSignal.any([job.signal, failed.signal]);
   const begun = ctx.clock.monotonic();
   const since = (from: number) => Math.round(ctx.clock.monotonic() - from);
   const asked = ctx.clock.now();
-  const save = await saveOn(ctx, node, doing, signal, (done, total) =>
-    onProgress({ phase: "saving", done, total, unit: "keys" }),
-  );
+  const save = await saveOn({ ...job, signal });
   let snapshotMs: number | null = null;
   const ended = save.ended.then(() => (snapshotMs = since(begun)));
   ended.catch((error: unknown) => failed.abort(error));

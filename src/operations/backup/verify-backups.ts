@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { explain } from "../../errors.ts";
-import type { Context } from "../context.ts";
+import { exclusively, type Context } from "../context.ts";
 import { notGood, manifestText, type BackupManifest, type Verification } from "./manifest.ts";
 import type { BackupStore } from "./store/store.ts";
 import { withWorkDir } from "./room.ts";
@@ -28,14 +28,13 @@ export async function verifyBackups(
 ): Promise<BackupManifest[]> {
   const shut = identities.length > 0 ? undefined : backups.find(({ encryption }) => encryption !== null);
   if (shut !== undefined) throw withoutIdentity(`verifying ${shut.id}`);
-  const claim = await ctx.runtime.store.exclusive("backup");
-  try {
+  return exclusively(ctx, "backup", async () => {
     const done: BackupManifest[] = [];
     for (const manifest of backups) {
       const fetch = { store, manifest, identities, doing: `verifying ${manifest.id}`, signal };
       const verify = (dir: string) => verifyStored(ctx, fetch, join(dir, "dump.rdb"), full);
       try {
-        done.push(await withWorkDir(ctx, verify));
+        done.push(await withWorkDir(ctx, "backup", verify));
       } catch (error) {
         if (signal.aborted || backups.length === 1) throw error;
         ctx.report(explain(error));
@@ -43,9 +42,7 @@ export async function verifyBackups(
       }
     }
     return done;
-  } finally {
-    await claim.release();
-  }
+  });
 }
 
 /** Fetches a backup, loads it, and writes what came of that into its manifest. */

@@ -16,7 +16,7 @@ import {
   type BenchSettings,
   type BenchTest,
 } from "./benchmark-plan.ts";
-import { withNode, type Context } from "../context.ts";
+import { withNode, exclusively, type Context } from "../context.ts";
 import { look, requireMaster } from "../look.ts";
 import { assertRoom } from "../inspect/memory-headroom.ts";
 import type { Program } from "../../runtimes/runtime.ts";
@@ -64,15 +64,12 @@ export async function benchmark(
     throw new VedetteError(`${doing}: no replica has a link to the master`, { next: "leave --replicas out" });
   }
   const program = await ctx.runtime.program("redis-benchmark");
-  const claim = await ctx.runtime.store.exclusive("benchmark");
-  try {
+  return exclusively(ctx, "benchmark", async () => {
     await withNode(ctx, master, (redis) => assertFits(redis, settings, doing), BUSY_DEADLINE_MS);
     const bench = { ctx, settings, signal, program, doing };
     const measured = await measureAndClean(bench, master, replicas);
     return { cluster: ctx.topology.name, master: master.id, settings, ...measured };
-  } finally {
-    await claim.release();
-  }
+  });
 }
 
 /** Keys, connections, and what the replication backlog can still take in, must fit beside what is there. */

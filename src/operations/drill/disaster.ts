@@ -54,7 +54,7 @@ export class Disaster {
     const { signal, lease } = this.under;
     if (id === null) throw new VedetteError("restoring: nothing was backed up");
     const doing = `restoring ${id}`;
-    await withWorkDir(ctx, async (dir) => {
+    await withWorkDir(ctx, "backup", async (dir) => {
       const source = await bringHere({
         ctx,
         store: this.store(),
@@ -68,12 +68,7 @@ export class Disaster {
         signal,
         onBytes: () => {},
       });
-      const { record } = await planRestore(
-        ctx,
-        source,
-        { node: null, parallel: null, keepExpired: false },
-        doing,
-      );
+      const { record } = await planRestore(ctx, source, { node: null, parallel: null, keepExpired: false });
       const { problems, ms } = await restoreLeased(ctx, lease, { record, source, signal });
       if (problems.length > 0) throw new VedetteError(`${doing}: ${problems.join("; ")}`);
       this.note("heal", `the data is back from the backup, after ${ms} ms`);

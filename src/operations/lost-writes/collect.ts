@@ -21,10 +21,10 @@ import {
 import { heldDir } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import { parseAofManifest, AofScan, nameOf } from "../backup/archive/aof-format.ts";
-import { withNode, type Context } from "../context.ts";
+import { withNode, exclusively, tellHistory, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { readBy } from "../plans/data-files.ts";
-import { findParting, type Increment, type Place } from "./find-parting.ts";
+import { findParting, type Increment, type Place, type Layout } from "./find-parting.ts";
 import { statesOf, writtenSince } from "./key-states.ts";
 import { isData, readerOf } from "./parting.ts";
 import { findRemains, type Remains } from "./remains.ts";
@@ -53,30 +53,21 @@ export function aofDir({ directives }: RedisNode): string {
 export async function collectLostWrites(ctx: Context, by: string): Promise<void> {
   const snapshot = await look(ctx);
   if ((await findRemains(ctx, snapshot)).length === 0) return;
-  const claim = await ctx.runtime.store.exclusive(WORK);
-  try {
+  await exclusively(ctx, WORK, async () => {
     for (const remains of await findRemains(ctx, snapshot)) {
       const found = remains.copied ? await keep(ctx, snapshot, remains) : null;
       if (remains.held.length > 0) await ctx.runtime.data.release(remains.node.id, WORK, remains.held);
       noteTold(ctx.topology, remains.parting);
       if (found !== null) await remember(ctx, found, by);
     }
-  } finally {
-    await claim.release();
-  }
+  });
   prune(ctx);
 }
 
 async function remember(ctx: Context, lost: LostWrites, by: string): Promise<void> {
-  const { node, epoch, cause } = lost;
-  await ctx.runtime.store.tell({
-    time: ctx.clock.now(),
-    kind: "lost-writes",
-    node,
-    epoch,
-    cause: `${lostSentence(lost)}: ${cause}`,
-    by,
-  });
+  const { node, epoch } = lost;
+  const cause = `${lostSentence(lost)}: ${lost.cause}`;
+  await tellHistory(ctx, { kind: "lost-writes", node, epoch, cause, by });
 }
 
 async function keep(ctx: Context, snapshot: Snapshot, remains: Remains): Promise<LostWrites | null> {
@@ -126,17 +117,14 @@ async function beyond(
   const stream = streamFile(ctx.topology, remains.parting);
   if (existsSync(stream)) {
     const read = async () => createReadStream(stream);
-    return { increments: [{ name: stream, bytes: 0, read }], place: { file: 0, at: 0, db: 0 } };
+    return { increments: [{ bytes: 0, read }], place: { file: 0, at: 0, db: 0 } };
   }
-  const { base, increments } = await layoutOf(ctx, remains);
-  return { increments, place: await findParting(remains.parting, base, increments) };
+  const layout = await layoutOf(ctx, remains);
+  return { increments: layout.increments, place: await findParting(remains.parting, layout) };
 }
 
 /** The held files in the order in which Redis reads them; none where one of them is missing. */
-async function layoutOf(
-  { runtime }: Context,
-  { node, files: held, prefix }: Remains,
-): Promise<{ base: number; increments: Increment[] }> {
+async function layoutOf({ runtime }: Context, { node, files: held, prefix }: Remains): Promise<Layout> {
   const read = (name: string) => runtime.data.read(node.id, `${heldDir(WORK)}/${prefix}${name}`, 0);
   const manifest = held.find(({ name }) => name.endsWith(".manifest"));
   const text = manifest === undefined ? "" : (await buffer(await read(manifest.name))).toString("utf8");
@@ -144,7 +132,7 @@ async function layoutOf(
   const bytesOf = (name: string | null) => held.find((each) => each.name === name)?.bytes ?? null;
   const increments = (files?.increments ?? []).flatMap((name) => {
     const bytes = bytesOf(name);
-    return bytes === null ? [] : [{ name, bytes, read: async () => read(name) }];
+    return bytes === null ? [] : [{ bytes, read: async () => read(name) }];
   });
   const isWhole = increments.length === files?.increments.length;
   return { base: bytesOf(files?.base ?? null) ?? 0, increments: isWhole ? increments : [] };

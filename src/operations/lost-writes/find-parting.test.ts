@@ -12,11 +12,11 @@ const set = (key: string) => resp("SET", key, "v");
 const BASE = 1_001;
 
 /** In pieces, as they come from a disk. */
-function increment(name: string, text: string): Increment {
+function increment(text: string): Increment {
   async function* read() {
     for (let at = 0; at < text.length; at += 7) yield Buffer.from(text.slice(at, at + 7));
   }
-  return { name, bytes: text.length, read: async () => read() };
+  return { bytes: text.length, read: async () => read() };
 }
 
 function marksOf(...commands: string[]): string[] {
@@ -45,11 +45,7 @@ function parting(place: Parting["place"], ending: string[], around: Parting["aro
 
 /** What the old master has beyond the place that was found. */
 async function lost(of: Parting, ...files: string[]): Promise<string | null> {
-  const found = await findParting(
-    of,
-    BASE,
-    files.map((text, i) => increment(String(i), text)),
-  );
+  const found = await findParting(of, { base: BASE, increments: files.map(increment) });
   if (found === null) return null;
   return [files[found.file]?.slice(found.at), ...files.slice(found.file + 1)].join("");
 }
@@ -109,11 +105,7 @@ describe("where an old master's writes leave those of its successor", () => {
     });
     const files = [before + common, resp("SELECT", "0") + own];
     const found = async (of: Parting["around"]) =>
-      findParting(
-        parting(null, [], of),
-        BASE,
-        files.map((text, i) => increment(String(i), text)),
-      );
+      findParting(parting(null, [], of), { base: BASE, increments: files.map(increment) });
 
     it("to the byte when the stream had nothing but writes", async () => {
       const of = around(common.length, until(common, 0));

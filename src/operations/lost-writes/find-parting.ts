@@ -4,9 +4,15 @@ import { isData, markOf, TELLING_BYTES } from "./parting.ts";
 
 /** An increment of an old master's append-only files. */
 export interface Increment {
-  name: string;
   bytes: number;
   read(): Promise<AsyncIterable<Buffer>>;
+}
+
+/** An old master's append-only files, in the order in which Redis reads them. */
+export interface Layout {
+  /** Of the file before the first increment: bytes. */
+  base: number;
+  increments: Increment[];
 }
 
 /** Where the first command lies that the successor never got. */
@@ -20,21 +26,10 @@ export interface Place {
   doubtful?: number;
 }
 
-/**
- * Finds the place where the histories part in the old master's files; null when nothing tells it.
- *
- * @param base bytes of the file before the first increment
- */
-export async function findParting(
-  { place, ending, around }: Parting,
-  base: number,
-  increments: readonly Increment[],
-): Promise<Place | null> {
-  if (place !== null) {
-    const found = await counted(place, ending, base, increments);
-    if (found !== null) return found;
-  }
-  return (await searched(ending, increments)) ?? (around && weighed(around, base, increments));
+/** Finds the place where the histories part in the old master's files; null when nothing tells it. */
+export async function findParting({ place, ending, around }: Parting, layout: Layout): Promise<Place | null> {
+  const found = place && (await counted(place, ending, layout));
+  return found ?? (await searched(ending, layout.increments)) ?? (around && weighed(around, layout));
 }
 
 /**
@@ -42,14 +37,11 @@ export async function findParting(
  * other, and between two looks that is what the files lack; where it lies among the commands nobody knows, so that the place
  * may be a little too early.
  */
-async function weighed(
-  { bytes, rewritten, stream, after }: Around,
-  base: number,
-  increments: readonly Increment[],
-): Promise<Place | null> {
-  const begin = seenPlace({ bytes, rewritten }, base, increments);
+async function weighed({ bytes, rewritten, stream, after }: Around, layout: Layout): Promise<Place | null> {
+  const { increments } = layout;
+  const begin = seenPlace({ bytes, rewritten }, layout);
   if (begin === null) return null;
-  const end = after === null ? null : seenPlace({ bytes: after.bytes, rewritten }, base, increments);
+  const end = after === null ? null : seenPlace({ bytes: after.bytes, rewritten }, layout);
   const passed = ({ end: to }: ScannedCommand, file: number, place: typeof begin) =>
     file > place.file || (file === place.file && to > place.at);
   const sizeOf = (command: ScannedCommand) => (isData(command) ? command.end - command.start : 0);
@@ -76,8 +68,7 @@ async function weighed(
 /** A place that a look has seen; null when the files are others than they were then. */
 function seenPlace(
   { bytes, rewritten }: { bytes: number; rewritten: number },
-  base: number,
-  increments: readonly Increment[],
+  { base, increments }: Layout,
 ): { file: number; at: number } | null {
   // A server that began without any file does not count its first base, until it writes another one or starts again.
   let before = rewritten === 0 ? 0 : base;
@@ -93,10 +84,10 @@ function seenPlace(
 async function counted(
   { commands, ...seen }: NonNullable<Parting["place"]>,
   ending: readonly string[],
-  base: number,
-  increments: readonly Increment[],
+  layout: Layout,
 ): Promise<Place | null> {
-  const from = seenPlace(seen, base, increments);
+  const { increments } = layout;
+  const from = seenPlace(seen, layout);
   if (from === null) return null;
   let left = commands;
   let found: Place | null = null;

@@ -32,10 +32,7 @@ export async function statesOf(
     );
     for (const [i, { id }] of part.entries()) states.set(id, sizes[2 * i + 1] === null ? ABSENT : null);
     const digests = await redis.callAll(
-      small.flatMap(({ db, key }) => {
-        const [command, ...words] = sampleCommand("");
-        return [["SELECT", db] as const, [command, ...words.slice(0, -1), key] as const];
-      }),
+      small.flatMap(({ db, key }) => [["SELECT", db] as const, sampleCommand(key)]),
       DEADLINE_MS,
     );
     for (const [i, { id }] of small.entries()) {

@@ -149,8 +149,7 @@ export async function readInto(
 }
 
 export async function replicationOf(ctx: Context, id: NodeId): Promise<Info> {
-  const node = requireNode(ctx.topology, id);
-  return withNode(ctx, node, (redis) => askInfo(redis, "replication"));
+  return withNode(ctx, id, (redis) => askInfo(redis, "replication"));
 }
 
 /** A figure of `INFO replication`; -1 where there is none. */

@@ -7,7 +7,7 @@ import {
   type LostWrites,
 } from "../../runtimes/lost-writes.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { requireNode, underLease, withNode, type Context } from "../context.ts";
+import { underLease, withNode, tellHistory, type Context } from "../context.ts";
 import { requireMaster } from "../look.ts";
 import type { Verb } from "../verb.ts";
 import { partsOf, statesOf } from "./key-states.ts";
@@ -55,13 +55,8 @@ export const putBackVerb: Verb<
     if (backIn(found) === 0) return { done: found };
     return underLease(ctx, "lost-writes", "change", async () => {
       const done = await ofEach(entries, async (entry) => putBack(ctx, master, entry));
-      await ctx.runtime.store.tell({
-        time: ctx.clock.now(),
-        kind: "lost-writes",
-        node: master,
-        cause: `${backIn(done)} lost writes were put back`,
-        by: "vedette lost-writes",
-      });
+      const cause = `${backIn(done)} lost writes were put back`;
+      await tellHistory(ctx, { kind: "lost-writes", node: master, cause, by: "vedette lost-writes" });
       return { done };
     });
   },
@@ -103,7 +98,7 @@ export const forgetVerb: Verb<
 
 /** What `putBack` would do now. */
 async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): Promise<PutBack> {
-  return withNode(ctx, requireNode(ctx.topology, master), async (redis) => {
+  return withNode(ctx, master, async (redis) => {
     const known = readKeyStates(ctx.topology, entry);
     const now = await statesOf(redis, Object.keys(known));
     const isChanged = (key: string) => (known[key] ?? null) === null || known[key] !== now.get(key);
@@ -117,7 +112,7 @@ async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): P
  */
 async function putBack(ctx: Context, master: NodeId, entry: LostWrites): Promise<PutBack> {
   const { topology } = ctx;
-  return withNode(ctx, requireNode(topology, master), async (redis) => {
+  return withNode(ctx, master, async (redis) => {
     const keys = new KeysAsTheyWere(redis, readKeyStates(topology, entry));
     const rest = new Rest(topology, entry);
     const done = await sortOut(topology, entry, redis, {

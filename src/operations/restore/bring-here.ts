@@ -20,9 +20,18 @@ import { askInfo } from "../../redis/client.ts";
 import { countsOf } from "../backup/snapshot.ts";
 import { encoded } from "../../redis/replication-stream.ts";
 
-/** Throws, with nothing touched, for whatever cannot be brought here whole and loaded. */
+/**
+ * Throws, with nothing touched, for whatever cannot be brought here whole and loaded.
+ *
+ * Keys that have run out since the data was written are counted: a master deletes them as soon as it has loaded them. With
+ * `keepExpired` they stay, without a lifetime.
+ */
 export async function bringHere(request: SourceRequest): Promise<RestoreSource> {
-  return withExpired(request, await bring(request));
+  const data = await bring(request);
+  const { version: serverVersion } = await installedServer(request.ctx, request.doing);
+  const expired = await readThrough(request, data.rdb);
+  const kept = expired > 0 && request.keepExpired ? await revived(request, data) : {};
+  return { ...data, ...kept, serverVersion, expired };
 }
 
 async function bring(request: SourceRequest): Promise<BroughtData> {
@@ -46,8 +55,8 @@ function timeOf(what: string): number | null {
  * is where there is no memory for it beside the cluster, which ends before it is loaded.
  */
 async function fromBackup(request: SourceRequest): Promise<BroughtData> {
-  const { ctx, store, owner, what, identities, dir, doing, signal } = request;
-  const manifest = await findBackup(store, owner, what, doing);
+  const { store, what, identities, dir, doing, signal } = request;
+  const manifest = await findBackup(request, what, doing);
   const rdb = join(dir, "dump.rdb");
   const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
   await fetchRdb({ store, manifest, identities, doing, signal, onBytes }, rdb);
@@ -60,7 +69,6 @@ async function fromBackup(request: SourceRequest): Promise<BroughtData> {
     keys: expected.keys,
     expires: expected.expires,
     size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: databasesFor(expected.keys) },
-    serverVersion: (await installedServer(ctx, doing)).version,
   };
 }
 
@@ -102,7 +110,7 @@ async function firstWhole(request: SourceRequest, chains: readonly Chain[], time
   for (const chain of chains) {
     ctx.report(`from the archive of ${chain.node}, ${chain.id}`);
     try {
-      return await rebuild({ ...request, chain, time });
+      return await rebuild(request, chain, time);
     } catch (error) {
       signal.throwIfAborted();
       first ??= error;
@@ -137,19 +145,7 @@ function outOfReach(
 }
 
 /**
- * Finds out how many keys have run out since the data was written: a master deletes them as soon as it has loaded them. With
- * `keepExpired` they stay, without a lifetime.
- *
- * @throws VedetteError for a file with anything behind its data
- */
-async function withExpired(request: SourceRequest, source: BroughtData): Promise<RestoreSource> {
-  const expired = await readThrough(request, source.rdb);
-  if (expired === 0 || !request.keepExpired) return { ...source, expired };
-  return { ...source, ...(await revived(request, source)), expired };
-}
-
-/**
- * The number of keys that have run out.
+ * The number of keys that have run out. Throws for a file with anything behind its data.
  *
  * An RDB becomes the beginning of a node's append-only file, and there Redis carries out what stands behind it (aof.c,
  * loadSingleAppendOnlyFile), past all that refuses it to clients: `ACL SETUSER` made an administrator of whoever had put a backup where

@@ -9,13 +9,12 @@ import { unpack } from "../backup/packing/packing.ts";
 import { roomHere } from "../backup/room.ts";
 import { withScratch } from "../backup/proof/scratch-server.ts";
 import { databasesFor, sharedLoadSettings, writtenNames } from "../plans/load-settings.ts";
-import { installedServer } from "../inspect/installed.ts";
 import type { BroughtData, SourceRequest } from "./source.ts";
 import { askInfo } from "../../redis/client.ts";
 import { countsOf } from "../backup/snapshot.ts";
 
 /** Databases of a server that loads a file of which nothing is known. */
-const MANY_DATABASES = 1024;
+export const MANY_DATABASES = 1024;
 
 /** To a server that has read an append-only file, in which they never stand. */
 const SENT = ["INFO", "SAVE"];
@@ -46,8 +45,7 @@ export async function loadedFrom(
   const { keys, expires } = countsOf(info);
   const memoryBytes = memoryInfo(info).usedBytes ?? 0;
   const size = { memoryBytes, rdbBytes: (await stat(rdb)).size, databases: databasesFor(keys) };
-  const { version } = await installedServer(ctx, doing);
-  return { rdb, keys, expires, size, serverVersion: version };
+  return { rdb, keys, expires, size };
 }
 
 /** A plain RDB, or one that was packed as backups are: their names tell how. */

@@ -1,7 +1,7 @@
 import { catalogOf, chosenFrom, isAhead, type Shelf } from "../backup/kept/catalog.ts";
 import { fullerThan, isBeforeFall } from "../backup/kept/falls.ts";
 import type { Owner } from "../backup/kept/owner.ts";
-import { isGood, totalOf, type BackupManifest } from "../backup/manifest.ts";
+import { isGood, showKeys, type BackupManifest } from "../backup/manifest.ts";
 
 /** What `latest` stands for in a restore. */
 interface Latest {
@@ -19,10 +19,11 @@ interface Latest {
  * After keys have gone the newest backup may hold what a mistake has left, and one that our history does not know may hold what
  * somebody else wants to be restored: a person says which one is meant then, and `--yes` is no answer to that.
  */
-export async function latestBackup({ store, owner }: Shelf): Promise<Latest> {
+export async function latestBackup(shelf: Shelf): Promise<Latest> {
+  const { store, owner } = shelf;
   const catalog = await catalogOf(store, owner);
   const { backups, others, unread } = catalog;
-  const newest = chosenFrom(catalog, { place: store.place, owner, id: "latest", doing: "restoring latest" });
+  const newest = chosenFrom(shelf, catalog, "latest", "restoring latest");
   const shut = unread.find(({ id }) => id > newest.id);
   const ahead = backups.find((each) => isAhead(owner, each));
   const fuller = fullerThan(newest, [...backups, ...others.filter(isOfSame(newest))]);
@@ -39,7 +40,7 @@ export async function latestBackup({ store, owner }: Shelf): Promise<Latest> {
   const doubts = [
     known && `this cluster's history does not know ${newest.id}; it knows ${known.id}`,
     fuller &&
-      `${newest.id}, the newest good one, has ${keysIn(newest)}; ${fuller.id}, from before keys went, has ${keysIn(fuller)}`,
+      `${newest.id}, the newest good one, has ${showKeys(newest.expected.keys)}; ${fuller.id}, from before keys went, has ${showKeys(fuller.expected.keys)}`,
   ];
   return {
     id: newest.id,
@@ -63,8 +64,3 @@ function newestKnown(
 }
 
 const isOfSame = (newest: BackupManifest) => (each: BackupManifest) => each.origin?.id === newest.origin?.id;
-
-function keysIn({ expected }: BackupManifest): string {
-  const count = totalOf(expected.keys);
-  return count === 1 ? "1 key" : `${count} keys`;
-}

@@ -6,7 +6,7 @@ import { RESTORE, type RestoreRecord } from "../../runtimes/restore-record.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { totalOf } from "../backup/manifest.ts";
-import { requireNode, underLease, withNode, type Context } from "../context.ts";
+import { requireNode, underLease, withNode, tellHistory, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { parseConf } from "../../topology/conf-lines.ts";
 import { readBy } from "../plans/data-files.ts";
@@ -61,7 +61,7 @@ export interface RestorePlan {
 
 export const restoreVerb: Verb<RestoreRequest & { source: RestoreSource }, RestorePlan, RestoreResult> = {
   propose: async (ctx, { source, ...request }) => ({
-    plan: await planRestore(ctx, source, request, `restoring ${source.what}`),
+    plan: await planRestore(ctx, source, request),
     question: { text: `Put it in the place of all data of ${ctx.topology.name}?`, answer: "yes" },
   }),
   run: (ctx, { source }, { record }, signal) => restore(ctx, { record, source, signal }),
@@ -78,8 +78,8 @@ export async function planRestore(
   ctx: Context,
   source: RestoreSource,
   { node: asked, parallel, keepExpired }: RestoreRequest,
-  doing: string,
 ): Promise<RestorePlan> {
+  const doing = `restoring ${source.what}`;
   await assertNoRestore(ctx, doing);
   if (asked !== null) assertRedis(ctx, asked, doing);
   await assertRehearsed(ctx);
@@ -181,7 +181,7 @@ export async function restoreLeased(ctx: Context, lease: Lease, job: RestoreJob)
   } catch (error) {
     throw withWays(error);
   }
-  const keys = await keysOf(ctx, node);
+  const keys = keyspaceInfo(await withNode(ctx, node, (redis) => askInfo(redis, "keyspace")));
   await ctx.runtime.store.write(RESTORE, { ...record, phase: "done" });
   await ctx.runtime.store.write(KEYS, expectedAfter(record, ctx.clock.now()));
   const ms = Math.round(ctx.clock.monotonic() - begun);
@@ -249,10 +249,6 @@ export function missingKeys(
   });
 }
 
-async function keysOf(ctx: Context, node: RedisNode): Promise<Record<string, number>> {
-  return keyspaceInfo(await withNode(ctx, node, (redis) => askInfo(redis, "keyspace")));
-}
-
 /** A node that the topology has dropped since is replaced by the first one. */
 export function nodeOf({ topology }: Context, id: NodeId): RedisNode {
   return topology.redis.nodes.find((each) => each.id === id) ?? topology.redis.nodes[0];
@@ -264,8 +260,7 @@ export async function remember(
   cause: string,
   total: number,
 ): Promise<void> {
-  await ctx.runtime.store.tell({
-    time: ctx.clock.now(),
+  await tellHistory(ctx, {
     kind: "restore",
     from: previous,
     to: master,

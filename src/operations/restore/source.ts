@@ -1,6 +1,6 @@
-import type { Context } from "../context.ts";
 import type { DataSize } from "../plans/capacity-problems.ts";
 import type { Shelf } from "../backup/kept/catalog.ts";
+import type { Bringing } from "../backup/archive/rebuild.ts";
 
 /** An RDB that is here, was loaded, and is what somebody wants back. */
 export interface BroughtData {
@@ -14,27 +14,20 @@ export interface BroughtData {
   /** Of them, those that go by themselves: they may be gone by the time somebody counts. */
   expires: Record<string, number>;
   size: DataSize;
-  /** Of the server that will read it; null when it does not tell. */
-  serverVersion: string | null;
 }
 
 export interface RestoreSource extends BroughtData {
+  /** Of the server that will read it; null when it does not tell. */
+  serverVersion: string | null;
   /** Keys that have run out since the data was written. */
   expired: number;
 }
 
 /** Its `owner` is the cluster that the backups are of. */
-export interface SourceRequest extends Shelf {
-  ctx: Context;
+export interface SourceRequest extends Bringing, Shelf {
   /** An id, `latest`, a moment of the archive (`2026-01-31T12:00:03Z`), or the path of a dump.rdb or an append-only directory. */
   what: string;
-  identities: readonly string[];
   /** Keys that have run out since come back without a lifetime. */
   keepExpired: boolean;
-  /** A private directory, where the RDB is put. */
-  dir: string;
   cwd: string;
-  doing: string;
-  signal: AbortSignal;
-  onBytes: (done: number, total: number) => void;
 }

@@ -16,6 +16,7 @@ interface Ended {
   state: "committed" | "rolled-back";
 }
 
+/** Deletes the old data; from then on there is no way back. */
 export const commitVerb: Verb<null, RestoreRecord, Ended> = {
   propose: async (ctx) => {
     const record = await requireRestore(ctx);
@@ -23,7 +24,11 @@ export const commitVerb: Verb<null, RestoreRecord, Ended> = {
     return { plan: record, question: { text, answer: "yes" } };
   },
   run: async (ctx, _, record) => {
-    await commit(ctx, record);
+    if (record.phase !== "done")
+      throw new VedetteError(`committing the restore of ${record.what}: it was cut short`, {
+        next: RESUME_OR_ROLL_BACK,
+      });
+    await underLease(ctx, "restore --commit", "restore", async () => deleteOldData(ctx));
     return { what: record.what, state: "committed" };
   },
 };
@@ -89,15 +94,6 @@ function assertRead({ redis }: Topology, { what, kept }: RestoreRecord): void {
       next: "put appendonly (or the changed file name) back in vedette.yaml, then vedette restore --rollback; afterwards `vedette up` switches without a loss",
     },
   );
-}
-
-/** Deletes the old data; from then on there is no way back. */
-async function commit(ctx: Context, record: RestoreRecord): Promise<void> {
-  if (record.phase !== "done")
-    throw new VedetteError(`committing the restore of ${record.what}: it was cut short`, {
-      next: RESUME_OR_ROLL_BACK,
-    });
-  await underLease(ctx, "restore --commit", "restore", async () => deleteOldData(ctx));
 }
 
 /** What was set aside, of every node. */

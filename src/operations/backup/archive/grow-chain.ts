@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { join, dirname } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
 import { heldDir } from "../../../runtimes/node-data.ts";
@@ -11,7 +11,7 @@ import { nextIncrements, type Chain, type Segment, type Shipped } from "./chain.
 import { archiverOf, writeChain } from "./chain-store.ts";
 import { reachOf, reasonToEnd, type AofSeen } from "./judge-chain.ts";
 import { askRewrite, seeAof, type AofPlace } from "./see-aof.ts";
-import { until } from "../../../clock.ts";
+import { untilFound } from "../../../clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../topology/model.ts";
 import { nameOfTime } from "../manifest.ts";
@@ -28,6 +28,8 @@ export interface ArchiveJob {
   ctx: Context;
   /** Null in a cluster that was brought up before there were any. */
   origin: Origin | null;
+  /** The cluster when this pass began. */
+  snapshot: Snapshot;
   store: BackupStore;
   doing: string;
   signal: AbortSignal;
@@ -112,29 +114,24 @@ async function ship(
 const LOOK_EVERY_MS = 200;
 
 /** Has a node write a new base, and waits for it: everything that it does from then on follows that. */
-export async function freshBase(job: ArchiveJob, node: RedisNode, place: AofPlace): Promise<AofSeen> {
+export async function freshBase(job: ArchiveJob, place: AofPlace): Promise<AofSeen> {
   const { ctx, doing, signal } = job;
+  const { node } = place;
   let before: AofSeen | null = null;
   let asked = false;
-  const found = await until(
-    async () => {
-      signal.throwIfAborted();
-      const seen = await seeAof(ctx, node, place);
-      if (seen === null) return null;
-      const gone = before !== null && wentPast(before, seen, node);
-      if (!asked || gone) {
-        before = seen;
-        asked = await askRewrite(ctx, node, doing);
-        return null;
-      }
-      const same = seen.files.base === before?.files.base && seen.base.changedMs === before?.base.changedMs;
-      return same ? null : seen;
-    },
-    { deadlineMs: Infinity, everyMs: LOOK_EVERY_MS, signal },
-  );
-  signal.throwIfAborted();
-  if (found === null) throw new VedetteError(`${doing}: ${node.id} wrote no new append-only file`);
-  return found;
+  return untilFound({ everyMs: LOOK_EVERY_MS, signal }, async () => {
+    signal.throwIfAborted();
+    const seen = await seeAof(ctx, place);
+    if (seen === null) return null;
+    const gone = before !== null && wentPast(before, seen, node);
+    if (!asked || gone) {
+      before = seen;
+      asked = await askRewrite(ctx, node, doing);
+      return null;
+    }
+    const same = seen.files.base === before?.files.base && seen.base.changedMs === before?.base.changedMs;
+    return same ? null : seen;
+  });
 }
 
 function wentPast(before: AofSeen, seen: AofSeen, node: RedisNode): boolean {
@@ -142,76 +139,60 @@ function wentPast(before: AofSeen, seen: AofSeen, node: RedisNode): boolean {
 }
 
 /** A chain of a base that was just seen, with everything that followed it so far. */
-export async function beginChain(
-  job: ArchiveJob,
-  snapshot: Snapshot,
-  node: RedisNode,
-  place: AofPlace,
-  seen: AofSeen,
-): Promise<Chain> {
-  const { ctx, origin, store } = job;
+export async function beginChain(job: ArchiveJob, place: AofPlace, seen: AofSeen): Promise<Chain> {
+  const { ctx, origin, snapshot, store } = job;
+  const { node } = place;
   const { backup, name: cluster } = ctx.topology;
   const { data } = ctx.runtime;
   const lookedAt = ctx.clock.now();
   for (const name of seen.files.increments) await hold(job, node, `${place.dir}/${name}`);
-  return withWorkDir(
-    ctx,
-    async (dir) => {
-      const rdb = join(dir, "base.rdb");
-      await data.fetch(node.id, `${place.dir}/${seen.base.name}`, rdb);
-      // Commands without a time before them in the first increment are of that same second: Redis writes one with the first
-      // command of each (aof.c, genAofTimestampAnnotationIfNeeded), and it does since before this base was begun.
-      const begunAt = (await beginningOf(job, dir, rdb)) ?? lookedAt;
-      const id = await freeName(job, begunAt);
-      const head = {
-        schema: 1,
-        id,
-        cluster,
-        origin,
-        node: node.id,
-        runId: seen.runId,
-        redisVersion: seen.version,
-        compression: backup.compression,
-        encryption: backup.recipients.length > 0 ? "age" : null,
-      } as const;
-      const base = await ship(job, head, `${id}.base.rdb`, async () => createReadStream(rdb));
-      const chain: Chain = {
-        ...head,
-        base: { aof: seen.base.name, changedMs: seen.base.changedMs, ...base },
-        first: seen.files.increments[0] ?? null,
-        from: begunAt,
-        until: begunAt,
-        segments: [],
-        ended: null,
-      };
-      const { chain: grown } = await growChain(job, chain, seen, place);
-      const whole = { ...grown, until: Math.max(grown.from, reachOf(snapshot, grown)) };
-      await writeChain(store, whole);
-      return whole;
-    },
-    "archive-work",
-  );
+  return withWorkDir(ctx, "archive", async (dir) => {
+    const rdb = join(dir, "base.rdb");
+    await data.fetch(node.id, `${place.dir}/${seen.base.name}`, rdb);
+    // Commands without a time before them in the first increment are of that same second: Redis writes one with the first
+    // command of each (aof.c, genAofTimestampAnnotationIfNeeded), and it does since before this base was begun.
+    const begunAt = (await beginningOf(job, rdb)) ?? lookedAt;
+    const id = await freeName(job, begunAt);
+    const head = {
+      schema: 1,
+      id,
+      cluster,
+      origin,
+      node: node.id,
+      runId: seen.runId,
+      redisVersion: seen.version,
+      compression: backup.compression,
+      encryption: backup.recipients.length > 0 ? "age" : null,
+    } as const;
+    const base = await ship(job, head, `${id}.base.rdb`, async () => createReadStream(rdb));
+    const chain: Chain = {
+      ...head,
+      base: { aof: seen.base.name, changedMs: seen.base.changedMs, ...base },
+      first: seen.files.increments[0] ?? null,
+      from: begunAt,
+      until: begunAt,
+      segments: [],
+      ended: null,
+    };
+    const { chain: grown } = await growChain(job, chain, seen, place);
+    const whole = { ...grown, until: Math.max(grown.from, reachOf(snapshot, grown)) };
+    await writeChain(store, whole);
+    return whole;
+  });
 }
 
 async function hold({ ctx, doing }: ArchiveJob, node: RedisNode, path: string): Promise<void> {
   try {
     await ctx.runtime.data.hold(node.id, "archive", path);
   } catch (cause) {
-    const next = "the next time it will be there";
-    throw new VedetteError(`${doing}: ${node.id} has just replaced ${path}`, {
-      cause,
-      ...(errorCode(cause) === "ENOENT" && { next }),
-    });
+    const next = errorCode(cause) === "ENOENT" ? "the next time it will be there" : null;
+    throw new VedetteError(`${doing}: ${node.id} has just replaced ${path}`, { cause, next });
   }
 }
 
 /** When the base was begun, once it was found well: wall clock ms. */
-async function beginningOf(
-  { ctx, doing, signal }: ArchiveJob,
-  dir: string,
-  rdb: string,
-): Promise<number | null> {
-  const program = await ctx.runtime.program("redis-check-rdb", { dir });
+async function beginningOf({ ctx, doing, signal }: ArchiveJob, rdb: string): Promise<number | null> {
+  const program = await ctx.runtime.program("redis-check-rdb", { dir: dirname(rdb) });
   const said = await runProgram(`${doing}: checking the base`, program, [rdb], { signal });
   if (isWell(said)) return beginningIn(said);
   throw new VedetteError(`${doing}: redis-check-rdb does not say that the base is well`);

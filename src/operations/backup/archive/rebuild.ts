@@ -11,14 +11,12 @@ import { runProgram } from "../../programs.ts";
 import { assertRoomHere } from "../room.ts";
 import { bytesOf, segmentsFor, type Chain, type Shipped } from "./chain.ts";
 
-export interface Rebuild {
+/** Stored data on its way to this machine. */
+export interface Bringing {
   ctx: Context;
   store: BackupStore;
-  chain: Chain;
-  /** Wall clock ms; commands of that second are the last ones. */
-  time: number;
   identities: readonly string[];
-  /** A private directory. */
+  /** A private directory, where it is put. */
   dir: string;
   doing: string;
   signal: AbortSignal;
@@ -30,12 +28,13 @@ const BASE = "appendonly.aof.1.base.rdb";
 const INCREMENT = "appendonly.aof.1.incr.aof";
 
 /**
- * Makes an append-only directory that ends at a time, and returns its path.
+ * Makes an append-only directory that ends at a time (wall clock ms; commands of that second are the last ones), and returns
+ * its path.
  *
  * All that followed the base becomes one file: `redis-check-aof` cuts only the last one of several.
  */
-export async function rebuild(request: Rebuild): Promise<string> {
-  const { ctx, chain, time, dir, doing, signal, onBytes } = request;
+export async function rebuild(request: Bringing, chain: Chain, time: number): Promise<string> {
+  const { ctx, dir, doing, signal, onBytes } = request;
   const place = join(dir, DIRECTORY);
   await rm(place, { recursive: true, force: true }); // of a chain that was not whole
   await mkdir(place, { mode: 0o700 });
@@ -43,7 +42,7 @@ export async function rebuild(request: Rebuild): Promise<string> {
   const total = bytesOf({ ...chain, segments });
   let done = 0;
   const bring = async (part: Shipped, to: string) => {
-    await append(request, part, join(place, to), (bytes) => onBytes(done + bytes, total));
+    await append(request, chain, part, join(place, to), (bytes) => onBytes(done + bytes, total));
     done += part.bytes;
   };
   const plainBytes = segments.reduce((sum, { start, end }) => sum + end - start, chain.base.plainBytes);
@@ -63,7 +62,8 @@ export async function rebuild(request: Rebuild): Promise<string> {
 }
 
 async function append(
-  { store, chain, identities, doing, signal }: Rebuild,
+  { store, identities, doing, signal }: Bringing,
+  chain: Chain,
   { file, bytes, sha256, plainBytes }: Shipped,
   to: string,
   onBytes: (bytes: number) => void,

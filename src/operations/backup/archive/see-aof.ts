@@ -10,6 +10,7 @@ import type { AofSeen } from "./judge-chain.ts";
 
 /** Names of a node's append-only files, as it was told them. */
 export interface AofPlace {
+  node: RedisNode;
   dir: string;
   manifest: string;
 }
@@ -30,15 +31,15 @@ export async function placeOf(ctx: Context, node: RedisNode, doing: string): Pro
           next: "vedette up tells it",
         },
       );
-    return { dir, manifest: `${(await setting("appendfilename")) ?? "appendonly.aof"}.manifest` };
+    return { node, dir, manifest: `${(await setting("appendfilename")) ?? "appendonly.aof"}.manifest` };
   });
 }
 
 /** Null while a node has no whole append-only file, or one that is just being replaced. */
-export async function seeAof(ctx: Context, node: RedisNode, place: AofPlace): Promise<AofSeen | null> {
-  const listed = await ctx.runtime.data.list(node.id, place.dir);
-  if (!listed.some(({ name }) => name === place.manifest)) return null;
-  const text = await buffer(await ctx.runtime.data.read(node.id, `${place.dir}/${place.manifest}`, 0));
+export async function seeAof(ctx: Context, { node, dir, manifest }: AofPlace): Promise<AofSeen | null> {
+  const listed = await ctx.runtime.data.list(node.id, dir);
+  if (!listed.some(({ name }) => name === manifest)) return null;
+  const text = await buffer(await ctx.runtime.data.read(node.id, `${dir}/${manifest}`, 0));
   const files = parseAofManifest(text.toString("utf8"));
   const base = listed.find(({ name }) => name === files?.base);
   if (files === null || base === undefined) return null;

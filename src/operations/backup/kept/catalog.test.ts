@@ -60,11 +60,11 @@ describe("the backups of a store", () => {
       unread: [{ id: "dump-8", why: "its manifest is damaged" }],
       strays: ["dump-9.rdb", "dump-copy.json"],
     });
-    expect((await findBackup(store, owner(), "latest", "x")).id).toBe("dump-1");
+    expect((await findBackup({ store, owner: owner() }, "latest", "x")).id).toBe("dump-1");
     await store.replace("dump-1.rdb", "cut");
     const [, cut] = (await catalogOf(store, owner())).backups;
     expect(cut?.verified).toMatchObject({ ok: false, problems: ["its file has 3 bytes, and had 1"] });
-    await expect(findBackup(store, owner(), "dump-7", "restoring")).rejects.toThrow(
+    await expect(findBackup({ store, owner: owner() }, "dump-7", "restoring")).rejects.toThrow(
       /restoring: .* has none called dump-7/,
     );
     expect(await catalogOf(new DirectoryStore(join(dir, "none")), owner())).toEqual({
@@ -78,15 +78,17 @@ describe("the backups of a store", () => {
   it("are never the newest when they say that they are from the future", async () => {
     await keep(ours("dump-1"), ours("dump-2", { time: "2099-01-01T00:00:00.000Z" }));
     expect((await catalogOf(store, owner())).backups.map(({ id }) => id)).toEqual(["dump-1", "dump-2"]);
-    expect((await findBackup(store, owner(), "latest", "restoring")).id).toBe("dump-1");
+    expect((await findBackup({ store, owner: owner() }, "latest", "restoring")).id).toBe("dump-1");
     // Clocks of two machines differ by seconds; the one here may be off by years.
     const early = owner({ now: Date.parse("2026-01-02T03:03:35Z") });
-    expect((await findBackup(store, early, "latest", "restoring")).id).toBe("dump-1");
-    await expect(findBackup(store, owner({ now: 0 }), "latest", "restoring")).rejects.toMatchObject({
+    expect((await findBackup({ store, owner: early }, "latest", "restoring")).id).toBe("dump-1");
+    await expect(
+      findBackup({ store, owner: owner({ now: 0 }) }, "latest", "restoring"),
+    ).rejects.toMatchObject({
       message: expect.stringContaining("dump-2 says that it was made at 2099-01-01T00:00:00.000Z"),
       next: expect.stringContaining("clock"),
     });
-    expect((await findBackup(store, owner(), "dump-2", "restoring")).id).toBe("dump-2");
+    expect((await findBackup({ store, owner: owner() }, "dump-2", "restoring")).id).toBe("dump-2");
   });
 
   it("that cannot be read hide no other, and say why", async () => {
@@ -107,8 +109,8 @@ describe("the backups of a store", () => {
       ],
       [],
     ]);
-    expect((await findBackup(archived, owner(), "latest", "restoring")).id).toBe("dump-2");
-    await expect(findBackup(archived, owner(), "dump-3", "restoring")).rejects.toThrow(
+    expect((await findBackup({ store: archived, owner: owner() }, "latest", "restoring")).id).toBe("dump-2");
+    await expect(findBackup({ store: archived, owner: owner() }, "dump-3", "restoring")).rejects.toThrow(
       /dump-3 is in .* and cannot be read: S3 says/,
     );
     const silent = Object.assign(Object.create(store) as DirectoryStore, {
@@ -123,20 +125,20 @@ describe("the backups of a store", () => {
   it("of two clusters of one name are kept apart, and each is restored by its name all the same", async () => {
     const theirs = backupManifest("dump-2", { origin: originOf("bbbbbbbb"), time: "2027-01-01T00:00:00Z" });
     await keep(theirs);
-    await expect(findBackup(store, owner(), "latest", "restoring")).rejects.toMatchObject({
+    await expect(findBackup({ store, owner: owner() }, "latest", "restoring")).rejects.toMatchObject({
       message: expect.stringMatching(
         /no good one of mymaster's own.*mymaster-bbbbbbbb .in \/srv\/bbbbbbbb on db-1/,
       ),
       next: expect.stringMatching(/vedette restore dump-2 .*vedette backup adopt mymaster-bbbbbbbb/),
     });
     await keep(ours("dump-1"));
-    expect((await findBackup(store, owner(), "latest", "restoring")).id).toBe("dump-1");
-    expect((await findBackup(store, owner(), "dump-2", "restoring")).id).toBe("dump-2");
+    expect((await findBackup({ store, owner: owner() }, "latest", "restoring")).id).toBe("dump-1");
+    expect((await findBackup({ store, owner: owner() }, "dump-2", "restoring")).id).toBe("dump-2");
     expect(() => refuseOthers(owner(), [ours("dump-1"), theirs], "deleting")).toThrow(
       /dump-2 is of another cluster/,
     );
     const adopted = owner({ adopted: [{ cluster: "mymaster", id: "bbbbbbbb-0000", at: 0 }] });
-    expect((await findBackup(store, adopted, "latest", "restoring")).id).toBe("dump-2");
+    expect((await findBackup({ store, owner: adopted }, "latest", "restoring")).id).toBe("dump-2");
     refuseOthers(adopted, [theirs], "deleting");
   });
 });

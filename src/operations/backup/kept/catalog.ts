@@ -63,27 +63,15 @@ export function keptOf({ id, cluster, origin, time, bytes }: BackupManifest): Ke
 }
 
 /** One backup of a store, as `chosenFrom` names them. */
-export async function findBackup(
-  store: BackupStore,
-  owner: Owner,
-  id: string,
-  doing: string,
-): Promise<BackupManifest> {
-  return chosenFrom(await catalogOf(store, owner), { place: store.place, owner, id, doing });
-}
-
-export interface Choice {
-  /** The store's. */
-  place: string;
-  owner: Owner;
-  id: string;
-  doing: string;
+export async function findBackup(shelf: Shelf, id: string, doing: string): Promise<BackupManifest> {
+  return chosenFrom(shelf, await catalogOf(shelf.store, shelf.owner), id, doing);
 }
 
 /**
  * One backup by its id, whoever made it; by `latest` the owner's newest good one; or a refusal that says what there is.
  */
-export function chosenFrom(catalog: Catalog, { place, owner, id, doing }: Choice): BackupManifest {
+export function chosenFrom(shelf: Shelf, catalog: Catalog, id: string, doing: string): BackupManifest {
+  const { store, owner } = shelf;
   const { backups, others, unread } = catalog;
   const found =
     id === "latest"
@@ -92,22 +80,23 @@ export function chosenFrom(catalog: Catalog, { place, owner, id, doing }: Choice
   if (found !== undefined) return found;
   const shut = unread.find((each) => each.id === id);
   if (shut !== undefined)
-    throw new VedetteError(`${doing}: ${id} is in ${place} and cannot be read: ${shut.why}`, {
+    throw new VedetteError(`${doing}: ${id} is in ${store.place} and cannot be read: ${shut.why}`, {
       next: "vedette backup list has the others",
     });
   const what = id === "latest" ? "no good one" : `none called ${id}`;
   const { said, next } = elsewhere(owner, catalog);
-  throw new VedetteError(`${doing}: ${place} has ${what} of ${owner.cluster}${said}`, { next });
+  throw new VedetteError(`${doing}: ${store.place} has ${what} of ${owner.cluster}${said}`, { next });
 }
 
 /** Several by their ids, each once, to be changed or deleted; throws for what belongs to another cluster. */
 export function chosenToChange(
+  shelf: Shelf,
   catalog: Catalog,
   ids: readonly string[],
-  choice: Omit<Choice, "id">,
+  doing: string,
 ): BackupManifest[] {
-  const chosen = [...new Set(ids)].map((id) => chosenFrom(catalog, { ...choice, id }));
-  refuseOthers(choice.owner, chosen, choice.doing);
+  const chosen = [...new Set(ids)].map((id) => chosenFrom(shelf, catalog, id, doing));
+  refuseOthers(shelf.owner, chosen, doing);
   return chosen;
 }
 

@@ -1,5 +1,5 @@
 import { explain, VedetteError } from "../../../errors.ts";
-import type { Context } from "../../context.ts";
+import { tellHistory, type Context } from "../../context.ts";
 import type { Verb } from "../../verb.ts";
 import { backupsJson, isGood, manifestText, type BackupManifest } from "../manifest.ts";
 import { isSilent } from "../store/s3/failures.ts";
@@ -16,7 +16,7 @@ interface DeleteRequest extends Shelf {
 export const deleteVerb: Verb<DeleteRequest, { going: BackupManifest[] }, Deletion & { place: string }> = {
   propose: async (ctx, { store, owner, ids, force }) => {
     const catalog = await catalogOf(store, owner);
-    const going = chosenToChange(catalog, ids, { place: store.place, owner, doing: "deleting backups" });
+    const going = chosenToChange({ store, owner }, catalog, ids, "deleting backups");
     if (!force) refuseLastGood(ctx, catalog.backups, going);
     const text = `Delete ${going.length} in ${store.place}?`;
     return { plan: { going }, question: { text, answer: "yes" } };
@@ -69,12 +69,8 @@ export async function deleteBackups(
       continue;
     }
     done.deleted.push(backup);
-    await ctx.runtime.store.tell({
-      time: ctx.clock.now(),
-      kind: "operation",
-      cause: `backup ${id} deleted from ${store.place}`,
-      by: "vedette backup",
-    });
+    const cause = `backup ${id} deleted from ${store.place}`;
+    await tellHistory(ctx, { kind: "operation", cause, by: "vedette backup" });
   }
   return done;
 }
@@ -100,6 +96,6 @@ export function assertDeleted({ deleted, failed }: Deletion): void {
   const next = first.error instanceof VedetteError ? first.error.next : null;
   throw new VedetteError(
     `deleting backups: ${failed.length} of ${deleted.length + failed.length} could not be deleted: ${why}`,
-    { cause: first.error, ...(next !== null && { next }) },
+    { cause: first.error, next },
   );
 }

@@ -104,7 +104,7 @@ export const releaseVerb: Verb<
     // One that somebody has deleted may be missed all the same.
     const missed = (await ctx.runtime.store.read(KEYS))?.id;
     const there = ids.filter((id) => id !== missed || catalog.backups.some((each) => each.id === id));
-    const chosen = chosenToChange(catalog, there, { place: store.place, owner, doing: "letting backups go" });
+    const chosen = chosenToChange({ store, owner }, catalog, there, "letting backups go");
     return { plan: { chosen }, question: null };
   },
   run: async (ctx, { store, ids }, { chosen }) => {

@@ -111,13 +111,11 @@ function chosenOf(kind: Kind, newestFirst: readonly BackupManifest[], count: num
   return [...chosen.values()].slice(0, count);
 }
 
+/** The same for all times of one hour (day, week, month), and for no other. */
 function periodOf(kind: Kind, time: Date): string {
-  const two = (value: number) => String(value).padStart(2, "0");
-  const month = `${time.getFullYear()}-${two(time.getMonth() + 1)}`;
-  const day = `${month}-${two(time.getDate())}`;
-  if (kind === "monthly") return month;
-  if (kind === "daily") return day;
-  if (kind === "hourly") return `${day}T${two(time.getHours())}`;
+  if (kind === "monthly") return `${time.getFullYear()} ${time.getMonth()}`;
+  if (kind === "daily") return time.toDateString();
+  if (kind === "hourly") return `${time.toDateString()} ${time.getHours()}`;
   const monday = new Date(time.getFullYear(), time.getMonth(), time.getDate() - ((time.getDay() + 6) % 7));
-  return `${monday.getFullYear()}-${two(monday.getMonth() + 1)}-${two(monday.getDate())}`;
+  return monday.toDateString();
 }

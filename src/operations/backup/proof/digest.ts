@@ -1,4 +1,4 @@
-import type { RedisConnection } from "../../../redis/client.ts";
+import type { RedisConnection, RedisArgument } from "../../../redis/client.ts";
 import type { SampledKey } from "../manifest.ts";
 
 /** Reading a value for its digest holds a server up: bytes. */
@@ -40,7 +40,7 @@ return {kind, hex, redis.call('PTTL', key)}
 `;
 
 /** A command that gives what `readSample` reads; it may stand in a transaction. */
-export function sampleCommand(key: string): [string, ...string[]] {
+export function sampleCommand(key: string | Buffer): [string, ...RedisArgument[]] {
   return ["EVAL", DIGEST, "1", key];
 }
 

@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { until } from "../../../clock.ts";
 import { explain, VedetteError } from "../../../errors.ts";
 import { connect, type RedisConnection } from "../../../redis/client.ts";
 import { formatLine } from "../../../render/conf-syntax.ts";
@@ -12,6 +11,7 @@ import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
 import type { ConfLine } from "../../../topology/conf-lines.ts";
 import type { Context } from "../../context.ts";
 import { sharedLoadSettings } from "../../plans/load-settings.ts";
+import { untilFound } from "../../../clock.ts";
 
 const CONNECT_MS = 5_000;
 const END_MS = 5_000;
@@ -185,29 +185,23 @@ async function loaded(
   let failure: unknown = null;
   server.once("error", (error) => (failure = error));
   const gone = () => failure !== null || server.exitCode !== null || server.signalCode !== null;
-  const redis = await until(
-    async () => {
-      if (gone())
-        throw endOf(doing, {
-          code: server.exitCode,
-          by: server.signalCode,
-          said: said(),
-          cause: failure ?? undefined,
-        });
-      const found = await connect({ host: "127.0.0.1", port: 0, path, deadlineMs: CONNECT_MS }).catch(
-        () => null,
-      );
-      if (found === null) return null;
-      const info = await found.call("INFO", "persistence").catch((error: unknown) => explain(error));
-      if (/^loading:0/m.test(String(info))) return found;
-      found.close();
-      return null;
-    },
-    { deadlineMs: Infinity, everyMs: 50, signal },
-  );
-  signal.throwIfAborted();
-  if (redis === null) throw new VedetteError(`${doing}: the scratch server did not answer${quoted(said())}`);
-  return redis;
+  return untilFound({ everyMs: 50, signal }, async () => {
+    if (gone())
+      throw endOf(doing, {
+        code: server.exitCode,
+        by: server.signalCode,
+        said: said(),
+        cause: failure ?? undefined,
+      });
+    const found = await connect({ host: "127.0.0.1", port: 0, path, deadlineMs: CONNECT_MS }).catch(
+      () => null,
+    );
+    if (found === null) return null;
+    const info = await found.call("INFO", "persistence").catch((error: unknown) => explain(error));
+    if (/^loading:0/m.test(String(info))) return found;
+    found.close();
+    return null;
+  });
 }
 
 async function end(server: ChildProcess): Promise<void> {

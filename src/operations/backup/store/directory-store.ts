@@ -5,7 +5,14 @@ import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errorCode, VedetteError } from "../../../errors.ts";
-import { fileName, isFileName, MANIFEST_BYTES, type BackupStore, type StoredFile } from "./store.ts";
+import {
+  fileName,
+  isFileName,
+  MANIFEST_BYTES,
+  type BackupStore,
+  type StoredFile,
+  type Storing,
+} from "./store.ts";
 import { openPlain, readPlain, seePlain, gone } from "./plain-file.ts";
 import { DAY_MS } from "../../../topology/units.ts";
 
@@ -66,36 +73,20 @@ export class DirectoryStore implements BackupStore {
     return this.attempt(`reading ${name} of`, async () => (await openPlain(path)).createReadStream());
   }
 
-  async create(
-    name: string,
-    content: Readable,
-    { cluster, signal }: { cluster: string; signal: AbortSignal },
-  ): Promise<boolean> {
-    const path = this.path("writing", name);
-    const temporary = this.temporary(cluster);
-    try {
-      return await this.attempt(`writing ${name} to`, async () => {
-        await pipeline(content, (chunks: AsyncIterable<Buffer>) => write(temporary, chunks), { signal });
-        return await take(temporary, path);
-      });
-    } finally {
-      await rm(temporary, { force: true });
-    }
+  async create(name: string, content: Readable, { cluster, signal }: Storing): Promise<boolean> {
+    return this.writing(name, cluster, async (temporary, path) => {
+      await pipeline(content, (chunks: AsyncIterable<Buffer>) => write(temporary, chunks), { signal });
+      return take(temporary, path);
+    });
   }
 
   async replace(name: string, text: string): Promise<void> {
-    const path = this.path("writing", name);
-    const temporary = this.temporary("");
-    try {
-      await this.attempt(`writing ${name} to`, async () => {
-        await write(temporary, [Buffer.from(text)]);
-        // Not write-file-atomic, which writes to where a link of that name leads.
-        await rename(temporary, path);
-        await sync(this.place);
-      });
-    } finally {
-      await rm(temporary, { force: true });
-    }
+    await this.writing(name, "", async (temporary, path) => {
+      await write(temporary, [Buffer.from(text)]);
+      // Not write-file-atomic, which writes to where a link of that name leads.
+      await rename(temporary, path);
+      await sync(this.place);
+    });
   }
 
   async delete(name: string): Promise<void> {
@@ -113,8 +104,15 @@ export class DirectoryStore implements BackupStore {
     return join(this.place, fileName(name, doing, this.place));
   }
 
-  private temporary(cluster: string): string {
-    return join(this.place, `${temporaryPrefix(cluster)}${randomUUID()}`);
+  /** `work` writes a file under a temporary name, of which nothing is left afterwards. */
+  private async writing<T>(name: string, cluster: string, work: (from: string, to: string) => Promise<T>) {
+    const path = this.path("writing", name);
+    const temporary = join(this.place, `${temporaryPrefix(cluster)}${randomUUID()}`);
+    try {
+      return await this.attempt(`writing ${name} to`, () => work(temporary, path));
+    } finally {
+      await rm(temporary, { force: true });
+    }
   }
 
   private async attempt<T>(doing: string, work: () => Promise<T>): Promise<T> {
@@ -122,7 +120,7 @@ export class DirectoryStore implements BackupStore {
       return await work();
     } catch (cause) {
       if (cause instanceof VedetteError || errorCode(cause) === "ABORT_ERR") throw cause;
-      throw new VedetteError(`${doing} ${this.place}`, { cause, ...advice(cause) });
+      throw new VedetteError(`${doing} ${this.place}`, { cause, next: advice(cause) });
     }
   }
 }
@@ -132,14 +130,12 @@ function temporaryPrefix(cluster: string): string {
   return `${TEMPORARY}${cluster.replaceAll(/[^\w.+-]/g, "_").slice(0, LONGEST_OWNER)}~`;
 }
 
-function advice(error: unknown): { next?: string } {
+function advice(error: unknown): string | null {
   if (["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error) ?? ""))
-    return {
-      next: "no more fits there: delete old backups (vedette backup prune), or back up to a larger disk",
-    };
+    return "no more fits there: delete old backups (vedette backup prune), or back up to a larger disk";
   if (errorCode(error) === "EACCES" || errorCode(error) === "EPERM")
-    return { next: "give this user the right to write there, or set backupDir" };
-  return {};
+    return "give this user the right to write there, or set backupDir";
+  return null;
 }
 
 /**

@@ -24,6 +24,9 @@ export interface StoredFile {
   bytes: number;
 }
 
+/** Whose a file is while it is half written, and what ends the writing. */
+export type Storing = { cluster: string; signal: AbortSignal };
+
 /**
  * Where backups are kept: a directory or a bucket. Names are as `fileName` has them, and no others are listed: whoever may write
  * there may write anything. Errors are VedetteErrors that name the store, the cause and what to do.
@@ -45,11 +48,7 @@ export interface BackupStore {
    * Stores `content` under a name that nobody has, or returns false and has stored nothing when it is taken. Until
    * everything is stored nothing has that name; when `content` fails or `signal` aborts nothing is left.
    */
-  create(
-    name: string,
-    content: Readable,
-    options: { cluster: string; signal: AbortSignal },
-  ): Promise<boolean>;
+  create(name: string, content: Readable, storing: Storing): Promise<boolean>;
   /** Writes a small file, in one piece, in place of what may be there. */
   replace(name: string, text: string): Promise<void>;
   /** Fine when it is gone already. */

@@ -39,10 +39,7 @@ const PERMISSIONS =
 export function s3Failure(doing: string, settings: S3Settings, error: unknown): VedetteError {
   if (error instanceof VedetteError) return error;
   const { why, next } = verdict(error, settings) ?? { why: "" };
-  return new VedetteError(why === "" ? doing : `${doing}: ${why}`, {
-    cause: named(error),
-    ...(next !== undefined && { next }),
-  });
+  return new VedetteError(why === "" ? doing : `${doing}: ${why}`, { cause: named(error), next });
 }
 
 /** HEAD has no body, and so no code: its 404 is called NotFound. */

@@ -12,7 +12,14 @@ import {
 import type { Clock } from "../../../../clock.ts";
 import { VedetteError } from "../../../../errors.ts";
 import { textWithin } from "../../../../runtimes/text-within.ts";
-import { fileName, isFileName, MANIFEST_BYTES, type BackupStore, type StoredFile } from "../store.ts";
+import {
+  fileName,
+  isFileName,
+  MANIFEST_BYTES,
+  type BackupStore,
+  type StoredFile,
+  type Storing,
+} from "../store.ts";
 import { checksumOf, type Bucket } from "./bucket.ts";
 import { isMissing, isUnknownToServer } from "./failures.ts";
 import { abandon, begin, upload } from "./upload.ts";
@@ -93,11 +100,7 @@ export class S3Store implements BackupStore {
     return Readable.from(this.explained(doing, Body), { objectMode: false });
   }
 
-  async create(
-    name: string,
-    content: Readable,
-    { signal }: { cluster: string; signal: AbortSignal },
-  ): Promise<boolean> {
+  async create(name: string, content: Readable, { signal }: Storing): Promise<boolean> {
     // Asked first, since a server that does not know `If-None-Match` would overwrite.
     if (await this.has(this.object("storing", name))) return false;
     return upload(this.bucket, name, content, { signal, partBytes: this.partBytes });
