@@ -2,7 +2,7 @@ import { systemClock, type Clock } from "../clock.ts";
 import type { OperationKind } from "../cluster/snapshot.ts";
 import { UsageError } from "../errors.ts";
 import type { Access } from "../redis/access.ts";
-import { connect, type RedisConnection, type RedisArgument } from "../redis/client.ts";
+import { connect, withConnection, type RedisConnection, type RedisArgument } from "../redis/client.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import type { Lease, SideWork } from "../runtimes/cluster-store.ts";
 import { GUEST } from "../runtimes/notes.ts";
@@ -82,12 +82,7 @@ export async function withNode<T>(
   const dialled = typeof node === "string" ? requireNode(ctx.topology, node) : node;
   const options = { ...dial(dialled), ...ctx.access, deadlineMs };
   if (ctx.lines !== undefined) return use((await ctx.lines.get(options)).connection);
-  const redis = await connect(options);
-  try {
-    return await use(redis);
-  } finally {
-    redis.close();
-  }
+  return withConnection(options, use);
 }
 
 /** One command to one node, and its reply. */

@@ -109,6 +109,19 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
   }
 }
 
+/** Connects, hands the connection to `use`, and closes it whatever happens. */
+export async function withConnection<T>(
+  options: ConnectOptions,
+  use: (redis: RedisConnection) => Promise<T>,
+): Promise<T> {
+  const redis = await connect(options);
+  try {
+    return await use(redis);
+  } finally {
+    redis.close();
+  }
+}
+
 async function authenticate(
   connection: RedisConnection,
   password: string,

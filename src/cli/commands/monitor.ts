@@ -1,11 +1,9 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import type { Clock } from "../../clock.ts";
 import { UsageError } from "../../errors.ts";
 import { requireNode, type Context } from "../../operations/context.ts";
 import { watchSlow, type SlowEvent } from "../../operations/inspect/slow-watch.ts";
 import type { Access } from "../../redis/access.ts";
-import { connect } from "../../redis/client.ts";
 import { parseMonitorLine } from "../../redis/slow.ts";
 import type { Program } from "../../runtimes/runtime.ts";
 import { dial, type RedisNode, type Topology } from "../../topology/model.ts";
@@ -15,6 +13,10 @@ import { untilInterrupted, type Io } from "../io.ts";
 import { openAnyway } from "../open.ts";
 import { commandJson, slowJson, slowPrinter } from "../print/slow.ts";
 import { redisCli } from "../redis-cli.ts";
+import { withConnection } from "../../redis/client.ts";
+
+const RETRY_EVERY_MS = 1_000;
+const CONNECT_DEADLINE_MS = 1_000;
 
 export async function run({ io, args, options }: Invocation): Promise<number> {
   const ctx = openAnyway(io, options);
@@ -30,6 +32,7 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   return 0;
 }
 
+/** MONITOR through redis-cli until Ctrl-C. */
 async function raw(
   io: Io,
   ctx: Context,
@@ -49,12 +52,23 @@ async function raw(
     io.out(command === null ? text : commandJson(node.id, command));
   };
   const program = await ctx.runtime.program("redis-cli");
-  await rawMonitor({ program, node, access: ctx.access }, ctx.clock, untilInterrupted(), {
-    line,
-    complaint: (text) => io.note(text),
-    lost: (reason) => show({ node: node.id, kind: "lost", reason }),
-    back: () => show({ node: node.id, kind: "back", restarted: false }),
-  });
+  const target = { program, node, access: ctx.access };
+  const signal = untilInterrupted();
+  // When the node dies that is told, and MONITOR goes on once it is back.
+  let lost = false;
+  const begun = () => {
+    if (lost) show({ node: node.id, kind: "back", restarted: false });
+    lost = false;
+  };
+  while (!signal.aborted) {
+    const refusal = await reachable(target);
+    if (refusal === null)
+      await monitorOnce(target, signal, { begun, line, complaint: (text) => io.note(text) });
+    if (signal.aborted) break;
+    if (!lost) show({ node: node.id, kind: "lost", reason: refusal ?? "the connection was closed" });
+    lost = true;
+    await ctx.clock.sleep(RETRY_EVERY_MS, signal);
+  }
   return 0;
 }
 
@@ -67,57 +81,18 @@ function chooseNodes(topology: Topology, name: string | undefined): readonly Red
   });
 }
 
-const RETRY_EVERY_MS = 1_000;
-const CONNECT_DEADLINE_MS = 1_000;
-
-export interface RawTarget {
+interface RawTarget {
   program: Program;
   node: RedisNode;
   access: Access;
 }
 
-/**
- * MONITOR through redis-cli until `signal` aborts. When the node dies `onLost` is told why, and MONITOR goes on
- * once it is back.
- */
-async function rawMonitor(
-  target: RawTarget,
-  clock: Clock,
-  signal: AbortSignal,
-  use: {
-    line: (text: string) => void;
-    complaint: (text: string) => void;
-    lost: (why: string) => void;
-    back: () => void;
-  },
-): Promise<void> {
-  let lost = false;
-  while (!signal.aborted) {
-    const refusal = await reachable(target);
-    if (refusal === null) {
-      const begun = () => {
-        if (lost) use.back();
-        lost = false;
-      };
-      await monitorOnce(target, signal, { ...use, begun });
-    }
-    if (signal.aborted) return;
-    if (!lost) use.lost(refusal ?? "the connection was closed");
-    lost = true;
-    await clock.sleep(RETRY_EVERY_MS, signal);
-  }
-}
-
 /** Null when the node takes commands from us, else why not. */
 async function reachable({ node, access }: RawTarget): Promise<string | null> {
   try {
-    const redis = await connect({ ...dial(node), ...access, deadlineMs: CONNECT_DEADLINE_MS });
-    try {
-      await redis.call("PING");
-      return null;
-    } finally {
-      redis.close();
-    }
+    const options = { ...dial(node), ...access, deadlineMs: CONNECT_DEADLINE_MS };
+    await withConnection(options, (redis) => redis.call("PING"));
+    return null;
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }

@@ -1,7 +1,7 @@
-import { connect, type RedisConnection } from "../../redis/client.ts";
+import type { RedisConnection } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
-import { dial, type ClusterNode, type NodeId } from "../../topology/model.ts";
-import type { Context } from "../context.ts";
+import type { ClusterNode, NodeId } from "../../topology/model.ts";
+import { connectNode, type Context } from "../context.ts";
 import type { ObservedRole } from "./record.ts";
 import type { Clock } from "../../clock.ts";
 
@@ -61,8 +61,7 @@ export class RoleTimeline {
   }
 
   private async open(): Promise<RedisConnection> {
-    const { access } = this.ctx;
-    this.redis ??= await connect({ ...dial(this.node), ...access, deadlineMs: ANSWER_WITHIN_MS });
+    this.redis ??= await connectNode(this.ctx, this.node, ANSWER_WITHIN_MS);
     return this.redis;
   }
 

@@ -1,7 +1,6 @@
 import type { Address } from "../../cluster/snapshot.ts";
 import { explain } from "../../errors.ts";
 import { accessAt } from "../../redis/access.ts";
-import { connect } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { parseAddress, parsePeers, parseReplicas } from "../../redis/sentinel-replies.ts";
 import {
@@ -13,6 +12,7 @@ import {
   type Topology,
 } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
+import { withConnection } from "../../redis/client.ts";
 
 export type AddressRole = "master" | "replica" | "sentinel";
 
@@ -115,15 +115,12 @@ async function ping(ctx: Context, at: Address): Promise<{ answeredMs: number | n
   const begun = ctx.clock.monotonic();
   try {
     const access = accessAt(ctx.topology, at, ctx.access);
-    const redis = await connect({ ...at, ...access, deadlineMs: ASK_DEADLINE_MS });
-    try {
-      await redis.call("PING").catch((error: unknown) => {
+    await withConnection({ ...at, ...access, deadlineMs: ASK_DEADLINE_MS }, (redis) =>
+      redis.call("PING").catch((error: unknown) => {
         // That is an answer, too, where we say no password.
         if (access === ctx.access || !(error instanceof RedisError) || error.kind !== "auth") throw error;
-      });
-    } finally {
-      redis.close();
-    }
+      }),
+    );
     return { answeredMs: ctx.clock.monotonic() - begun, error: null };
   } catch (error) {
     return { answeredMs: null, error: explain(error) };

@@ -18,13 +18,21 @@ export type NodeRequest = { node: NodeId } | { role: "master" | "replica" };
 
 /** Throws when nobody has that role, or when the node does not answer. */
 export function chooseNode(topology: Topology, snapshot: Snapshot, request: NodeRequest): Chosen {
-  if ("role" in request) {
-    const found = request.role === "master" ? namedMaster(snapshot) : bestReplica(snapshot);
-    return choose(topology, snapshot, found);
+  const seen = requested(snapshot, request);
+  const { node, host, port } = seen;
+  const at = `${host}:${port}`;
+  if (!answers(seen)) {
+    const why = seen.authError ? "it rejects the password of this topology" : (seen.reason ?? "it is down");
+    throw new VedetteError(`connecting to ${node} at ${at}: ${why}`, { next: nextStep(seen) });
   }
+  return { node, host, port, sentence: `${node} ${whatNow(topology, snapshot, seen)}, at ${at}` };
+}
+
+function requested(snapshot: Snapshot, request: NodeRequest): RedisSeen | SentinelSeen {
+  if ("role" in request) return request.role === "master" ? namedMaster(snapshot) : bestReplica(snapshot);
   const seen = [...snapshot.nodes, ...snapshot.sentinels].find(({ node }) => node === request.node);
   if (seen === undefined) throw new VedetteError(`connecting to ${request.node}: there is no such node`);
-  return choose(topology, snapshot, seen);
+  return seen;
 }
 
 function namedMaster(snapshot: Snapshot): RedisSeen {
@@ -50,16 +58,6 @@ function bestReplica(snapshot: Snapshot): RedisSeen {
   throw new VedetteError(`connecting to a replica of ${cluster}: ${why}`, {
     next: "type `vedette status` to see why, or name a node: `vedette connect NODE`",
   });
-}
-
-function choose(topology: Topology, snapshot: Snapshot, seen: RedisSeen | SentinelSeen): Chosen {
-  const { node, host, port } = seen;
-  const at = `${host}:${port}`;
-  if (!answers(seen)) {
-    const why = seen.authError ? "it rejects the password of this topology" : (seen.reason ?? "it is down");
-    throw new VedetteError(`connecting to ${node} at ${at}: ${why}`, { next: nextStep(seen) });
-  }
-  return { node, host, port, sentence: `${node} ${whatNow(topology, snapshot, seen)}, at ${at}` };
 }
 
 function answers(seen: RedisSeen | SentinelSeen): boolean {

@@ -13,16 +13,8 @@ export interface NodeInfo {
   error: string | null;
 }
 
-/** Asks all these nodes at once. `section` as INFO takes it; null gives what INFO gives by default. */
-export async function nodeInfos(
-  ctx: Context,
-  nodes: readonly ClusterNode[],
-  section: string | null,
-): Promise<NodeInfo[]> {
-  return Promise.all(nodes.map(async (node) => nodeInfo(ctx, node, section)));
-}
-
-async function nodeInfo(ctx: Context, node: ClusterNode, section: string | null): Promise<NodeInfo> {
+/** `section` as INFO takes it; null gives what INFO gives by default. */
+export async function nodeInfo(ctx: Context, node: ClusterNode, section: string | null): Promise<NodeInfo> {
   const { access, clock } = ctx;
   const wanted: [string, ...string[]] = section === null ? ["INFO"] : ["INFO", section];
   // The first for the role: a section alone does not say it.

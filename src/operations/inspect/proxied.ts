@@ -1,4 +1,4 @@
-import { connect, askInfo } from "../../redis/client.ts";
+import { askInfo, withConnection } from "../../redis/client.ts";
 import { replicationInfo, serverInfo } from "../../redis/info.ts";
 import { proxyHost } from "../../topology/proxy.ts";
 import type { Context } from "../context.ts";
@@ -22,13 +22,8 @@ export async function behindProxy(
   const address = writeAddress(ctx);
   if (address === null) return null;
   try {
-    const redis = await connect({ ...address, ...ctx.access, deadlineMs: ASK_MS });
-    try {
-      const said = await askInfo(redis);
-      return { runId: serverInfo(said).runId, role: replicationInfo(said).role };
-    } finally {
-      redis.close();
-    }
+    const said = await withConnection({ ...address, ...ctx.access, deadlineMs: ASK_MS }, askInfo);
+    return { runId: serverInfo(said).runId, role: replicationInfo(said).role };
   } catch {
     return null;
   }

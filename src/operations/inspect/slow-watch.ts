@@ -12,14 +12,17 @@ import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 
 /** What `vedette monitor` reports, as it happens. */
-export type SlowEvent = { node: NodeId } & (
-  | Slow
+export type SlowEvent = { node: NodeId } & Noted;
+
+type Noted =
+  | { kind: "slow"; entry: SlowEntry }
+  /** More entries than the slow log holds came between two looks. */
+  | { kind: "missed"; count: number }
   | { kind: "latency"; sample: LatencySample }
   /** From which time on the server notes anything: µs (-1 = never) and ms (0 = never). */
   | { kind: "thresholds"; slowlogMicros: number | null; latencyMs: number | null }
   | { kind: "lost"; reason: string }
-  | { kind: "back"; restarted: boolean }
-);
+  | { kind: "back"; restarted: boolean };
 
 const LOOK_EVERY_MS = 1_000;
 const MORE_MEANWHILE = 64;
@@ -44,17 +47,16 @@ export async function watchSlow(
 ): Promise<void> {
   let memory: Memory | null = null;
   let lost = false;
+  const tell = (noted: Noted) => use({ node: node.id, ...noted });
   const watch = async (redis: RedisConnection) => {
     const before = memory;
     memory = await greet(redis, before);
-    if (lost)
-      use({ node: node.id, kind: "back", restarted: before !== null && before.runId !== memory.runId });
-    if (before === null) use({ node: node.id, kind: "thresholds", ...(await thresholds(redis)) });
+    if (lost) tell({ kind: "back", restarted: before !== null && before.runId !== memory.runId });
+    if (before === null) tell(await thresholds(redis));
     lost = false;
     while (!signal.aborted) {
-      for (const event of await lookForSlow(redis, memory)) use({ node: node.id, ...event });
-      for (const sample of await lookForLatency(redis, memory))
-        use({ node: node.id, kind: "latency", sample });
+      for (const noted of await lookForSlow(redis, memory)) tell(noted);
+      for (const sample of await lookForLatency(redis, memory)) tell({ kind: "latency", sample });
       await ctx.clock.sleep(LOOK_EVERY_MS, signal);
     }
   };
@@ -63,7 +65,7 @@ export async function watchSlow(
       await withNode(ctx, node, watch, ASK_DEADLINE_MS);
     } catch (error) {
       if (!(error instanceof RedisError)) throw error;
-      if (!lost) use({ node: node.id, kind: "lost", reason: error.message });
+      if (!lost) tell({ kind: "lost", reason: error.message });
       lost = true;
       await ctx.clock.sleep(LOOK_EVERY_MS, signal);
     }
@@ -84,25 +86,19 @@ async function greet(redis: RedisConnection, before: Memory | null): Promise<Mem
   return { runId, lastId: newest?.id ?? -1, latencies: new Map(latest.map((each) => [each.event, each])) };
 }
 
-async function thresholds(
-  redis: RedisConnection,
-): Promise<{ slowlogMicros: number | null; latencyMs: number | null }> {
+async function thresholds(redis: RedisConnection): Promise<Noted> {
   const value = async (name: string) => {
     const reply = await redis.call("CONFIG", "GET", name);
     return Array.isArray(reply) && reply.length === 2 ? Number(reply[1]) : null;
   };
   return {
+    kind: "thresholds",
     slowlogMicros: await value("slowlog-log-slower-than"),
     latencyMs: await value("latency-monitor-threshold"),
   };
 }
 
-type Slow =
-  | { kind: "slow"; entry: SlowEntry }
-  /** More entries than the slow log holds came between two looks. */
-  | { kind: "missed"; count: number };
-
-async function lookForSlow(redis: RedisConnection, memory: Memory): Promise<Slow[]> {
+async function lookForSlow(redis: RedisConnection, memory: Memory): Promise<Noted[]> {
   const [newest] = parseSlowlog(await redis.call("SLOWLOG", "GET", 1));
   if (newest === undefined || newest.id <= memory.lastId) return [];
   // More may come between the two questions, and they come first in the reply.
@@ -112,8 +108,8 @@ async function lookForSlow(redis: RedisConnection, memory: Memory): Promise<Slow
   memory.lastId = entries[0]?.id ?? newest.id;
   const others = entries.filter(({ clientName }) => clientName !== OWN_NAME).toReversed();
   return [
-    ...(missed > 0 ? [{ kind: "missed", count: missed } satisfies Slow] : []),
-    ...others.map((entry): Slow => ({ kind: "slow", entry })),
+    ...(missed > 0 ? [{ kind: "missed", count: missed } satisfies Noted] : []),
+    ...others.map((entry): Noted => ({ kind: "slow", entry })),
   ];
 }
 
