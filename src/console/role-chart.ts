@@ -76,8 +76,8 @@ function laneOf({ node, stretches }: Lane, axis: Axis, y: number): Html {
 }
 
 function legend(lanes: readonly Lane[]): Html {
-  const used = new Set(lanes.flatMap((lane) => lane.stretches.map((each) => each.state)));
-  const entries = Object.entries(NAMES).filter(([state]) => [...used].some((each) => each === state));
+  const used = new Set<string>(lanes.flatMap((lane) => lane.stretches.map((each) => each.state)));
+  const entries = Object.entries(NAMES).filter(([state]) => used.has(state));
   return legendOf(entries.map(([state, name]) => [`lane ${state}`, name]));
 }
 

@@ -20,10 +20,9 @@ export async function run({ io, options }: Invocation): Promise<number> {
   let found = await check();
   const well = async () => found.healthy || (found = await check()).healthy;
   if (waitMs > 0) await until(well, { deadlineMs: waitMs, everyMs: EVERY_MS });
-  const { cluster, healthy, checks } = found;
-  if (options.json) json(io, { schema: 1, cluster, healthy, checks });
-  else io.out(printHealth(checks, io.colours));
-  return healthy ? 0 : 1;
+  if (options.json) json(io, { schema: 1, ...found });
+  else io.out(printHealth(found.checks, io.colours));
+  return found.healthy ? 0 : 1;
 }
 
 /** @param serving only what counts for clients */

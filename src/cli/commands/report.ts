@@ -14,7 +14,7 @@ import { look } from "../../operations/look.ts";
 import type { Invocation } from "../command.ts";
 import { json, writeNamed } from "../io.ts";
 import { openAnyway } from "../open.ts";
-import { localStamp } from "../print/text.ts";
+import { stamp } from "../../console/times.ts";
 
 export async function run({ io, args, options }: Invocation): Promise<number> {
   const month = args[0] ?? monthOf(Date.now());
@@ -36,9 +36,8 @@ function printMonth(month: Month): string {
   const { cluster, availability, gaps, failovers, drills, backups, lostWrites, known } = month;
   if (availability === null) return `nothing is known of ${cluster} in ${month.month}`;
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
-  const day = (time: number) => localStamp(time).slice(0, 16);
   return [
-    `${cluster} in ${month.month}, from ${day(known.fromMs)} to ${day(known.toMs)}`,
+    `${cluster} in ${month.month}, from ${stamp(known.fromMs)} to ${stamp(known.toMs)}`,
     "",
     `available    ${percentOf(availability)}`,
     `writes       ${gapsInWords(gaps)}`,

@@ -11,7 +11,7 @@ export function printBenchmark({ results, settings, cleaned }: Benchmark, colour
     result.role,
     result.test,
     Math.round(result.requestsPerSecond).toLocaleString("en-US"),
-    ...[result.p50Ms, result.p95Ms, result.p99Ms, result.maxMs].map(latency),
+    ...[result.p50Ms, result.p95Ms, result.p99Ms, result.maxMs].map((ms) => ms?.toFixed(3) ?? "-"),
   ]);
   const titles = ["REQUESTS/S", "P50 MS", "P95 MS", "P99 MS", "MAX MS"];
   return [
@@ -22,8 +22,4 @@ export function printBenchmark({ results, settings, cleaned }: Benchmark, colour
     ),
     "",
   ].join("\n");
-}
-
-function latency(ms: number | null): string {
-  return ms === null ? "-" : ms.toFixed(3);
 }

@@ -1,7 +1,7 @@
 import type { Check, DrillRun, DrillEvent, ObservedRole } from "../../operations/drill/record.ts";
 import type { Scenario } from "../../operations/drill/scenario.ts";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
-import { amount, FIGURES, figureRows, type Figure, type Range } from "../../operations/drill/figures.ts";
+import { figureRows, rangeRows, medianOf } from "../../operations/drill/figures.ts";
 import { parseEvent } from "../../redis/events.ts";
 import type { Colours } from "./colours.ts";
 import { eventInWords, sentence, type EventNames } from "./events.ts";
@@ -58,16 +58,9 @@ function checks(all: readonly Check[], colours: Colours): string[] {
 }
 
 function spreads({ id, summary, runs }: ScenarioResult, colours: Colours): string[] {
-  const rows = FIGURES.flatMap(({ id: figure, name }) => {
-    const spread = summary[figure] ?? null;
-    return spread === null ? [] : [[name, ...cells(figure, spread)]];
-  });
+  const rows = rangeRows(summary).map((each) => [each.name, ...each.amounts, String(each.runs)]);
   const columns = ["WHAT", right("MEDIAN"), right("LEAST"), right("MOST"), right("RUNS")];
   return ["", colours.bold(`${id}, ${runs.length} runs`), ...table(columns, rows)];
-}
-
-function cells(figure: Figure, { median, min, max, runs }: Range): string[] {
-  return [amount(figure, median), amount(figure, min), amount(figure, max), String(runs)];
 }
 
 function overviewOf({ scenarios }: DrillSuite, colours: Colours): string[] {
@@ -75,21 +68,16 @@ function overviewOf({ scenarios }: DrillSuite, colours: Colours): string[] {
   const rows = scenarios.map((each) => [
     each.id,
     word(each, colours),
-    median("writeGapMs", each),
-    median("lost", each),
+    medianOf("writeGapMs", each.summary) ?? "-",
+    medianOf("lost", each.summary) ?? "-",
     [...new Set(each.runs.flatMap((run) => run.promoted))].join(" ") || "-",
-    median("backMs", each),
+    medianOf("backMs", each.summary) ?? "-",
   ]);
   const skipped = scenarios.flatMap(({ id, skipped: why, failed }) => {
     const text = failed ?? why;
     return text === null ? [] : [colours.dim(`${id}: ${text}`)];
   });
   return [...table(columns, rows), ...(skipped.length === 0 ? [] : ["", ...skipped])];
-}
-
-function median(figure: Figure, { summary }: ScenarioResult): string {
-  const spread = summary[figure] ?? null;
-  return spread === null ? "-" : amount(figure, spread.median);
 }
 
 function word({ ok, skipped }: ScenarioResult, colours: Colours): string {

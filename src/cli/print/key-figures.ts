@@ -2,7 +2,7 @@ import prettyBytes from "pretty-bytes";
 import type { Prefixes } from "../../operations/examine/key-sample.ts";
 import type { KeyFigures, NodeFigures } from "../../operations/monitoring/key-figures.ts";
 import type { Colours } from "./colours.ts";
-import { table, right } from "./table.ts";
+import { table, right, orDash } from "./table.ts";
 import { harmless } from "./text.ts";
 import { showBytes } from "../../topology/units.ts";
 
@@ -16,8 +16,8 @@ export function printKeyFigures(figures: KeyFigures, colours: Colours): string {
     bytesPerSecond(node.inBytesPerSecond),
     bytesPerSecond(node.outBytesPerSecond),
     memory(node),
-    node.lagBytes === null ? "-" : prettyBytes(node.lagBytes),
-    node.clients === null ? "-" : String(node.clients),
+    orDash(node.lagBytes, prettyBytes),
+    orDash(node.clients),
   ]);
   const titles = ["COMMANDS/S", "HIT RATE", "IN", "OUT", "MEMORY", "LAG", "CLIENTS"];
   return [

@@ -3,8 +3,9 @@ import { allNodes, type Topology } from "../../topology/model.ts";
 import { companions, type CompanionKind } from "../../topology/companions.ts";
 import type { Colours } from "./colours.ts";
 import { age } from "./text.ts";
-import { table, wrap, WIDTH, right } from "./table.ts";
+import { table, wrap, WIDTH, right, orDash } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
+import type { ProcessUsage } from "../../runtimes/local/usage.ts";
 
 /** One row of `vedette ps`. */
 export interface ProcessRow extends NodeProcess {
@@ -13,17 +14,12 @@ export interface ProcessRow extends NodeProcess {
   cpuMs: number | null;
 }
 
-interface Usage {
-  rssBytes: number;
-  cpuMs: number;
-}
-
 /** The processes in the order of the topology, the steward last. */
 export function processRows(
   topology: Topology,
   processes: readonly NodeProcess[],
   steward: StewardSeen,
-  usageOf: (pid: number) => Usage | null,
+  usageOf: (pid: number) => ProcessUsage | null,
 ): ProcessRow[] {
   const all = [...allNodes(topology), ...companions(topology)];
   const kinds = new Map<string, ProcessRow["kind"]>(all.map(({ id, kind }) => [id, kind]));
@@ -52,12 +48,12 @@ export function printProcesses(rows: readonly ProcessRow[], now: number, colours
   const cells = rows.map((row) => [
     row.node,
     row.kind,
-    row.pid === null ? "-" : String(row.pid),
+    orDash(row.pid),
     stateCell(row, colours),
     row.wanted ? "up" : "down",
     row.startedAt === null || row.pid === null ? "-" : age(now - row.startedAt),
-    row.rssBytes === null ? "-" : showBytes(row.rssBytes),
-    row.cpuMs === null ? "-" : age(row.cpuMs),
+    orDash(row.rssBytes, showBytes),
+    orDash(row.cpuMs, age),
   ]);
   const reasons = rows.flatMap(({ node, state, reason }) =>
     reason === null || state === "running" ? [] : wrap(`${node}: ${reason}`, WIDTH),

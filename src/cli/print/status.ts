@@ -9,7 +9,7 @@ import { writesWords, type Writes } from "../../operations/inspect/writes.ts";
 import { isHiddenNode, type Topology } from "../../topology/model.ts";
 import type { Colours } from "./colours.ts";
 import { findingLines } from "./findings.ts";
-import { table, right } from "./table.ts";
+import { table, right, orDash } from "./table.ts";
 import { showBytes } from "../../topology/units.ts";
 import { companionLines } from "./companions.ts";
 import { age } from "./text.ts";
@@ -72,11 +72,11 @@ function nodeTable(topology: Topology, { nodes, master }: Snapshot, colours: Col
     `${node.host}:${node.port}`,
     stateCell(node, colours),
     linkCell(node, colours),
-    or(node.lagBytes, (bytes) => prettyBytes(bytes)),
-    or(node.lagSeconds, (seconds) => `${seconds} s`),
-    or(node.memoryBytes, (bytes) => showBytes(bytes)),
-    or(node.clients, String),
-    or(node.opsPerSecond, String),
+    orDash(node.lagBytes, prettyBytes),
+    orDash(node.lagSeconds, (seconds) => `${seconds} s`),
+    orDash(node.memoryBytes, showBytes),
+    orDash(node.clients),
+    orDash(node.opsPerSecond),
   ]);
   const columns = [
     "NODE",
@@ -130,8 +130,8 @@ function sentinelTable(topology: Topology, { sentinels, master }: Snapshot, colo
     `${sentinel.host}:${sentinel.port}`,
     sentinelState(sentinel, colours),
     opinion(topology, sentinel, master, colours),
-    or(sentinel.epoch, String),
-    or(sentinel.otherSentinels, String),
+    orDash(sentinel.epoch),
+    orDash(sentinel.otherSentinels),
     sentinel.up ? String(sentinel.replicas.length) : "-",
     sentinel.flags.join(",") || "-",
   ]);
@@ -182,8 +182,4 @@ function stewardLines(topology: Topology, snapshot: Snapshot, colours: Colours):
   if (operation === null) return lines;
   const since = age(observedAt - operation.since);
   return [...lines, `${colours.cyan(operation.name)} under way for ${since} (process ${operation.pid})`];
-}
-
-function or<T>(value: T | null, print: (value: T) => string): string {
-  return value === null ? "-" : print(value);
 }

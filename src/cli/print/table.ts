@@ -36,6 +36,11 @@ export function right(title: string): Column {
   return { title, align: "right" };
 }
 
+/** A cell: a dash for what is not known. */
+export function orDash<T>(value: T | null, print: (value: T) => string = String): string {
+  return value === null ? "-" : print(value);
+}
+
 /** Lines of a table without borders or trailing blanks. A title alone is a column of words. Cells may hold colour codes. */
 export function table(heads: readonly (string | Column)[], rows: readonly (readonly string[])[]): string[] {
   const columns = heads.map((head): Column => (typeof head === "string" ? { title: head } : head));

@@ -1,5 +1,6 @@
 import prettyMs from "pretty-ms";
 import { inLetters, type Colours } from "./colours.ts";
+import { stamp } from "../../console/times.ts";
 
 /**
  * Text that others wrote (log lines, keys, client names) as a part of one line. What steers a terminal is taken out of all that leaves
@@ -14,10 +15,8 @@ export function harmless(text: string): string {
 /** `2026-11-23 09:02:05.123`, in the local time that people and Redis's own logs use. */
 export function localStamp(time: number): string {
   const at = new Date(time);
-  const two = (value: number) => String(value).padStart(2, "0");
-  const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
-  const clock = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
-  return `${day} ${clock}.${String(at.getMilliseconds()).padStart(3, "0")}`;
+  const seconds = String(at.getSeconds()).padStart(2, "0");
+  return `${stamp(time)}:${seconds}.${String(at.getMilliseconds()).padStart(3, "0")}`;
 }
 
 /** A duration of ms, to the second and at most two units. */

@@ -1,9 +1,9 @@
 import { html } from "hono/html";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
-import { amount, FIGURES } from "../../operations/drill/figures.ts";
 import { headings, number, row, sheet, styled, table, type Html } from "../html.ts";
 import { stamp } from "../times.ts";
 import { runReport, type Told } from "./run.ts";
+import { rangeRows, medianOf } from "../../operations/drill/figures.ts";
 
 /** A drill's report, of the same record that `--json` prints. */
 export function drillReport(suite: DrillSuite, told: Told, version: string): Promise<string> {
@@ -57,10 +57,10 @@ function overview({ scenarios }: DrillSuite): Html {
     return row(
       html`${name}${why === null ? null : html`<small>${why}</small>`}`,
       badge(each),
-      number(median("writeGapMs", each)),
-      number(median("lost", each)),
+      number(medianOf("writeGapMs", each.summary) ?? "–"),
+      number(medianOf("lost", each.summary) ?? "–"),
       styled("wide", promoted || "–"),
-      number(median("backMs", each)),
+      number(medianOf("backMs", each.summary) ?? "–"),
     );
   });
   return html`<section class="card">
@@ -101,12 +101,7 @@ function section(result: ScenarioResult, told: Told, several: boolean): Html {
 }
 
 function medians({ summary, runs }: ScenarioResult): Html {
-  const rows = FIGURES.flatMap(({ id: figure, name }) => {
-    const spread = summary[figure] ?? null;
-    if (spread === null) return [];
-    const amounts = [spread.median, spread.min, spread.max].map((value) => amount(figure, value));
-    return [row(name, ...amounts.map(number))];
-  });
+  const rows = rangeRows(summary).map(({ name, amounts }) => row(name, ...amounts.map(number)));
   return html`<h3>${runs.length} runs</h3>
     ${table(headings("", number("Median"), number("Least"), number("Most")), rows)}`;
 }
@@ -114,9 +109,4 @@ function medians({ summary, runs }: ScenarioResult): Html {
 function badge({ ok, skipped }: ScenarioResult): Html {
   if (ok === null && skipped !== null) return html`<span class="badge">skipped</span>`;
   return ok ? html`<span class="badge good">passed</span>` : html`<span class="badge bad">failed</span>`;
-}
-
-function median(figure: "writeGapMs" | "lost" | "backMs", { summary }: ScenarioResult): string {
-  const spread = summary[figure] ?? null;
-  return spread === null ? "–" : amount(figure, spread.median);
 }

@@ -194,6 +194,22 @@ export function figureRows(run: DrillRun): [string, string][] {
   });
 }
 
+/** The same over several runs: each with its median, least and most, and how many runs have it. */
+export function rangeRows(summary: Summary): { name: string; amounts: string[]; runs: number }[] {
+  return FIGURES.flatMap(({ id, name }) => {
+    const range = summary[id] ?? null;
+    if (range === null) return [];
+    const amounts = [range.median, range.min, range.max].map((value) => amount(id, value));
+    return [{ name, amounts, runs: range.runs }];
+  });
+}
+
+/** With its unit; null where no run has it. */
+export function medianOf(id: Figure, summary: Summary): string | null {
+  const range = summary[id] ?? null;
+  return range === null ? null : amount(id, range.median);
+}
+
 /** Medians and ranges over all runs of a scenario. */
 export function summarise(runs: readonly DrillRun[]): Summary {
   return Object.fromEntries(FIGURES.map(({ id, of }) => [id, rangeOf(runs.flatMap((run) => of(run) ?? []))]));

@@ -2,6 +2,7 @@ import type { AlertName } from "../../topology/alerts.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { FailoverMarks } from "./failover-marks.ts";
 import type { ScenarioId } from "./scenario.ts";
+import type { RedisSeen } from "../../cluster/snapshot.ts";
 
 /** What a drill leaves behind, as values. All `ms` are since the fault; negative ones before it. */
 
@@ -86,10 +87,7 @@ export interface Throughput {
 }
 
 /** One node at the end. */
-export interface NodeAudit {
-  node: NodeId;
-  role: "master" | "replica" | null;
-  link: "up" | "sync" | "down" | null;
+export interface NodeAudit extends Pick<RedisSeen, "node" | "role" | "link"> {
   /** Acknowledged writes that it does not hold; null when it could not be asked. */
   missing: number | null;
 }
