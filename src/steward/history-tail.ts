@@ -1,5 +1,6 @@
-import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { parseHistoryLine, type HistoryEvent } from "../runtimes/history.ts";
+import { withFile, bytesAt } from "../runtimes/file-reads.ts";
 
 /** The last move of the master is looked for in so much of a history: bytes, some hundreds of events. */
 const LAST_PART = 128 * 1024;
@@ -39,14 +40,7 @@ function eventsIn(text: string): HistoryEvent[] {
 }
 
 function bytesOf(file: string, from: number, length: number): string {
-  const descriptor = openSync(file, "r");
-  try {
-    const buffer = Buffer.alloc(length);
-    const read = readSync(descriptor, buffer, 0, length, from);
-    return buffer.toString("utf8", 0, read);
-  } finally {
-    closeSync(descriptor);
-  }
+  return withFile(file, (fd) => bytesAt(fd, from, length)).toString();
 }
 
 function sizeOf(file: string): number {

@@ -4,12 +4,7 @@ import { isMove } from "../../operations/history/failover-sources.ts";
 import type { Invocation } from "../command.ts";
 import { openAnyway } from "../open.ts";
 import { printFailovers, printHistory } from "../print/history.ts";
-import {
-  happenings,
-  historyJson,
-  worthReading,
-  type Happening,
-} from "../../operations/history/happenings.ts";
+import { happenings, historyJson, worthReading, failoversOf } from "../../operations/history/happenings.ts";
 import { readSpan } from "../span.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
@@ -27,8 +22,4 @@ export async function run({ io, options }: Invocation): Promise<number> {
   else if (options.failovers) io.out(printFailovers(failoversOf(shown), io.colours));
   else io.out(printHistory(shown, io.colours));
   return 0;
-}
-
-function failoversOf(shown: readonly Happening[]) {
-  return shown.flatMap((each) => ("failover" in each ? [each.failover] : []));
 }

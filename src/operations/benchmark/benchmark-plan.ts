@@ -18,14 +18,7 @@ export interface BenchSettings {
 }
 
 /** As typed: every number is text still. */
-export interface BenchWords {
-  requests?: string;
-  clients?: string;
-  dataSize?: string;
-  pipeline?: string;
-  tests?: string;
-  replicas?: boolean;
-}
+export type BenchWords = { [Name in keyof BenchSettings]?: Name extends "replicas" ? boolean : string };
 
 /** The value goes on redis-benchmark's command line, where Linux allows one argument 128 KiB. */
 const LARGEST_VALUE = 100_000;
@@ -150,13 +143,8 @@ export function parseCsv(text: string): BenchFigures | null {
   if (figures === undefined) return null;
   const columns = [...figures.matchAll(/,"([\d.]+)"/g)].map((match) => Number(match[1]));
   // rps, avg, min, p50, p95, p99, max
-  const [rps, , , p50, p95, p99, max] = columns.length >= 7 ? columns.slice(-7) : columns.slice(-1);
+  const own = columns.slice(columns.length >= 7 ? -7 : -1);
+  const [rps, , , p50Ms = null, p95Ms = null, p99Ms = null, maxMs = null] = own;
   if (rps === undefined || !Number.isFinite(rps)) return null;
-  return {
-    requestsPerSecond: rps,
-    p50Ms: p50 ?? null,
-    p95Ms: p95 ?? null,
-    p99Ms: p99 ?? null,
-    maxMs: max ?? null,
-  };
+  return { requestsPerSecond: rps, p50Ms, p95Ms, p99Ms, maxMs };
 }

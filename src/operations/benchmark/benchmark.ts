@@ -66,8 +66,7 @@ export async function benchmark(
   const program = await ctx.runtime.program("redis-benchmark");
   return exclusively(ctx, "benchmark", async () => {
     await withNode(ctx, master, (redis) => assertFits(redis, settings, doing), BUSY_DEADLINE_MS);
-    const bench = { ctx, settings, signal, program, doing };
-    const measured = await measureAndClean(bench, master, replicas);
+    const measured = await measureAndClean({ ctx, settings, signal, program, doing, master, replicas });
     return { cluster: ctx.topology.name, master: master.id, settings, ...measured };
   });
 }
@@ -88,16 +87,14 @@ interface Bench {
   signal: AbortSignal;
   program: Program;
   doing: string;
+  master: RedisNode;
+  replicas: RedisNode[];
 }
 
-async function measureAndClean(
-  bench: Bench,
-  master: RedisNode,
-  replicas: RedisNode[],
-): Promise<{ results: BenchResult[]; cleaned: number }> {
+async function measureAndClean(bench: Bench): Promise<Pick<Benchmark, "results" | "cleaned">> {
   let results: BenchResult[];
   try {
-    results = await measureAll(bench, master, replicas);
+    results = await measureAll(bench);
   } catch (error) {
     await clean(bench).catch((failure: unknown) => bench.ctx.report(leftBehind(failure)));
     throw error;
@@ -105,8 +102,8 @@ async function measureAndClean(
   return { results, cleaned: await clean(bench) };
 }
 
-async function measureAll(bench: Bench, master: RedisNode, replicas: RedisNode[]): Promise<BenchResult[]> {
-  const { ctx, settings } = bench;
+async function measureAll(bench: Bench): Promise<BenchResult[]> {
+  const { ctx, settings, master, replicas } = bench;
   const { tests } = settings;
   if (tests.includes("get") || replicas.length > 0)
     await withNode(ctx, master, (redis) => seedKeys(redis, settings, replicas.length), BUSY_DEADLINE_MS);

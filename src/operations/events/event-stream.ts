@@ -1,14 +1,14 @@
 import { InOrder, ofHistory, ofSentinelLog, type ClusterEvent } from "./cluster-event.ts";
 import type { Context } from "../context.ts";
-import { readLines } from "../logs/logs.ts";
+import { readLines, follow } from "../logs/logs.ts";
 import { historyFile, historyFiles } from "../../runtimes/history.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import { SENTINEL_LINE } from "../history/failover-logs.ts";
 import type { SentinelEvent } from "../../redis/events.ts";
 import type { SentinelNode } from "../../topology/model.ts";
 import { isAboutUs, SentinelSubscription, type HeardEvent } from "./sentinel-events.ts";
+import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 
-const LOOK_EVERY_MS = 250;
 const FLUSH_EVERY_MS = 50;
 /** The history is looked at less often than the Sentinels speak: what is this old can be put into order. */
 const HOLD_BACK_MS = 400;
@@ -71,12 +71,9 @@ export class EventStream {
   }
 
   private async followHistory(signal: AbortSignal, tell: (event: ClusterEvent) => void): Promise<void> {
-    const look = async () => (await this.history.fresh()).flatMap(ofHistory).forEach(tell);
-    while (!signal.aborted) {
-      await look();
-      await this.ctx.clock.sleep(LOOK_EVERY_MS, signal);
-    }
-    await look();
+    const use = (lines: LogLine[]) => lines.flatMap(ofHistory).forEach(tell);
+    await follow(this.ctx, [this.history], signal, use);
+    use(await this.history.fresh());
   }
 }
 

@@ -46,23 +46,19 @@ export function isMove(event: HistoryEvent): event is HistoryEvent & { to: NodeI
   return (event.kind === "failover" || event.kind === "switchover") && typeof event.to === "string";
 }
 
+/** Adds a failover of which nothing is known but its nodes. */
+function begin(groups: Gathered[], from: NodeId | null, to: NodeId): Gathered {
+  const group = { from, to, epoch: null, at: Infinity, beganAt: Infinity, fromSentinels: [], events: [] };
+  groups.push(group);
+  return group;
+}
+
 function addLogged(groups: Gathered[], logged: SentinelFailover): void {
   const { from, to, epoch, namedAt } = logged;
   const group =
     groups.find((each) => each.to === to && sameEpoch(each, { epoch, at: namedAt })) ??
-    groups.find((each) => each.from === from && each.to === to && misheard(each, logged));
-  if (group === undefined) {
-    groups.push({
-      from,
-      to,
-      epoch,
-      at: namedAt,
-      beganAt: firstSign(logged),
-      fromSentinels: [logged],
-      events: [],
-    });
-    return;
-  }
+    groups.find((each) => each.from === from && each.to === to && misheard(each, logged)) ??
+    begin(groups, from, to);
   group.fromSentinels.push(logged);
   group.epoch ??= epoch;
   group.at = Math.min(group.at, namedAt);
@@ -87,19 +83,8 @@ function addEvent(groups: Gathered[], event: HistoryEvent & { to: NodeId }): voi
   const { to } = event;
   const at = event.faultAt ?? event.askedAt ?? event.time;
   const epoch = event.epoch ?? null;
-  const group = groups.find((each) => each.to === to && sameEpoch(each, { epoch, at }));
-  if (group === undefined) {
-    groups.push({
-      from: event.from ?? null,
-      to,
-      epoch,
-      at: event.time,
-      beganAt: at,
-      fromSentinels: [],
-      events: [event],
-    });
-    return;
-  }
+  const group =
+    groups.find((each) => each.to === to && sameEpoch(each, { epoch, at })) ?? begin(groups, null, to);
   group.events.push(event);
   group.epoch ??= epoch;
   group.from ??= event.from ?? null;

@@ -88,18 +88,13 @@ function assemble(evidence: Evidence, history: readonly HistoryEvent[]): Failove
 }
 
 function countedSince(time: number, at: FailoverTimes): FailoverTimes {
-  const since = (value: number | null) => (value === null ? null : Math.round((value - time) * 10) / 10);
-  return {
-    detected: since(at.detected),
-    agreed: since(at.agreed),
-    asked: since(at.asked),
-    elected: since(at.elected),
-    promoted: since(at.promoted),
-    switched: since(at.switched),
-    firstWrite: since(at.firstWrite),
-    reconfigured: since(at.reconfigured),
-    back: since(at.back),
-  };
+  const since = { ...at };
+  let name: keyof FailoverTimes;
+  for (name in at) {
+    const value = at[name];
+    if (value !== null) since[name] = Math.round((value - time) * 10) / 10;
+  }
+  return since;
 }
 
 function writeGap(events: readonly HistoryEvent[]): number | null {

@@ -21,15 +21,15 @@ export function happenings(
     .sort((a, b) => a.time - b.time);
 }
 
-/** `vedette history --json`, as docs/json-output.md has it. */
-export function historyJson(cluster: string, shown: readonly Happening[]): string {
-  const failovers = shown.flatMap((each) => ("failover" in each ? [failoverJson(each.failover)] : []));
-  const events = shown.flatMap((each) => ("event" in each ? [eventFields(each.event)] : []));
-  return JSON.stringify({ schema: 2, cluster, failovers, events }, null, 2);
+export function failoversOf(shown: readonly Happening[]): Failover[] {
+  return shown.flatMap((each) => ("failover" in each ? [each.failover] : []));
 }
 
-function failoverJson(failover: Failover): object {
-  return { ...failover, time: new Date(failover.time).toISOString() };
+/** `vedette history --json`, as docs/json-output.md has it. */
+export function historyJson(cluster: string, shown: readonly Happening[]): string {
+  const failovers = failoversOf(shown).map((each) => ({ ...each, time: new Date(each.time).toISOString() }));
+  const events = shown.flatMap((each) => ("event" in each ? [eventFields(each.event)] : []));
+  return JSON.stringify({ schema: 2, cluster, failovers, events }, null, 2);
 }
 
 /** One event of history.jsonl, the same keys always there. */

@@ -6,7 +6,7 @@ import type { Context } from "../context.ts";
 import { prometheusOf } from "./prometheus.ts";
 import { HOUR_MS } from "../../topology/units.ts";
 import type { RedisSeen, Snapshot } from "../../cluster/snapshot.ts";
-import type { NodeId } from "../../topology/model.ts";
+import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { countersOf, difference, type Counters, type NodeRates } from "./rates.ts";
 
 /** One line of a graph. */
@@ -21,27 +21,16 @@ export interface Graph extends Pick<Panel, "title" | "description" | "unit" | "m
   lines: Line[];
 }
 
-/** What is looked at first, by the titles of the dashboard's own panels; who is master is drawn by the history. */
-export const GRAPHS = [
-  "Connected clients",
-  "Commands of clients, per node",
-  "Memory",
-  "Memory of maxmemory",
-  "Keys per database",
-  "Network in",
-  "Network out",
-  "Replication lag in bytes",
-  "Evicted and expired keys",
-] as const;
-
-export type GraphTitle = (typeof GRAPHS)[number];
-
 const PANELS = OVERVIEW.rows.flatMap(({ panels }) => panels);
 
-export function graphOf(title: GraphTitle, lines: Line[]): Graph {
+function panelOf(title: string): Panel {
   const panel = PANELS.find((each) => each.title === title);
   if (panel === undefined) throw new Error(`the dashboard has no panel ${title}`);
-  const { description, unit, max } = panel;
+  return panel;
+}
+
+export function graphOf(title: string, lines: Line[]): Graph {
+  const { description, unit, max } = panelOf(title);
   return { title, description, unit, lines, ...(max !== undefined && { max }) };
 }
 
@@ -56,8 +45,7 @@ export async function graphsOfPrometheus(ctx: Context): Promise<Graph[]> {
   const span = { fromMs: to - HOUR_MS, toMs: to, stepMs: STEP_MS };
   return Promise.all(
     GRAPHS.map(async (title) => {
-      const queries = PANELS.find((each) => each.title === title)?.queries ?? [];
-      const lines = queries.map(async ({ expr, legend = "" }) => {
+      const lines = panelOf(title).queries.map(async ({ expr, legend = "" }) => {
         const found = await api.range(filledIn(expr, { cluster, node: ".+", interval }), span);
         return found.map(({ labels, points }) => ({ name: named(legend, labels), points }));
       });
@@ -93,10 +81,11 @@ interface Moment {
   nodes: { seen: ReturnType<typeof kept>; rates: NodeRates | null }[];
 }
 
+/** By the last part of a line's name; "": the node's name says it. */
 type Values = (node: Moment["nodes"][number], isMaster: boolean) => Record<string, number | null>;
 
-/** By the last part of a line's name; "": the node's name says it. */
-const VALUES: Record<GraphTitle, Values> = {
+/** What is looked at first, by the titles of the dashboard's own panels; who is master is drawn by the history. */
+const VALUES: Record<string, Values> = {
   "Connected clients": ({ seen }) => ({ "": seen.clients }),
   "Commands of clients, per node": ({ rates }) => ({ "": rates?.commands ?? null }),
   Memory: ({ seen }) => ({ "": seen.memoryBytes }),
@@ -112,10 +101,12 @@ const VALUES: Record<GraphTitle, Values> = {
   }),
 };
 
+export const GRAPHS = Object.keys(VALUES);
+
 /** The figures of the last hour where no Prometheus keeps them: some numbers a node, each time somebody adds a look. */
 export class LastHour {
   private moments: Moment[] = [];
-  private counted = new Map<NodeId, { at: number; counters: Counters }>();
+  private counted = new Map<NodeId, { at: number; counters: Counters | null }>();
 
   /** @param look one of a few seconds ago does as well */
   constructor(
@@ -135,22 +126,8 @@ export class LastHour {
   }
 
   async add({ nodes, observedAt }: Snapshot): Promise<void> {
-    const { clock, topology } = this.ctx;
-    const counted = await Promise.all(
-      topology.redis.nodes.map(async (node) => ({
-        node: node.id,
-        counters: await countersOf(this.ctx, node),
-        at: clock.monotonic(),
-      })),
-    );
-    const rates = new Map<NodeId, NodeRates>();
-    for (const { node, counters, at } of counted) {
-      const before = this.counted.get(node);
-      if (before !== undefined && counters !== null)
-        rates.set(node, difference(before.counters, counters, Math.max(0.001, (at - before.at) / 1000)));
-      if (counters === null) this.counted.delete(node);
-      else this.counted.set(node, { at, counters });
-    }
+    const measured = async (node: RedisNode) => [node.id, await this.ratesOf(node)] as const;
+    const rates = new Map(await Promise.all(this.ctx.topology.redis.nodes.map(measured)));
     // A clock that was set back leaves moments behind that seem to be yet to come.
     const last = this.moments.filter(({ at }) => at > observedAt - HOUR_MS && at < observedAt);
     this.moments = [
@@ -163,15 +140,25 @@ export class LastHour {
   }
 
   graphs(): Graph[] {
-    return GRAPHS.map((title) => graphOf(title, this.lines(title)));
+    return Object.entries(VALUES).map(([title, values]) => graphOf(title, this.lines(title, values)));
   }
 
-  private lines(title: GraphTitle): Line[] {
+  /** Since the look before; null unless it has answered both times. */
+  private async ratesOf(node: RedisNode): Promise<NodeRates | null> {
+    const counters = await countersOf(this.ctx, node);
+    const at = this.ctx.clock.monotonic();
+    const before = this.counted.get(node.id);
+    this.counted.set(node.id, { at, counters });
+    if (before?.counters == null || counters === null) return null;
+    return difference(before.counters, counters, Math.max(0.001, (at - before.at) / 1000));
+  }
+
+  private lines(title: string, values: Values): Line[] {
     const lines = new Map<string, Line>();
     for (const { at, nodes } of this.moments) {
       for (const node of nodes) {
         const { role, node: id } = node.seen;
-        for (const [part, value] of Object.entries(VALUES[title](node, role === "master"))) {
+        for (const [part, value] of Object.entries(values(node, role === "master"))) {
           const name = title === "Keys per database" ? part : part === "" ? id : `${id} ${part}`;
           const line = lines.get(name) ?? { name, points: [] };
           lines.set(name, line);

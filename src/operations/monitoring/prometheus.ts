@@ -5,6 +5,7 @@ import { textWithin } from "../../runtimes/text-within.ts";
 import { SEVERITIES } from "../../topology/alerts.ts";
 import { companions, companionUrl } from "../../topology/companions.ts";
 import type { Context } from "../context.ts";
+import { jsonOrNull } from "../../runtimes/file-reads.ts";
 
 import * as z from "zod";
 
@@ -113,7 +114,7 @@ export class PrometheusApi {
     }
     if (page.status === 503)
       throw new VedetteError(`${doing}: it is still starting`, { next: "try again in a moment" });
-    const answer = Answer.safeParse(parsed(page.body));
+    const answer = Answer.safeParse(jsonOrNull(page.body));
     const stranger = () =>
       new VedetteError(`${doing}: what answers there is no Prometheus`, {
         next: "vedette logs redis-prometheus tells whether it could listen there",
@@ -124,14 +125,6 @@ export class PrometheusApi {
     const data = shape.safeParse(answer.data.data);
     if (!data.success) throw stranger();
     return data.data;
-  }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
   }
 }
 
