@@ -1,13 +1,13 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
 import type { Topology } from "../topology/model.ts";
 import type { OwnRuntime } from "./open-runtime.ts";
 import { runVedette } from "./steward-child.ts";
 import { ARCHIVE } from "../runtimes/notes.ts";
+import { Chore } from "../steward/chore.ts";
 
 /** Adds to the archive at its interval, in a process of its own that goes on should the steward end. */
 export class StewardArchive {
-  private busy = false;
+  private readonly adding = new Chore((why) => this.log(`could not add to the archive: ${why}`));
   /** Wall clock ms of the last time that one was begun. */
   private begun = 0;
   /** Told once, however long it lasts. */
@@ -20,14 +20,11 @@ export class StewardArchive {
   ) {}
 
   looked({ observedAt, archive }: Snapshot): void {
-    if (this.busy) return;
+    if (this.adding.isUnderWay) return;
     const { pointInTime, archiveEveryMs } = this.topology.backup;
     if (pointInTime ? observedAt - this.begun < archiveEveryMs : !archive) return;
-    this.busy = true;
     this.begun = observedAt;
-    (pointInTime ? this.archive() : this.leaveOff())
-      .catch((error: unknown) => this.log(`could not add to the archive: ${explain(error)}`))
-      .finally(() => (this.busy = false));
+    void this.adding.run(() => (pointInTime ? this.archive() : this.leaveOff()));
   }
 
   private async archive(): Promise<void> {

@@ -4,6 +4,7 @@ import { explain } from "../errors.ts";
 import type { Topology } from "../topology/model.ts";
 import type { OwnRuntime } from "./open-runtime.ts";
 import { runVedette } from "./steward-child.ts";
+import { Chore, Trouble } from "../steward/chore.ts";
 
 /** Between two looks into the files, and after a renewal that failed: ms. */
 const REST_MS = 3_600_000;
@@ -15,13 +16,12 @@ const REST_MS = 3_600_000;
  * In a process of its own, as `vedette certs renew` does it: at its end the steward is started anew, too.
  */
 export class StewardCertificates {
-  private busy = false;
+  private readonly trouble = new Trouble((why) => this.log(`could not renew certificates: ${why}`));
+  private readonly renewal = new Chore((why) => this.trouble.tell(why));
   private restsUntil = 0;
   private filesReadAt = -Infinity;
   /** Wall clock ms; Infinity until they were read. */
   private filesEnd = Infinity;
-  /** Told once, however long it lasts. */
-  private told: string | null = null;
 
   constructor(
     private readonly topology: Topology,
@@ -32,18 +32,15 @@ export class StewardCertificates {
 
   looked(snapshot: Snapshot): void {
     const { tls } = this.topology.security;
-    if (tls === null || this.busy || snapshot.observedAt < this.restsUntil) return;
+    if (tls === null || this.renewal.isUnderWay || snapshot.observedAt < this.restsUntil) return;
     const [files, shown] = [this.endOfFiles(snapshot), endShown(snapshot)];
     const isNew = files !== Infinity && files > shown;
     const isWanted = tls.own === null ? isDue(Math.min(files, shown), snapshot.observedAt) : isNew;
     if (!isWanted || !isQuiet(snapshot)) return;
-    this.busy = true;
     this.restsUntil = snapshot.observedAt + REST_MS;
-    this.renew(
-      tls.own === null ? "certificates end soon: makes new ones" : "has the nodes read the new certificate",
-    )
-      .catch((error: unknown) => this.tell(explain(error)))
-      .finally(() => (this.busy = false));
+    const what =
+      tls.own === null ? "certificates end soon: makes new ones" : "has the nodes read the new certificate";
+    void this.renewal.run(() => this.renew(what));
   }
 
   /**
@@ -57,7 +54,7 @@ export class StewardCertificates {
       const found = (this.runtime.certificates() ?? []).filter(({ who }) => who !== "authority");
       this.filesEnd = Math.min(...found.map(({ until }) => until));
     } catch (error) {
-      this.tell(explain(error));
+      this.trouble.tell(explain(error));
     }
     return this.filesEnd;
   }
@@ -70,13 +67,8 @@ export class StewardCertificates {
       "certs",
       "renew",
     );
-    if (failed === null) this.told = null;
-    else this.tell(failed);
-  }
-
-  private tell(why: string): void {
-    if (why !== this.told) this.log(`could not renew certificates: ${why}`);
-    this.told = why;
+    if (failed === null) this.trouble.over();
+    else this.trouble.tell(failed);
   }
 }
 

@@ -19,6 +19,7 @@ import { COMPANION_HOST } from "../topology/companions.ts";
 import { VERSION } from "./version.ts";
 import { isFromFuture } from "../operations/backup/kept/future.ts";
 import { askVedette } from "./steward-child.ts";
+import { Trouble } from "../steward/chore.ts";
 
 /** Backups are few: this often is enough to look for a new one: ms. */
 const BACKUP_EVERY_MS = 30_000;
@@ -57,7 +58,7 @@ export function stewardFigures(
   const inBucket = s3 !== null;
   const backupEveryMs = inBucket ? BUCKET_EVERY_MS : BACKUP_EVERY_MS;
   let backupLookedAt = -Infinity;
-  let told = "";
+  const trouble = new Trouble((why) => report(`could not take its own figures: ${why}`));
   let unserved: string | null | undefined;
   const note = (snapshot: Snapshot) => {
     metrics.note(snapshot, findings(topology, snapshot));
@@ -82,11 +83,9 @@ export function stewardFigures(
       // Figures that cannot be had must not keep the steward from what it does for the cluster.
       try {
         note(snapshot);
-        told = "";
+        trouble.over();
       } catch (error) {
-        const why = `could not take its own figures: ${explain(error)}`;
-        if (why !== told) report(why); // once, however often it looks
-        told = why;
+        trouble.tell(explain(error));
       }
     },
     close: () => server.close(),

@@ -6,6 +6,7 @@ import { readPartings } from "../runtimes/lost-writes.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { OwnRuntime } from "./open-runtime.ts";
 import { runVedette } from "./steward-child.ts";
+import { Trouble } from "../steward/chore.ts";
 
 /** For so long it is waited for that somebody notes where the histories part, and after a failure: ms. */
 const PATIENCE_MS = 30_000;
@@ -25,7 +26,9 @@ export class StewardLostWrites {
   private readonly known = new Map<NodeId, { key: string; since: number; isDone: boolean }>();
   private waitingSince: number | null = null;
   private restsUntil = 0;
-  private told: string | null = null;
+  private readonly trouble = new Trouble((why) =>
+    this.log(`could not keep the writes that a failover dropped: ${why}`),
+  );
 
   constructor(
     private readonly ctx: Context,
@@ -45,7 +48,7 @@ export class StewardLostWrites {
       })
       .catch((error: unknown) => {
         this.restsUntil = snapshot.observedAt + PATIENCE_MS;
-        this.tell(explain(error));
+        this.trouble.tell(explain(error));
       })
       .finally(() => (this.busy = false));
   }
@@ -76,13 +79,7 @@ export class StewardLostWrites {
     const log = `${this.runtime.paths.logs}/lost-writes.log`;
     const failed = await this.run(this.ctx.topology, log, "lost-writes", "--json");
     if (failed !== null) throw new Error(failed);
-    this.told = null;
+    this.trouble.over();
     return false;
-  }
-
-  /** Once, however long it lasts. */
-  private tell(why: string): void {
-    if (why !== this.told) this.log(`could not keep the writes that a failover dropped: ${why}`);
-    this.told = why;
   }
 }

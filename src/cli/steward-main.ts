@@ -14,7 +14,7 @@ import { stewardPlace } from "../runtimes/state/steward-place.ts";
 import { BEGIN_ANEW, PodsRuntime } from "../runtimes/kubernetes/pods-runtime.ts";
 import { WatchingRuntime } from "../runtimes/watch/watching-runtime.ts";
 import { EndlessScripts } from "../steward/endless-scripts.ts";
-import { GreedySubscribers, ScriptCaches } from "../steward/hoarded-memory.ts";
+import { GreedySubscribers, emptyScriptCaches } from "../steward/hoarded-memory.ts";
 import { NodeGate } from "../steward/node-gate.ts";
 import { OldDoors } from "../steward/old-doors.ts";
 import { SentinelGate } from "../steward/sentinel-gate.ts";
@@ -33,6 +33,7 @@ import { StewardKeys } from "./steward-keys.ts";
 import { StewardLostWrites } from "./steward-lost-writes.ts";
 import { StewardSchedule } from "./steward-schedule.ts";
 import { stewardFigures, type StewardFigures } from "./steward-figures.ts";
+import { Trouble } from "../steward/chore.ts";
 
 const WATCH_AGAIN_MS = 1_000;
 
@@ -69,12 +70,10 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
     if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/steward.log`, `${stamped(line)}\n`);
   };
   // Whatever it cannot read or reach, the cluster needs it: another user's command may have left files that are closed to us.
-  let told = ""; // once, however often it is tried again
-  process.removeAllListeners("unhandledRejection").on("unhandledRejection", (error) => {
-    const why = explain(error);
-    if (why !== told) log(`something failed: ${why}`);
-    told = why;
-  });
+  const trouble = new Trouble((why) => log(`something failed: ${why}`));
+  process
+    .removeAllListeners("unhandledRejection")
+    .on("unhandledRejection", (error) => trouble.tell(explain(error)));
   if (watchOnly) log(WATCH_ONLY);
   const place = stewardPlace(topology, runtime, held.token);
   let steward: Steward | null = null;
@@ -103,13 +102,12 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
       await endless.killed(nodes);
       await nodeGate.killed(nodes, seen);
     });
-    const scripts = new ScriptCaches(ctx);
     const oldDoors = new OldDoors(ctx);
     const writes = new WritesWatch(ctx, () => place.stillOurs());
     const looked = (snapshot: Snapshot) => {
       figures?.looked(snapshot);
       void strangers.looked(snapshot);
-      void scripts.looked(snapshot);
+      void emptyScriptCaches(ctx, snapshot);
       void gate.looked(snapshot);
       void writes.looked(snapshot);
       void nodeGate.looked(snapshot);

@@ -1,5 +1,6 @@
-import { withNode, type Context } from "../operations/context.ts";
+import { withNode, requireNode, type Context } from "../operations/context.ts";
 import type { NodeId } from "../topology/model.ts";
+import { persist } from "../operations/actions/set-settings.ts";
 
 /** Sets name value … on a running node. */
 export async function configure(ctx: Context, id: NodeId, settings: readonly string[]): Promise<void> {
@@ -8,5 +9,14 @@ export async function configure(ctx: Context, id: NodeId, settings: readonly str
     for (let i = 0; i + 1 < settings.length; i += 2) {
       await redis.call("CONFIG", "SET", settings[i] ?? "", settings[i + 1] ?? "");
     }
+  });
+}
+
+/** Gives the application's user one more ACL rule on a running node, which writes it down. */
+export async function ruleApplication(ctx: Context, id: NodeId, rule: string): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  await withNode(ctx, node, async (redis) => {
+    await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, rule);
+    await persist(redis, node);
   });
 }

@@ -1,10 +1,10 @@
 import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
-import { persist } from "../operations/actions/set-settings.ts";
-import { requireNode, withNode, type Context } from "../operations/context.ts";
+import { askNode, tellHistory, type Context } from "../operations/context.ts";
 import { NO_SCRIPTS } from "../runtimes/for-now.ts";
 import { SCRIPTS_REFUSED } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";
+import { ruleApplication } from "./configure.ts";
 
 /** So many within this time, and the application loses its scripts: one by mistake, and once more when its client tries again, are fewer. */
 const MOST = 3;
@@ -72,9 +72,7 @@ export class EndlessScripts {
     const known = this.known.get(node);
     const isSame = known !== undefined && known.runId === runId;
     if (isSame && !known.wasSilent) return;
-    const ended = await withNode(this.ctx, node, async (redis) =>
-      scriptsEnded(String(await redis.call("INFO", "commandstats"))),
-    );
+    const ended = scriptsEnded(String(await askNode(this.ctx, node, "INFO", "commandstats")));
     if (isSame && ended > known.ended) await this.ended(ended - known.ended);
     this.known.set(node, { runId, ended, wasSilent: false, refuses: isSame && known.refuses });
   }
@@ -89,19 +87,14 @@ export class EndlessScripts {
     this.ends = [];
     await runtime.store.write(SCRIPTS_REFUSED, { since: clock.now(), ended });
     const cause = `${topology.security.application.name} may run no scripts any more: ${ended} that did not end had to be ended within minutes`;
-    await runtime.store.tell({ time: clock.now(), kind: "config", cause, by: "steward" });
+    await tellHistory(this.ctx, { kind: "config", cause, by: "steward" });
     report(cause);
   }
 
   private async tell(id: NodeId, refuses: boolean): Promise<void> {
     const known = this.known.get(id);
     if (known === undefined) return;
-    const node = requireNode(this.ctx.topology, id);
-    if (refuses && !known.refuses)
-      await withNode(this.ctx, node, async (redis) => {
-        await redis.call("ACL", "SETUSER", this.ctx.topology.security.application.name, NO_SCRIPTS);
-        await persist(redis, node);
-      });
+    if (refuses && !known.refuses) await ruleApplication(this.ctx, id, NO_SCRIPTS);
     known.refuses = refuses;
   }
 }

@@ -1,6 +1,6 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
-import { requireNode, withNode, type Context } from "../operations/context.ts";
+import { withNode, askNode, type Context } from "../operations/context.ts";
 import type { NodeId, SentinelNode } from "../topology/model.ts";
 import type { RedisConnection } from "../redis/client.ts";
 
@@ -12,23 +12,17 @@ const MOST_SCRIPT_BYTES = 64 * 1024 * 1024;
  * memory counts to `maxmemory`, so everybody's keys go for it, and when there are none left the machine's is used up. Clients send a
  * script again that a node does not know.
  */
-export class ScriptCaches {
-  constructor(private readonly ctx: Context) {}
-
-  async looked({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
-    const large = nodes.filter(({ scriptBytes }) => (scriptBytes ?? 0) > MOST_SCRIPT_BYTES);
-    await Promise.all(large.map(({ node }) => this.empty(node)));
-  }
-
-  private async empty(id: NodeId): Promise<void> {
-    const { topology, report } = this.ctx;
+export async function emptyScriptCaches(ctx: Context, { nodes }: Pick<Snapshot, "nodes">): Promise<void> {
+  const empty = async (id: NodeId) => {
     try {
-      await withNode(this.ctx, requireNode(topology, id), (redis) => redis.call("SCRIPT", "FLUSH", "ASYNC"));
-      report(`${id}: emptied its cache of scripts, which an application has filled`);
+      await askNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
+      ctx.report(`${id}: emptied its cache of scripts, which an application has filled`);
     } catch (error) {
-      report(`${id}: could not empty its cache of scripts: ${explain(error)}`);
+      ctx.report(`${id}: could not empty its cache of scripts: ${explain(error)}`);
     }
-  }
+  };
+  const large = nodes.filter(({ scriptBytes }) => (scriptBytes ?? 0) > MOST_SCRIPT_BYTES);
+  await Promise.all(large.map(({ node }) => empty(node)));
 }
 
 /** A Sentinel has some 20 MB, and what its clients may take (`maxmemory-clients`) comes to 256 MB: bytes. */
@@ -65,7 +59,7 @@ export class GreedySubscribers {
     this.ended.set(id, now);
     try {
       const kill = (redis: RedisConnection) => redis.call("CLIENT", "KILL", "TYPE", "pubsub", "USER", name);
-      const ended = await withNode(this.ctx, requireNode(topology, id), kill, PATIENT_MS);
+      const ended = await withNode(this.ctx, id, kill, PATIENT_MS);
       report(
         `${id}: takes more than 512 MB; ended ${String(ended)} connections of ${name} that had subscribed`,
       );

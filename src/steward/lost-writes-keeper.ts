@@ -10,6 +10,7 @@ import { notePartings, readPartings } from "../runtimes/lost-writes.ts";
 import { NO_DATA } from "../runtimes/node-data.ts";
 import type { Positions } from "../runtimes/records.ts";
 import type { NodeId, RedisNode } from "../topology/model.ts";
+import { Chore, Trouble } from "./chore.ts";
 
 /**
  * Sees to it that writes which a failover drops can be kept: notes where the history of each new master leaves the old one's, and
@@ -26,8 +27,10 @@ export class LostWritesKeeper {
   private readonly appends = new Map<NodeId, boolean>();
   /** An old master has not been seen to follow yet. */
   private awaitsReturn = true;
-  private isBusy = false;
-  private told = "";
+  private readonly trouble = new Trouble((why) =>
+    this.ctx.report(`keeping the writes that a failover dropped: ${why}`),
+  );
+  private readonly noting = new Chore((why) => this.trouble.tell(why));
 
   constructor(
     private readonly ctx: Context,
@@ -52,15 +55,12 @@ export class LostWritesKeeper {
     this.trail = withLook(before, snapshot);
     if (this.trail?.master !== before?.master) this.left = before;
     const { left } = this;
-    if (left === null || this.isBusy) return;
-    this.isBusy = true;
-    noteParting(this.ctx, snapshot, left)
-      .then((isAll) => {
-        if (isAll && this.left === left) this.left = null;
-        this.awaitsReturn = true;
-      })
-      .catch((error: unknown) => this.failed(error))
-      .finally(() => (this.isBusy = false));
+    if (left === null) return;
+    void this.noting.run(async () => {
+      const isAll = await noteParting(this.ctx, snapshot, left);
+      if (isAll && this.left === left) this.left = null;
+      this.awaitsReturn = true;
+    });
   }
 
   /** With the first look at an old master that follows: after the next failover nobody could tell. */
@@ -86,7 +86,8 @@ export class LostWritesKeeper {
       if (this.ctx.runtime.data !== NO_DATA) this.hold(node, epoch).catch(() => this.unheld.set(id, epoch));
       return null;
     }
-    return async () => takeFromMemory(this.ctx, node).catch((error: unknown) => this.failed(error));
+    return async () =>
+      takeFromMemory(this.ctx, node).catch((error: unknown) => this.trouble.tell(explain(error)));
   }
 
   /** It follows now. The engine gives nobody a hand on the files of a container that is paused: there is a moment left. */
@@ -95,19 +96,12 @@ export class LostWritesKeeper {
     const epoch = this.unheld.get(id);
     if (node === undefined || epoch === undefined) return;
     this.unheld.delete(id);
-    this.hold(node, epoch).catch((error: unknown) => this.failed(error));
+    this.hold(node, epoch).catch((error: unknown) => this.trouble.tell(explain(error)));
   }
 
   private async hold(node: RedisNode, epoch: number): Promise<void> {
     const { runtime } = this.ctx;
     const process = (await runtime.inspect()).find((each) => each.node === node.id);
     if (process?.pid != null) await runtime.data.holdAll(node.id, "lost-writes", aofDir(node), `${epoch}.`);
-  }
-
-  /** Told once for as long as it is the same: it is tried again with each look. */
-  private failed(error: unknown): void {
-    const why = explain(error);
-    if (why !== this.told) this.ctx.report(`keeping the writes that a failover dropped: ${why}`);
-    this.told = why;
   }
 }

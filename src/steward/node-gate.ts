@@ -1,11 +1,11 @@
 import { unsettled } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { takesWrites, hasMaster } from "../cluster/view.ts";
-import { explain } from "../errors.ts";
-import { persist } from "../operations/actions/set-settings.ts";
-import { requireNode, withNode, type Context } from "../operations/context.ts";
+import { tellHistory, type Context } from "../operations/context.ts";
 import { KEPT_OUT } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";
+import { Chore } from "./chore.ts";
+import { ruleApplication } from "./configure.ts";
 
 /** Replicas copy all data from the new master, but the application is needed: ms. */
 const WHOLE_WITHIN_MS = 15_000;
@@ -17,7 +17,9 @@ const WHOLE_WITHIN_MS = 15_000;
 export class NodeGate {
   /** Monotonic ms. */
   private masterSince: number | null = null;
-  private isBusy = false;
+  private readonly opening = new Chore((why) =>
+    this.ctx.report(`could not let the application in again: ${why}`),
+  );
 
   constructor(private readonly ctx: Context) {}
 
@@ -30,20 +32,15 @@ export class NodeGate {
     await runtime.store.write(KEPT_OUT, { since: clock.now(), nodes: all });
     if (before !== null) return;
     const cause = `${topology.security.application.name} is refused until there is a master again: its commands held all nodes`;
-    await runtime.store.tell({ time: clock.now(), kind: "config", cause, by: "steward" });
+    await tellHistory(this.ctx, { kind: "config", cause, by: "steward" });
     report(cause);
   }
 
   async looked(snapshot: Snapshot): Promise<void> {
-    if (this.ctx.topology.security.auth !== "acl" || this.isBusy) return;
-    this.isBusy = true;
-    try {
+    if (this.ctx.topology.security.auth !== "acl") return;
+    await this.opening.run(async () => {
       if (this.isOver(snapshot)) await this.letIn(snapshot);
-    } catch (error) {
-      this.ctx.report(`could not let the application in again: ${explain(error)}`);
-    } finally {
-      this.isBusy = false;
-    }
+    });
   }
 
   private isOver(snapshot: Snapshot): boolean {
@@ -58,21 +55,13 @@ export class NodeGate {
   }
 
   private async letIn({ nodes }: Snapshot): Promise<void> {
-    const { runtime, topology, report } = this.ctx;
+    const { runtime, report } = this.ctx;
     const kept = await runtime.store.read(KEPT_OUT);
     if (kept === null) return;
     const answering = kept.nodes.filter((id) =>
       nodes.some(({ node, state }) => node === id && state === "up"),
     );
-    const told = await Promise.allSettled(
-      answering.map((id) => {
-        const node = requireNode(topology, id);
-        return withNode(this.ctx, node, async (redis) => {
-          await redis.call("ACL", "SETUSER", topology.security.application.name, "on");
-          await persist(redis, node);
-        });
-      }),
-    );
+    const told = await Promise.allSettled(answering.map((id) => ruleApplication(this.ctx, id, "on")));
     // One that is down is told when it is back: it has perhaps written down that the application stays out.
     const heard = answering.filter((_, at) => told[at]?.status === "fulfilled");
     if (heard.length === 0) return;

@@ -1,13 +1,13 @@
 import { WHENEVER_MS } from "../clock.ts";
 import { acting, hasMaster } from "../cluster/view.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import type { RedisConnection } from "../redis/client.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import { SHUT_OUT, type ShutOut } from "../runtimes/notes.ts";
 import { dial, type NodeId, type SentinelNode, type Topology } from "../topology/model.ts";
 import { votesNeeded } from "../cluster/replaceable.ts";
+import { Chore } from "./chore.ts";
 
 /** A Sentinel reads what we say after all that each of its clients has sent, which may take it minutes: ms. */
 const PATIENT_MS = 5_000;
@@ -22,7 +22,11 @@ const STOP_DEADLINE_MS = 5_000;
 export class SentinelGate {
   /** Made while all is calm: a new connection would take a busy Sentinel three rounds. */
   private readonly pool = new ConnectionPool();
-  private readonly underWay = new Set<"shut" | "let in">();
+  private readonly failed = (why: string) =>
+    this.ctx.report(`could not see to who may ask the Sentinels: ${why}`);
+  /** Both take longer than from one look to the next, and nobody is let in later for it: over one connection the last word counts. */
+  private readonly shutting = new Chore(this.failed);
+  private readonly opening = new Chore(this.failed);
   /** Monotonic ms. */
   private masterlessSince: number | null = null;
   private readonly restarted = new Map<NodeId, number>();
@@ -38,9 +42,9 @@ export class SentinelGate {
     const mayAct = acting(snapshot.operation) === null && snapshot.pause === null;
     const shutOut = await runtime.store.read(SHUT_OUT);
     if (mayAct && areHeldUp(topology, snapshot, forMs))
-      return this.once("shut", () => this.shut(snapshot, shutOut));
+      return this.shutting.run(() => this.shut(snapshot, shutOut));
     if (shutOut !== null && this.isOver(snapshot, shutOut))
-      return this.once("let in", () => this.letIn(shutOut));
+      return this.opening.run(() => this.letIn(shutOut));
     const up = new Set(snapshot.sentinels.filter((each) => each.up).map(({ node }) => node));
     const ready = topology.sentinel.nodes.filter(({ id }) => up.has(id));
     await Promise.allSettled(ready.map((node) => this.connection(node)));
@@ -48,19 +52,6 @@ export class SentinelGate {
 
   close(): void {
     this.pool.close();
-  }
-
-  /** Both take longer than from one look to the next, and nobody is let in later for it: over one connection the last word counts. */
-  private async once(what: "shut" | "let in", work: () => Promise<void>): Promise<void> {
-    if (this.underWay.has(what)) return;
-    this.underWay.add(what);
-    try {
-      await work();
-    } catch (error) {
-      this.ctx.report(`could not see to who may ask the Sentinels: ${explain(error)}`);
-    } finally {
-      this.underWay.delete(what);
-    }
   }
 
   private isOver(snapshot: Snapshot, { since }: ShutOut): boolean {
@@ -75,7 +66,7 @@ export class SentinelGate {
   private async shut(snapshot: Snapshot, before: ShutOut | null): Promise<void> {
     const { topology, clock, runtime, report } = this.ctx;
     const { nodes } = topology.sentinel;
-    if (before === null || this.isOver(snapshot, before) || this.underWay.has("let in")) {
+    if (before === null || this.isOver(snapshot, before) || this.opening.isUnderWay) {
       const all = { since: clock.now(), sentinels: nodes.map(({ id }) => id) };
       await runtime.store.write(SHUT_OUT, all, { synced: false });
       report(

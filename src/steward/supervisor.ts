@@ -3,7 +3,6 @@ import { replaceable } from "../cluster/replaceable.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
-import type { Lease } from "../runtimes/cluster-store.ts";
 import type { NodeId } from "../topology/model.ts";
 import { decideRestart } from "./restart-policy.ts";
 
@@ -153,12 +152,8 @@ export class Supervisor {
 
   /** Does `work` if the node is still down and meant to be up: somebody may have started it since we looked. */
   private async underLease(node: NodeId, work: () => Promise<void>): Promise<void> {
-    let lease: Lease;
-    try {
-      lease = await this.ctx.runtime.lease(`restart of ${node}`, "repair");
-    } catch {
-      return; // an operation has just begun; we look again at the next pass
-    }
+    const lease = await this.ctx.runtime.lease(`restart of ${node}`, "repair").catch(() => null);
+    if (lease === null) return; // an operation has just begun; we look again at the next pass
     try {
       const process = (await this.place.inspect()).find((each) => each.node === node);
       if (process?.wanted && process.state === "stopped") await work();

@@ -1,10 +1,10 @@
 import prettyMs from "pretty-ms";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import { askWrites, type Writes } from "../operations/inspect/writes.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import { OUTAGE, type Outage } from "../runtimes/notes.ts";
+import { Chore } from "./chore.ts";
 
 /** Nobody who was away for longer says that it was one and the same: ms. */
 const AWAY_MS = 60_000;
@@ -48,7 +48,9 @@ export class WritesWatch {
   private outage: Outage | null | undefined;
   private first: { at: number; reason: string } | null = null;
   private worked = false;
-  private isBusy = false;
+  private readonly noting = new Chore((why) =>
+    this.ctx.report(`could not write down whether clients can write: ${why}`),
+  );
 
   /** @param stillOurs false once the cluster's state was deleted: it must not come back because there is something to write down */
   constructor(
@@ -58,15 +60,7 @@ export class WritesWatch {
 
   /** Told after each look. Never rejects. */
   async looked(snapshot: Snapshot): Promise<void> {
-    if (this.isBusy) return;
-    this.isBusy = true;
-    try {
-      await this.note(snapshot, await askWrites(this.ctx, snapshot));
-    } catch (error) {
-      this.ctx.report(`could not write down whether clients can write: ${explain(error)}`);
-    } finally {
-      this.isBusy = false;
-    }
+    await this.noting.run(async () => this.note(snapshot, await askWrites(this.ctx, snapshot)));
   }
 
   private async note({ operation }: Snapshot, { ok, reason }: Writes): Promise<void> {
