@@ -83,14 +83,12 @@ describe("parseInfo", () => {
       pid: 4711,
       uptimeSeconds: 12,
       mode: "standalone",
-      configFile: "/srv/redis.conf",
     });
     expect(memoryInfo(info)).toEqual({
       usedBytes: 1048576,
       rssBytes: null,
       maxBytes: 0,
       policy: "allkeys-lru",
-      fragmentation: 1.07,
       scriptBytes: null,
     });
     expect(persistenceInfo(info)).toMatchObject({

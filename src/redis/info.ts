@@ -93,8 +93,6 @@ export function serverInfo(info: Info) {
     uptimeSeconds: field.count("uptime_in_seconds"),
     /** `standalone`, `sentinel` or `cluster`. */
     mode: field.text("redis_mode"),
-    /** Absolute path of the file it was started with, null when there was none. */
-    configFile: field.text("config_file"),
   };
 }
 
@@ -108,7 +106,6 @@ export function memoryInfo(info: Info) {
     /** 0 = no limit. */
     maxBytes: field.count("maxmemory"),
     policy: field.text("maxmemory_policy"),
-    fragmentation: field.decimal("mem_fragmentation_ratio"),
     scriptBytes: field.count("used_memory_scripts"),
   };
 }
@@ -192,10 +189,6 @@ function reader(info: Info, section: string) {
     count: (name: string) => count(text(name)),
     flag: (name: string) => either(text(name), "1", "0"),
     oneOf: (name: string, yes: string, no: string) => either(text(name), yes, no),
-    decimal: (name: string) => {
-      const value = text(name);
-      return value !== null && /^\d+(\.\d+)?$/.test(value) ? Number(value) : null;
-    },
   };
 }
 

@@ -89,7 +89,7 @@ describe("a replica that lags", () => {
   const message = (look: Look) => only({ built: built(), ...look }).message;
 
   it("was busy", () => {
-    const slow = [{ id: 1, time: NOW - 10_000, ms: 4_000, command: "KEYS", client: null }];
+    const slow = [{ time: NOW - 10_000, ms: 4_000, command: "KEYS" }];
     const found = diagnosed({ built: built(), replica: { slow } }).find(
       ({ code }) => code === "REPLICA_LAGS",
     );
@@ -254,7 +254,7 @@ describe("clients", () => {
 
 describe("load", () => {
   const slow = (ms: number, agoMs = 60_000) => ({
-    slow: [{ id: 1, time: NOW - agoMs, ms, command: "KEYS", client: null }],
+    slow: [{ time: NOW - agoMs, ms, command: "KEYS" }],
   });
 
   it("has slow commands, which are grave when Sentinels would notice", () => {

@@ -89,13 +89,11 @@ export interface NodeRatesExamined {
 }
 
 export interface SlowCommand {
-  id: number;
   /** Wall clock ms. */
   time: number;
   ms: number;
   /** Its name alone: arguments are users' data. */
   command: string;
-  client: string | null;
 }
 
 export interface BigKey {

@@ -61,12 +61,10 @@ function ownLogins({ topology: { security }, secrets: { passwords } }: Context):
 
 /** Newest first; only the name of a command, since its arguments are users' data. */
 export function slowOf(reply: unknown): SlowCommand[] {
-  return parseSlowlog(reply).map(({ id, time, micros, command, client }) => ({
-    id,
+  return parseSlowlog(reply).map(({ time, micros, command }) => ({
     time,
     ms: micros / 1000,
     command: (command[0] ?? "").toUpperCase(),
-    client,
   }));
 }
 

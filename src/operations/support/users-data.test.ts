@@ -111,8 +111,8 @@ it("the doctor finds the same without names of keys and what was typed for the n
     "redis-master": {
       bigKeys: { sampled: 1, found: [{ database: 0, key: "user:42:cart", bytes: 2e7 }] },
       slow: [
-        { id: 1, time: NOW, ms: 400, command: "KEYS", client: null },
-        { id: 2, time: NOW, ms: 500, command: "HUNTER2 SECRET", client: null },
+        { time: NOW, ms: 400, command: "KEYS" },
+        { time: NOW, ms: 500, command: "HUNTER2 SECRET" },
       ],
       refusals: [
         { ...refusal, reason: "key", what: "user:42:cart", user: "app" },
