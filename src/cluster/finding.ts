@@ -191,9 +191,19 @@ export interface Finding {
   action: string;
 }
 
+/** Makes one, with its fields in the order in which `--json` has them. */
+export function finding(
+  code: FindingCode,
+  severity: Severity,
+  node: NodeId | null,
+  words: Pick<Finding, "message" | "action">,
+): Finding {
+  return { code, severity, node, ...words };
+}
+
 /** True when nothing is wrong: healthy means nothing above `info`. */
 export function isHealthy(findings: readonly Finding[]): boolean {
-  return findings.every((finding) => finding.severity === "info");
+  return findings.every(({ severity }) => severity === "info");
 }
 
 const WEIGHT = { error: 0, warning: 1, info: 2 } as const;

@@ -1,6 +1,6 @@
 import { describeSource } from "../../topology/security.ts";
 import { listed } from "../view.ts";
-import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
+import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
 import type { Refusal, UserExamined } from "./examination.ts";
 import { agoOf, within } from "./ages.ts";
 import { userName, USERS } from "../../topology/users.ts";
@@ -18,16 +18,15 @@ function plainText({ topology, nodes }: Case): Symptom[] {
   if (topology.security.tls === null) return [];
   return nodes
     .filter(({ examined }) => !["0", undefined].includes(examined.settings["port"]))
-    .map(({ id, examined }): Symptom => ({
-      code: "PLAIN_TEXT_OPEN",
-      severity: "error",
-      node: id,
-      message: `${id} also listens in plain text, on port ${examined.settings["port"] ?? ""}, though security.tls is on`,
-      action: "vedette doctor --fix",
-      risk: "passwords and data of whoever connects there can be read on the way",
-      evidence: { port: examined.settings["port"] ?? "" },
-      remedy: { do: "set-config", node: id, settings: [["port", "0"]] },
-    }));
+    .map(({ id, examined }) =>
+      symptom("PLAIN_TEXT_OPEN", "error", id, {
+        message: `${id} also listens in plain text, on port ${examined.settings["port"] ?? ""}, though security.tls is on`,
+        action: "vedette doctor --fix",
+        risk: "passwords and data of whoever connects there can be read on the way",
+        evidence: { port: examined.settings["port"] ?? "" },
+        remedy: { do: "set-config", node: id, settings: [["port", "0"]] },
+      }),
+    );
 }
 
 /** Nothing is wrong today: the first failover makes this node a replica that its new master refuses. */
@@ -35,16 +34,15 @@ function masterLogin({ nodes, snapshot }: Case): Symptom[] {
   if (snapshot.operation !== null) return [];
   return nodes
     .filter(({ examined, seen }) => examined.masterLogin === false && seen.link !== "down")
-    .map(({ id, examined }): Symptom => ({
-      code: "MASTER_LOGIN_WRONG",
-      severity: "warning",
-      node: id,
-      message: `${id} would go to a master with ${examined.settings["masterauth"] === "" ? "no password" : "a login that nobody lets in"} (masterauth, masteruser)`,
-      action: "vedette doctor --fix",
-      risk: `after the next failover ${id} cannot join the new master: it keeps old data and one replica is missing`,
-      evidence: { masterauth: examined.settings["masterauth"] ?? "" },
-      remedy: { do: "use-passwords", node: id },
-    }));
+    .map(({ id, examined }) =>
+      symptom("MASTER_LOGIN_WRONG", "warning", id, {
+        message: `${id} would go to a master with ${examined.settings["masterauth"] === "" ? "no password" : "a login that nobody lets in"} (masterauth, masteruser)`,
+        action: "vedette doctor --fix",
+        risk: `after the next failover ${id} cannot join the new master: it keeps old data and one replica is missing`,
+        evidence: { masterauth: examined.settings["masterauth"] ?? "" },
+        remedy: { do: "use-passwords", node: id },
+      }),
+    );
 }
 
 /** Somebody has changed it where it is kept, and nowhere else. */
@@ -58,14 +56,11 @@ function applicationPassword({ topology, nodes, snapshot }: Case): Symptom | nul
   const busy = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
   if (busy || strict.length === 0) return null;
   const names = listed(strict.map(({ id }) => id));
-  return {
-    code: "PASSWORD_NOT_IN_FORCE",
-    severity: "error",
-    node: null,
+  return symptom("PASSWORD_NOT_IN_FORCE", "error", null, {
     message: `${names} ${strict.length === 1 ? "does" : "do"} not let ${application.name} in with the password in ${describeSource(password)}: it was changed there alone`,
     action: `vedette up, from which on it is the only one; or put the former one back there, and have vedette rotate password --user ${application.name} change it without refusing anybody`,
     risk: "clients that read it there are refused",
-  };
+  });
 }
 
 /** The exporter has no switch for it, and asks at every scrape. */
@@ -93,17 +88,14 @@ function refusedOfLate(given: Case, { id, examined }: NodeCase): Symptom | null 
   const count = recent.reduce((sum, each) => sum + each.count, 0);
   const users = [...new Set(recent.map(({ user }) => user))];
   const what = last.reason === "auth" ? "a login" : `${last.what} (${last.reason})`;
-  return {
-    code: "LOGINS_REFUSED",
-    severity: "warning",
-    node: id,
+  return symptom("LOGINS_REFUSED", "warning", id, {
     message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${listed(users)} in the last hour; the last, ${agoOf(last.time, now)}, was ${what}${last.client === null ? "" : ` from ${last.client}`}`,
     action:
       missingChannels(given, recent) ??
       `give that client the right password or rule (vedette acl), then vedette connect ${id} -- ACL LOG RESET`,
     risk: "a client with an old password or too few rights fails, or somebody tries passwords",
     evidence: { refused: count, users: users.join(", "), reason: last.reason },
-  };
+  });
 }
 
 /**
@@ -135,10 +127,8 @@ function usersDiffer({ topology, nodes }: Case, node: NodeCase): Symptom | null 
   if (names.length === 0) return null;
   const strangers = names.filter((name) => !ours.has(name) && name !== "default");
   const mends = strangers.length < names.length;
-  return {
-    code: "USERS_DIFFER",
-    severity: wrong.open.length + wrong.refused.length > 0 ? "error" : "warning",
-    node: node.id,
+  const severity = wrong.open.length + wrong.refused.length > 0 ? "error" : "warning";
+  return symptom("USERS_DIFFER", severity, node.id, {
     message: `${node.id} ${inWords(wrong)}`,
     action: [
       ...(mends ? ["vedette doctor --fix"] : []),
@@ -152,7 +142,7 @@ function usersDiffer({ topology, nodes }: Case, node: NodeCase): Symptom | null 
     remedy: mends
       ? { do: "set-users", nodes: wrong.unlike.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
       : null,
-  };
+  });
 }
 
 type Wrong = "unknown" | "refused" | "open" | "unlike";

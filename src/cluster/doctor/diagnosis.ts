@@ -1,5 +1,5 @@
 import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
-import type { Finding, FindingCode } from "../finding.ts";
+import type { Finding, FindingCode, Severity } from "../finding.ts";
 import { containerView } from "../../topology/container-view.ts";
 import type { Examination, NodeExamined } from "./examination.ts";
 import type { RedisSeen, Snapshot } from "../snapshot.ts";
@@ -25,6 +25,16 @@ export interface Diagnosis extends Omit<Finding, "code"> {
 
 /** A diagnosis as a closer look makes it: without figures, or without a remedy, where it has none. */
 export type Symptom = Omit<Diagnosis, "evidence" | "remedy"> & Partial<Diagnosis>;
+
+/** As `finding`, of what only `doctor` sees. */
+export function symptom(
+  code: DoctorCode,
+  severity: Severity,
+  node: NodeId | null,
+  told: Omit<Symptom, "code" | "severity" | "node">,
+): Symptom {
+  return { code, severity, node, ...told };
+}
 
 /** What a closer look adds to a finding, if anything: the end of its message, and a remedy. */
 export interface Cause {

@@ -3,7 +3,7 @@ import type { Directive } from "../../topology/model.ts";
 import { isSensitive } from "../../topology/owned-directives.ts";
 import { parseSize, showBytes } from "../../topology/units.ts";
 import { newlyEvicted } from "../eviction.ts";
-import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
+import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
 
 /** A setting in force that is not as it should be. */
 interface Difference {
@@ -24,10 +24,7 @@ export function drift(given: Case, node: NodeCase): Symptom | null {
     ...(said.length > 0 ? [`does not run with what vedette.yaml says: ${inWords(said)}`] : []),
     ...(usual.length > 0 ? [`does not run as all other nodes do: ${inWords(usual)}`] : []),
   ];
-  return {
-    code: "SETTING_DRIFT",
-    severity: "warning",
-    node: node.id,
+  return symptom("SETTING_DRIFT", "warning", node.id, {
     message: `${node.id} ${parts.join(", and ")}`,
     action: cures(node.id, { safe, said, usual, dropped }).join("; "),
     risk: "nodes that differ behave differently after a failover, and the next start may take the change back",
@@ -41,7 +38,7 @@ export function drift(given: Case, node: NodeCase): Symptom | null {
       safe.length === 0
         ? null
         : { do: "set-config", node: node.id, settings: safe.map(({ name, wanted }) => [name, wanted]) },
-  };
+  });
 }
 
 function inWords(found: readonly Difference[]): string {

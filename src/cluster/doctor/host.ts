@@ -1,6 +1,6 @@
 import { buildName, runsOther } from "../build.ts";
-import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
-import { spanOf, within } from "./ages.ts";
+import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
+import { spanOf, within, timesLogged } from "./ages.ts";
 import { maxClientsOf } from "../../topology/model.ts";
 import { showBytes } from "../../topology/units.ts";
 import type { NodeExamined, SentinelExamined } from "./examination.ts";
@@ -37,14 +37,9 @@ function overcommit({ nodes, examination, now }: Case): Symptom | null {
   const { overcommit: mode, availableBytes } = examination.host;
   if (mode === null || mode === 1) return null;
   const largest = Math.max(0, ...nodes.map(({ seen }) => seen.memoryBytes ?? 0));
-  const failed = nodes.some(({ examined }) =>
-    examined.log.some(({ time, message }) => FORK_FAILED.test(message) && within(time, 86_400_000, now)),
-  );
+  const failed = nodes.some(({ examined }) => timesLogged(examined.log, FORK_FAILED, 86_400_000, now) > 0);
   const tight = availableBytes !== null && largest > availableBytes;
-  return {
-    code: "OVERCOMMIT_OFF",
-    severity: failed || tight ? "warning" : "info",
-    node: null,
+  return symptom("OVERCOMMIT_OFF", failed || tight ? "warning" : "info", null, {
     message: `vm.overcommit_memory is ${mode}: a fork for a save or a full copy is refused when less memory is free than the node uses${failed ? "; that has happened within a day" : ""}`,
     action: "sysctl vm.overcommit_memory=1 as root, and the same line in /etc/sysctl.d/ for the next boot",
     risk: "saves and full copies fail while there is memory enough for what they really write",
@@ -53,7 +48,7 @@ function overcommit({ nodes, examination, now }: Case): Symptom | null {
       largestNodeBytes: largest,
       availableBytes: availableBytes ?? "",
     },
-  };
+  });
 }
 
 /** A package that repairs a hole helps nobody before the servers are started anew. */
@@ -62,57 +57,45 @@ function upgradeDue({ topology, snapshot, examination: { installed } }: Case): S
   const [first] = others;
   if (installed === null || first === undefined) return null;
   const more = others.length === 1 ? "" : ` and ${others.length - 1} more`;
-  return {
-    code: "UPGRADE_DUE",
-    severity: "info",
-    node: null,
+  return symptom("UPGRADE_DUE", "info", null, {
     message: `${installed.product} ${buildName(installed, first)} is installed, ${first.node}${more} run${others.length === 1 ? "s" : ""} ${buildName(first, installed)}`,
     action: "vedette upgrade",
     risk: "at its next start a node runs another server than the others; what that one repairs, such as a security hole, is open until then",
     evidence: { installed: installed.version ?? "", running: first.version ?? "", nodes: others.length },
-  };
+  });
 }
 
 /** Nobody notices before the next boot. */
 function brokenService({ examination: { service } }: Case): Symptom | null {
   const [missing] = service?.missing ?? [];
   if (service === null || missing === undefined) return null;
-  return {
-    code: "SERVICE_BROKEN",
-    severity: "warning",
-    node: null,
+  return symptom("SERVICE_BROKEN", "warning", null, {
     message: `${service.file} starts the cluster with ${missing}, which is not there: an upgrade may have moved it`,
     action: service.user ? "vedette service install --user" : "sudo vedette service install",
     risk: "nothing starts the cluster when this machine boots",
-  };
+  });
 }
 
 function hugePages({ examination }: Case): Symptom | null {
   if (examination.host.hugePages !== "always") return null;
-  return {
-    code: "HUGE_PAGES",
-    severity: "info",
-    node: null,
+  return symptom("HUGE_PAGES", "info", null, {
     message: "transparent huge pages are always on: after a fork a write of a byte copies 2 MiB",
     action: "echo madvise > /sys/kernel/mm/transparent_hugepage/enabled as root, at each boot",
     risk: "latency and memory rise during saves and full copies",
     evidence: { transparent_hugepage: "always" },
-  };
+  });
 }
 
 function somaxconn({ nodes, examination }: Case): Symptom | null {
   const { somaxconn: limit } = examination.host;
   const wanted = Math.max(0, ...nodes.map(({ examined }) => Number(examined.settings["tcp-backlog"] ?? 0)));
   if (limit === null || limit >= wanted) return null;
-  return {
-    code: "SOMAXCONN_LOW",
-    severity: "info",
-    node: null,
+  return symptom("SOMAXCONN_LOW", "info", null, {
     message: `net.core.somaxconn is ${limit}, below tcp-backlog ${wanted}: so many connections may wait to be accepted, not more`,
     action: `sysctl net.core.somaxconn=${wanted} as root, and the same line in /etc/sysctl.d/; then vedette restart of each node`,
     risk: "when all clients connect at once, as after a failover, some are refused",
     evidence: { somaxconn: limit, tcpBacklog: wanted },
-  };
+  });
 }
 
 function fileLimit({ id, node, seen, examined }: NodeCase): Symptom | null {
@@ -121,61 +104,47 @@ function fileLimit({ id, node, seen, examined }: NodeCase): Symptom | null {
   const asked = Math.max(maxClientsOf(node), seen.maxClients ?? 0);
   const wanted = asked + OWN_FILES;
   if (limit === null || limit >= wanted) return null;
-  return {
-    code: "FILE_LIMIT",
-    severity: "warning",
-    node: id,
+  return symptom("FILE_LIMIT", "warning", id, {
     message: `${id} may have ${limit} files open, and maxclients ${asked} needs ${wanted}`,
     action: `raise the limit (ulimit -n, or LimitNOFILE of the service that starts Vedette), then vedette restart ${id}`,
     risk: `no more than ${limit - OWN_FILES} clients get in, and no more than half as many through the proxy`,
     evidence: { limit, needed: wanted },
-  };
+  });
 }
 
 function clockSkew({ id, examined: { clockAheadMs } }: NodeCase): Symptom | null {
   if (clockAheadMs === null || Math.abs(clockAheadMs) < SKEW_MS) return null;
   const side = clockAheadMs > 0 ? "ahead of" : "behind";
-  return {
-    code: "CLOCK_SKEW",
-    severity: "warning",
-    node: id,
+  return symptom("CLOCK_SKEW", "warning", id, {
     message: `the clock of ${id} is ${spanOf(Math.abs(clockAheadMs))} ${side} this machine's`,
     action: "have both machines keep time (chrony, systemd-timesyncd): timedatectl set-ntp true as root",
     risk: "keys expire at other times on a new master, and certificates and times of backups are judged wrongly",
     evidence: { clockAheadMs },
-  };
+  });
 }
 
 function diskSpace({ id, seen, examined: { disk } }: NodeCase): Symptom | null {
   const needed = (seen.memoryBytes ?? 0) + SPARE_BYTES;
   if (disk === null || disk.freeBytes >= needed) return null;
-  return {
-    code: "DISK_SPACE",
-    severity: "warning",
-    node: id,
+  return symptom("DISK_SPACE", "warning", id, {
     message: `the disk of ${id} has ${showBytes(disk.freeBytes)} of ${showBytes(disk.totalBytes)} left; a save or a rewrite of its append-only file may need ${showBytes(needed)}`,
     action:
       "make room on it or enlarge it (vedette backup prune shows backups that may go); docs/runbooks/disk-full.md",
     risk: "when it is full the node refuses writes, and its append-only file grows until then",
     evidence: { freeBytes: disk.freeBytes, neededBytes: needed },
-  };
+  });
 }
 
 function diskSlow({ now }: Case, { id, examined: { log, figures } }: NodeCase): Symptom | null {
-  const late = log.filter(
-    ({ time, message }) => /fsync is taking too long/i.test(message) && within(time, 600_000, now),
-  ).length;
+  const late = timesLogged(log, /fsync is taking too long/i, 600_000, now);
   if (late === 0) return null;
-  return {
-    code: "DISK_SLOW",
-    severity: "warning",
-    node: id,
+  return symptom("DISK_SLOW", "warning", id, {
     message: `the disk of ${id} took more than 2 s for an fsync ${late} times in 10 min (${figures["aof_delayed_fsync"] ?? 0} since its start)`,
     action:
       "see who else writes to it (iostat -x 1), give the nodes a disk of their own, or set no-appendfsync-on-rewrite yes under redis.config where rewrites cause it",
     risk: "the node blocks meanwhile, and up to 2 s of writes are lost when the machine dies",
     evidence: { late, delayedFsyncs: figures["aof_delayed_fsync"] ?? 0 },
-  };
+  });
 }
 
 /** `redis-cli ping` prints NOAUTH, LOADING or MASTERDOWN and exits with 0; only `-e`, or a look at the answer, can fail. */
@@ -187,16 +156,13 @@ export function cannotFail(command: readonly string[]): boolean {
 
 function blind({ id, examined: { healthCheck } }: NodeCase): Symptom | null {
   if (healthCheck === null || !cannotFail(healthCheck)) return null;
-  return {
-    code: "HEALTH_CHECK_BLIND",
-    severity: "warning",
-    node: id,
+  return symptom("HEALTH_CHECK_BLIND", "warning", id, {
     message: `the health check of ${id} cannot fail while the server answers anything: ${healthCheck.join(" ")}`,
     action:
       "take it out of your Compose file, or use redis-cli -e and compare the answer with PONG; then docker compose up -d",
     risk: "a node that refuses everybody counts as healthy",
     evidence: { healthCheck: healthCheck.join(" ") },
-  };
+  });
 }
 
 const UNSAVED =
@@ -209,13 +175,10 @@ const SAVED = /new configuration saved on disk|CONFIG REWRITE executed with succ
 function unsaved({ now }: Case, { node, log }: NodeExamined | SentinelExamined): Symptom | null {
   const line = log.findLast(({ message }) => UNSAVED.test(message) || SAVED.test(message));
   if (line === undefined || SAVED.test(line.message) || !within(line.time, 600_000, now)) return null;
-  return {
-    code: "CONFIG_UNSAVED",
-    severity: "error",
-    node,
+  return symptom("CONFIG_UNSAVED", "error", node, {
     message: `${node} cannot write its configuration down: ${line.message}`,
     action: `make the directory of its configuration writable (vedette addresses tells the state directory) and the disk roomy, then vedette restart ${node}`,
     risk: "after a restart it believes what it knew before: an old master, an old epoch",
     evidence: { log: line.message },
-  };
+  });
 }

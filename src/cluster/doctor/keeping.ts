@@ -1,5 +1,5 @@
 import prettyBytes from "pretty-bytes";
-import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
+import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
 import { agoOf, spanOf } from "./ages.ts";
 
 /** A backup by a schedule is late after so many of its periods. */
@@ -78,14 +78,13 @@ export function judgeFiles({ nodes, snapshot }: Case): Symptom[] {
   if (snapshot.operation !== null) return [];
   const gone = nodes.filter(isGone);
   const replicas = gone.filter(({ seen }) => seen.role === "replica").map(({ id }) => id);
-  return gone.map((node): Symptom => ({
-    code: "FILES_GONE",
-    severity: "error",
-    node: node.id,
-    message: `the files of ${node.id} are gone from ${node.node.dataDir}: what it holds is in memory alone`,
-    action: node.seen.role === "master" ? ofMaster(node.id, replicas) : `vedette reinit ${node.id}`,
-    risk: "at its next start it is empty; if all nodes are so, everything is gone",
-  }));
+  return gone.map((node) =>
+    symptom("FILES_GONE", "error", node.id, {
+      message: `the files of ${node.id} are gone from ${node.node.dataDir}: what it holds is in memory alone`,
+      action: node.seen.role === "master" ? ofMaster(node.id, replicas) : `vedette reinit ${node.id}`,
+      risk: "at its next start it is empty; if all nodes are so, everything is gone",
+    }),
+  );
 }
 
 /** While a replica copies its master its file is made anew. */

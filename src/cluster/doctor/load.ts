@@ -1,4 +1,4 @@
-import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
+import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
 import { agoOf, spanOf, within } from "./ages.ts";
 import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
@@ -23,42 +23,33 @@ function slowCommands({ topology, now }: Case, { id, examined }: NodeCase): Symp
   const { downAfterMs } = topology.sentinel;
   const near = longest.ms >= downAfterMs / 2;
   const of = near ? `, and after ${spanOf(downAfterMs)} (downAfter) the Sentinels take it for dead` : "";
-  return {
-    code: "SLOW_COMMANDS",
-    severity: near ? "warning" : "info",
-    node: id,
+  return symptom("SLOW_COMMANDS", near ? "warning" : "info", id, {
     message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour, the longest ${longest.command} for ${Math.round(longest.ms)} ms ${agoOf(longest.time, now)}${of}`,
     action: `vedette monitor shows them; ask for less at once (SCAN in place of KEYS, UNLINK in place of DEL); then vedette connect ${id} -- SLOWLOG RESET`,
     risk: "everybody waits meanwhile; long enough, and a healthy master is failed over",
     evidence: { slow: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
-  };
+  });
 }
 
 function bigKeys({ id, examined: { bigKeys: seen } }: NodeCase): Symptom | null {
   const found = seen?.found.filter(({ bytes }) => bytes >= BIG_BYTES) ?? [];
   const [biggest] = found.toSorted((one, other) => other.bytes - one.bytes);
   if (seen === null || biggest === undefined) return null;
-  return {
-    code: "BIG_KEYS",
-    severity: "info",
-    node: id,
+  return symptom("BIG_KEYS", "info", id, {
     message: `of ${seen.sampled} keys that were looked at ${found.length} ${found.length === 1 ? "takes" : "take"} more than ${showBytes(BIG_BYTES)}; the biggest, ${JSON.stringify(biggest.key)} in db${biggest.database}, ${showBytes(biggest.bytes)}`,
     action: "split it over several keys; delete such a one with UNLINK",
     risk: "to delete, copy or expire it blocks the node, and replies with it fill buffers",
     evidence: { sampled: seen.sampled, big: found.length, biggestBytes: biggest.bytes },
-  };
+  });
 }
 
 function churn({ id, examined: { rates } }: NodeCase): Symptom | null {
   const rate = rates?.connections ?? 0;
   if (rate < CHURN) return null;
-  return {
-    code: "CONNECTION_CHURN",
-    severity: "warning",
-    node: id,
+  return symptom("CONNECTION_CHURN", "warning", id, {
     message: `clients open ${Math.round(rate)} connections a second to ${id}: they do not use a pool`,
     action: "keep connections open in the client (one, or a pool): vedette connect-info",
     risk: "each costs a round trip (with TLS a handshake of the processor) and ports; a peak exhausts them",
     evidence: { connectionsPerSecond: Math.round(rate) },
-  };
+  });
 }

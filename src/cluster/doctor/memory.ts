@@ -1,6 +1,6 @@
 import { evictionPolicy } from "../judge/nodes.ts";
 import { within } from "./ages.ts";
-import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
+import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
 import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
 /** Of the machine's memory, for all nodes on it together: the rest is for forks, buffers and the system. */
@@ -22,29 +22,25 @@ function overcommitted({ nodes, examination }: Case): Symptom | null {
   const sum = nodes.reduce((total, { seen }) => total + (seen.maxMemoryBytes || (seen.memoryBytes ?? 0)), 0);
   if (memoryBytes === null || sum <= SHARE * memoryBytes) return null;
   const fits = Math.floor((SHARE * memoryBytes) / Math.max(1, nodes.length) / 2 ** 20);
-  return {
-    code: "MEMORY_OVERCOMMITTED",
-    severity: "warning",
-    node: null,
+  return symptom("MEMORY_OVERCOMMITTED", "warning", null, {
     message: `the nodes on this machine may use ${showBytes(sum)} (maxmemory), and it has ${showBytes(memoryBytes)}: beyond ${SHARE * 100} % there is no room for forks and buffers`,
     action: `set maxmemory to ${fits}mb or less under redis.config in vedette.yaml, then vedette up`,
     risk: "the kernel kills a node when memory runs out, most likely during a save or a full copy",
     evidence: { maxmemorySumBytes: sum, machineBytes: memoryBytes },
-  };
+  });
 }
 
 function unlimited({ nodes }: Case): Symptom[] {
   return nodes
     .filter(({ seen }) => seen.maxMemoryBytes === 0)
-    .map(({ id }): Symptom => ({
-      code: "MEMORY_OVERCOMMITTED",
-      severity: "info",
-      node: id,
-      message: `${id} has no maxmemory: it grows until the machine has none left`,
-      action: "set maxmemory under redis.config in vedette.yaml, then vedette up",
-      risk: "the kernel kills it in place of a refused write",
-      evidence: { maxmemory: 0 },
-    }));
+    .map(({ id }) =>
+      symptom("MEMORY_OVERCOMMITTED", "info", id, {
+        message: `${id} has no maxmemory: it grows until the machine has none left`,
+        action: "set maxmemory under redis.config in vedette.yaml, then vedette up",
+        risk: "the kernel kills it in place of a refused write",
+        evidence: { maxmemory: 0 },
+      }),
+    );
 }
 
 /** Figures of the allocator alone: the ratio to rss says much of a small or swapped process and little of this. */
@@ -53,15 +49,12 @@ function fragmented({ id, seen, examined: { figures } }: NodeCase): Symptom | nu
   const wasted = figures["allocator_frag_bytes"] ?? 0;
   if (ratio < FRAGMENTED.ratio || wasted < FRAGMENTED.bytes) return null;
   const first = seen.role === "master" ? "vedette switchover, then " : "";
-  return {
-    code: "FRAGMENTED",
-    severity: "warning",
-    node: id,
+  return symptom("FRAGMENTED", "warning", id, {
     message: `${id} holds ${showBytes(wasted)} of memory that it cannot use (fragmentation ${ratio}): what was freed lies between what is in use`,
     action: `${first}vedette restart ${id}; where it comes back: activedefrag yes under redis.config (its build must have jemalloc of its own)`,
     risk: "it takes more of the machine than maxmemory says",
     evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
-  };
+  });
 }
 
 /** evictClients of Redis writes down whom it ends. What the present limit would let through is settled. */
@@ -77,16 +70,13 @@ function endedClients({ now }: Case, { id, examined: { log, settings, figures } 
   const [greediest] = ended.toSorted((one, other) => other.taken - one.taken);
   if (greediest === undefined) return null;
   const { from, user, taken } = greediest;
-  return {
-    code: "CLIENTS_ENDED",
-    severity: "warning",
-    node: id,
+  return symptom("CLIENTS_ENDED", "warning", id, {
     message: `${id} has ended ${ended.length} ${ended.length === 1 ? "client" : "clients"} in the last hour: together they may take ${showBytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${showBytes(taken)}`,
     action:
       "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
     risk: "values and replies of that size fail, each time with a connection that closes",
     evidence: { ended: ended.length, limitBytes: limit, greediestBytes: taken },
-  };
+  });
 }
 
 /** Bytes. */
@@ -101,15 +91,13 @@ function evicting({ nodes, view }: Case): Symptom[] {
     .filter(({ seen, examined: { rates } }) => seen.role === "master" && (rates?.evicted ?? 0) > 0)
     .map(({ id, seen, examined: { rates } }): Symptom => {
       const policy = evictionPolicy(view, id);
-      return {
-        code: "EVICTING",
-        severity: policy.startsWith("allkeys-") ? "info" : "warning",
-        node: id,
+      const severity = policy.startsWith("allkeys-") ? "info" : "warning";
+      return symptom("EVICTING", severity, id, {
         message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${showBytes(seen.maxMemoryBytes ?? 0)} (${policy})`,
         action:
           "raise maxmemory under redis.config in vedette.yaml, then vedette up; for data that you must keep: profile: store",
         risk: "keys vanish without an error, on all nodes",
         evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
-      };
+      });
     });
 }

@@ -1,7 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import type { Finding } from "../finding.ts";
-import { masterOf, type Case, type NodeCase, type Symptom, type Cause } from "./diagnosis.ts";
-import { spanOf, within } from "./ages.ts";
+import { masterOf, symptom, type Case, type NodeCase, type Symptom, type Cause } from "./diagnosis.ts";
+import { spanOf, within, timesLogged } from "./ages.ts";
 import { HOUR_MS, showBytes } from "../../topology/units.ts";
 
 /** An interruption that a backlog should bridge: a restart of a replica, or of a switch. Seconds. */
@@ -20,53 +20,42 @@ function backlog(given: Case): Symptom | null {
   const size = master.examined.figures["repl_backlog_size"] ?? 0;
   const rate = master.examined.rates?.written ?? 0;
   const holds = rate > 0 ? size / rate : Infinity;
-  const lacked = lackOfBacklog(master, given.now);
+  const lacked = timesLogged(master.examined.log, /for lack of backlog/i, HOUR_MS, given.now);
   if (size === 0 || (holds >= BRIDGE_S.advise && lacked === 0)) return null;
   const bridges = holds === Infinity ? "" : `, ${spanOf(holds * 1000)} of writes at ${prettyBytes(rate)}/s`;
   const copies =
     lacked === 0 ? "" : `; ${lacked} replicas needed a full copy in the last hour for lack of it`;
   const wanted = Math.max(size * 2, rate * BRIDGE_S.advise * 2);
-  return {
-    code: "BACKLOG_SMALL",
-    severity: holds < BRIDGE_S.warn || lacked > 0 ? "warning" : "info",
-    node: master.id,
+  const severity = holds < BRIDGE_S.warn || lacked > 0 ? "warning" : "info";
+  return symptom("BACKLOG_SMALL", severity, master.id, {
     message: `the backlog of ${master.id} holds ${showBytes(size)}${bridges}${copies}`,
     action: `set repl-backlog-size ${Math.ceil(wanted / 2 ** 20)}mb under redis.config in vedette.yaml, then vedette up (it counts as memory used: maxmemory must hold it, too)`,
     risk: "a replica that is away for longer copies the whole data set anew, at the cost of a fork and its network",
     evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullCopies: lacked },
-  };
-}
-
-function lackOfBacklog({ examined: { log } }: NodeCase, now: number): number {
-  return log.filter(({ time, message }) => within(time, HOUR_MS, now) && /for lack of backlog/i.test(message))
-    .length;
+  });
 }
 
 function deadAddresses({ examination }: Case): Symptom[] {
-  return examination.deadAddresses.map(({ host, port, node, reason }) => ({
-    code: "ADDRESS_UNREACHABLE",
-    severity: "warning",
-    node,
-    message: `the Sentinels send clients to ${host}:${port} for ${node}, which cannot be reached from here: ${reason}`,
-    action:
-      "vedette addresses; set announce in vedette.yaml to what clients can reach, or give them a natMap: vedette connect-info; for those that cannot: docs/proxy.md",
-    risk: "clients on this machine find a master that they cannot connect to",
-    evidence: { address: `${host}:${port}` },
-  }));
+  return examination.deadAddresses.map(({ host, port, node, reason }) =>
+    symptom("ADDRESS_UNREACHABLE", "warning", node, {
+      message: `the Sentinels send clients to ${host}:${port} for ${node}, which cannot be reached from here: ${reason}`,
+      action:
+        "vedette addresses; set announce in vedette.yaml to what clients can reach, or give them a natMap: vedette connect-info; for those that cannot: docs/proxy.md",
+      risk: "clients on this machine find a master that they cannot connect to",
+      evidence: { address: `${host}:${port}` },
+    }),
+  );
 }
 
 /** A proxy that hangs, or that knows too few Sentinels. Without a master it is right to lead nowhere. */
 function proxy(given: Case): Symptom | null {
   const seen = given.snapshot.companions.find(({ kind }) => kind === "proxy");
   if (seen === undefined || given.examination.proxyLeads !== false || masterOf(given) === null) return null;
-  return {
-    code: "PROXY_LEADS_NOWHERE",
-    severity: "error",
-    node: seen.node,
+  return symptom("PROXY_LEADS_NOWHERE", "error", seen.node, {
     message: `${seen.node} runs at ${seen.url}, and leads nobody to the master`,
     action: `fix what else is found here; then kill -9 ${seen.pid ?? "its process"}, which the steward starts anew; vedette logs ${seen.node}`,
     risk: "clients that know the proxy alone reach nothing",
-  };
+  });
 }
 
 /** Clients by their addresses. */
@@ -76,16 +65,15 @@ const MOST_NAMED = 3;
 function writesAtReplica({ nodes }: Case): Symptom[] {
   return nodes
     .filter(({ seen, examined: { rates } }) => seen.role === "replica" && (rates?.readOnlyErrors ?? 0) > 0)
-    .map(({ id, examined: { rates, astray } }): Symptom => ({
-      code: "WRITES_AT_REPLICA",
-      severity: "warning",
-      node: id,
-      message: `clients write to ${id}, which is a replica and refuses (${perSecond(rates?.readOnlyErrors)} READONLY errors a second)${named(astray)}`,
-      action:
-        "have them ask the Sentinels for the master, and connect anew on READONLY: vedette connect-info",
-      risk: "these clients have not written since the last failover, and will not by themselves",
-      evidence: { readOnlyErrorsPerSecond: perSecond(rates?.readOnlyErrors) },
-    }));
+    .map(({ id, examined: { rates, astray } }) =>
+      symptom("WRITES_AT_REPLICA", "warning", id, {
+        message: `clients write to ${id}, which is a replica and refuses (${perSecond(rates?.readOnlyErrors)} READONLY errors a second)${named(astray)}`,
+        action:
+          "have them ask the Sentinels for the master, and connect anew on READONLY: vedette connect-info",
+        risk: "these clients have not written since the last failover, and will not by themselves",
+        evidence: { readOnlyErrorsPerSecond: perSecond(rates?.readOnlyErrors) },
+      }),
+    );
 }
 
 function named(clients: readonly string[]): string {
@@ -156,14 +144,11 @@ function syncLoop(given: Case, node: NodeCase): Symptom | null {
   if (closed.length === 0) return null;
   const limit = master.examined.settings["client-output-buffer-limit"] ?? "";
   const replicas = /slave (\d+ \d+ \d+)/.exec(limit)?.[1] ?? limit;
-  return {
-    code: "SYNC_LOOP",
-    severity: "error",
-    node: node.id,
+  return symptom("SYNC_LOOP", "error", node.id, {
     message: `${node.id} never gets its copy finished: ${master.id} closed it ${closed.length} times in 10 min since writes outgrew client-output-buffer-limit (replica ${replicas})`,
     action:
       "raise client-output-buffer-limit for replicas in vedette.yaml (such as replica 512mb 256mb 120), then vedette up",
     risk: "it is never in sync, and each try costs the master a fork and the network a whole copy",
     evidence: { closed: closed.length, "client-output-buffer-limit": limit },
-  };
+  });
 }

@@ -1,6 +1,6 @@
 import { containerView } from "../../topology/container-view.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Case, NodeCase, Symptom } from "./diagnosis.ts";
+import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
 import { drift } from "./drift.ts";
 import type { SentinelExamined } from "./examination.ts";
 
@@ -19,10 +19,7 @@ export function judgeSettings(given: Case): Symptom[] {
 function priorityZero({ view }: Case, { id, node, examined }: NodeCase): Symptom | null {
   if (view.master?.node !== id || examined.settings["replica-priority"] !== "0") return null;
   const wanted = node.priority > 0;
-  return {
-    code: "MASTER_PRIORITY_ZERO",
-    severity: wanted ? "warning" : "info",
-    node: id,
+  return symptom("MASTER_PRIORITY_ZERO", wanted ? "warning" : "info", id, {
     message: `${id} is master with replica-priority 0${wanted ? `, expected ${node.priority}` : ", as configured"}`,
     action: wanted
       ? "vedette doctor --fix"
@@ -32,7 +29,7 @@ function priorityZero({ view }: Case, { id, node, examined }: NodeCase): Symptom
     remedy: wanted
       ? { do: "set-config", node: id, settings: [["replica-priority", String(node.priority)]] }
       : null,
-  };
+  });
 }
 
 function sentinelSettings({ topology }: Case, seen: SentinelExamined): Symptom[] {
@@ -45,16 +42,15 @@ function sentinelSettings({ topology }: Case, seen: SentinelExamined): Symptom[]
   ];
   return wanted
     .filter(([, is, value]) => is !== null && is !== value)
-    .map(([option, is, value]): Symptom => ({
-      code: "SENTINEL_SETTING",
-      severity: "warning",
-      node: seen.node,
-      message: `${seen.node} works with ${option} ${is === "" ? '""' : is}, expected ${value}`,
-      action: "vedette doctor --fix",
-      risk: riskOf(option),
-      evidence: { [option]: is ?? "", expected: value },
-      remedy: { do: "set-sentinel", node: seen.node, option, value: String(value) },
-    }));
+    .map(([option, is, value]) =>
+      symptom("SENTINEL_SETTING", "warning", seen.node, {
+        message: `${seen.node} works with ${option} ${is === "" ? '""' : is}, expected ${value}`,
+        action: "vedette doctor --fix",
+        risk: riskOf(option),
+        evidence: { [option]: is ?? "", expected: value },
+        remedy: { do: "set-sentinel", node: seen.node, option, value: String(value) },
+      }),
+    );
 }
 
 /**
@@ -85,14 +81,11 @@ function riskOf(option: string): string {
 function noWriteFence({ topology }: Case): Symptom | null {
   const { nodes } = topology.redis;
   if (nodes.length < 2 || nodes.some(({ minReplicas }) => minReplicas.toWrite > 0)) return null;
-  return {
-    code: "NO_WRITE_FENCE",
-    severity: "info",
-    node: null,
+  return symptom("NO_WRITE_FENCE", "info", null, {
     message:
       "min-replicas-to-write is 0: a master that is cut off goes on taking writes that a failover throws away",
     action: "for data you must keep set durability: fenced (or confirmed) in vedette.yaml, then vedette up",
     risk: `acknowledged writes are lost in a partition, ${topology.runtime === "kubernetes" ? "for some seconds, until its pod notices" : "for as long as it lasts"}`,
     evidence: { "min-replicas-to-write": 0 },
-  };
+  });
 }

@@ -1,5 +1,5 @@
 import prettyMs from "pretty-ms";
-import type { Finding, FindingCode } from "../finding.ts";
+import { finding, type Finding, type FindingCode } from "../finding.ts";
 import type {
   CompanionSeen,
   Failing,
@@ -40,23 +40,17 @@ export function sentinelAbsence(view: View, sentinel: SentinelSeen): Finding {
 }
 
 function rejectsUs(view: View, { node, reason }: RedisSeen | SentinelSeen, code: FindingCode): Finding {
-  return {
-    code,
-    severity: "error",
-    node,
+  return finding(code, "error", node, {
     message: `${node} rejects our password${because(reason)}`,
     action: cureOfWayIn(view, node),
-  };
+  });
 }
 
 function nodeLoading({ node, progress }: RedisSeen, isMaster: boolean): Finding {
-  return {
-    code: "NODE_LOADING",
-    severity: isMaster ? "error" : "warning",
-    node,
+  return finding("NODE_LOADING", isMaster ? "error" : "warning", node, {
     message: `${node} reads its data set${farOf(progress)} and answers nothing else yet`,
     action: "vedette status --watch",
-  };
+  });
 }
 
 function farOf(progress: Progress | null): string {
@@ -65,58 +59,41 @@ function farOf(progress: Progress | null): string {
 
 function nodeGaveUp(view: View, seen: RedisSeen | SentinelSeen): Finding {
   const { node } = seen;
-  return {
-    code: "NODE_GAVE_UP",
-    severity: "error",
-    node,
+  return finding("NODE_GAVE_UP", "error", node, {
     message: keepsEnding(seen, view.snapshot),
     action: cureOf(view, seen) ?? `vedette logs ${node}, then vedette start ${node}`,
-  };
+  });
 }
 
 function nodeWaiting(view: View, seen: RedisSeen): Finding {
   const { node, reason } = seen;
-  return {
-    code: "NODE_WAITING",
-    severity: "warning",
-    node,
+  return finding("NODE_WAITING", "warning", node, {
     message: `${node} waits to be started safely${because(reason)}`,
     action: cureOfWaiting(view, seen),
-  };
+  });
 }
 
 function nodeUnreachable(view: View, seen: RedisSeen): Finding {
   const { node, reason, pid } = seen;
   const who = pid === null ? node : `${node} (process ${pid})`;
+  const message = `${who} does not answer${because(reason)}`;
   if (reason === NOT_YET)
-    return {
-      code: "NODE_UNREACHABLE",
-      severity: "warning",
-      node,
-      message: `${who} does not answer: ${reason}`,
-      action: "vedette status --watch",
-    };
+    return finding("NODE_UNREACHABLE", "warning", node, { message, action: "vedette status --watch" });
   const busy = reason?.includes("BUSY ") === true;
-  return {
-    code: "NODE_UNREACHABLE",
-    severity: "error",
-    node,
-    message: `${who} does not answer${because(reason)}`,
+  return finding("NODE_UNREACHABLE", "error", node, {
+    message,
     action: busy
       ? `vedette restart ${node}, which ends the script, or the server where the script has written`
       : (cureOf(view, seen) ?? `vedette logs ${node}, then vedette restart ${node}`),
-  };
+  });
 }
 
 function sentinelSilent({ node, reason, pid }: SentinelSeen): Finding {
-  return {
-    code: "SENTINEL_DOWN",
-    severity: "warning",
-    node,
+  return finding("SENTINEL_DOWN", "warning", node, {
     message: `${node} (process ${pid}) does not answer${because(reason)}`,
     action:
       reason === NOT_YET ? "vedette status --watch" : `vedette logs ${node}, then vedette restart ${node}`,
-  };
+  });
 }
 
 /** @param unwanted why, of one that is not meant to be up */
@@ -130,15 +107,12 @@ function notRunning(
   const { snapshot } = view;
   const why = because(wanted ? reason : unwanted);
   const restarted = wanted && snapshot.steward.running && snapshot.pause === null;
-  return {
-    code,
-    severity: "warning",
-    node,
+  return finding(code, "warning", node, {
     message: `${node} is not running${why}${restarted ? "; the steward restarts it" : ""}`,
     action:
       cureOf(view, seen) ??
       (restarted ? `vedette logs ${node}` : wanted ? "vedette up" : `vedette start ${node}`),
-  };
+  });
 }
 
 type Seen = Pick<NodeProcess, "node" | "pid" | "reason" | "failing">;

@@ -1,4 +1,4 @@
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import type { View } from "../view.ts";
 import type { OldDoor } from "../upkeep-seen.ts";
 
@@ -9,39 +9,32 @@ export function judgeAccess(view: View): Finding[] {
   if (oldWay) return [];
   return [...nodes, ...sentinels]
     .filter(({ open }) => open)
-    .map(({ node }) => ({
-      code: "OPEN_TO_ALL",
-      severity: "error",
-      node,
-      message: `${node} lets in everybody, though security.auth asks for a password`,
-      action: cureOfWayIn(view, node),
-    }));
+    .map(({ node }) =>
+      finding("OPEN_TO_ALL", "error", node, {
+        message: `${node} lets in everybody, though security.auth asks for a password`,
+        action: cureOfWayIn(view, node),
+      }),
+    );
 }
 
 /** The steward has taken them from the application: that is for a person to undo, who knows which script it was. */
 export function judgeScripts({ topology, snapshot: { scriptsRefused } }: View): Finding | null {
   if (!scriptsRefused) return null;
   const { since, ended } = scriptsRefused;
-  return {
-    code: "SCRIPTS_REFUSED",
-    severity: "error",
-    node: null,
+  return finding("SCRIPTS_REFUSED", "error", null, {
     message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${ended} that did not end held nodes within minutes`,
     action: "mend the script, then vedette acl --allow-scripts",
-  };
+  });
 }
 
 /** Instead of one finding a node, and all that follows from it: nothing can be told of a cluster that does not let us in. */
 export function judgeShut(view: View): Finding | null {
   const running = runningOf(view);
   if (running.length < 2 || !running.every(({ authError }) => authError)) return null;
-  return {
-    code: "NODE_AUTH",
-    severity: "error",
-    node: null,
+  return finding("NODE_AUTH", "error", null, {
     message: `all ${running.length} nodes and Sentinels that run reject our password`,
     action: CURE_OF_ALL,
-  };
+  });
 }
 
 /** The cure for a node with another password. Alone with a new one it could neither follow the others nor be followed. */
@@ -69,16 +62,13 @@ export function judgeOldWay({ snapshot: { oldWay, observedAt } }: View): Finding
     first === undefined
       ? `nobody ${minutes === 0 ? "does" : `has for ${minutes} min`}`
       : `${first}${more} ${others.length === 0 ? "does" : "do"}`;
-  return {
-    code: "OLD_WAY_OPEN",
-    severity: "info",
-    node: null,
+  return finding("OLD_WAY_OPEN", "info", null, {
     message: `clients may still come in ${wayThrough(doors)}, and ${who}`,
     action:
       first === undefined
         ? "vedette up ends it once nobody has for 10 minutes"
         : "give them what vedette connect-info prints; vedette up ends it once nobody comes so any more",
-  };
+  });
 }
 
 function wayThrough(doors: readonly OldDoor[]): string {

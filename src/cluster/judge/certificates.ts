@@ -1,5 +1,5 @@
 import { placeOf, type TlsSettings } from "../../topology/security.ts";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import type { View } from "../view.ts";
 import { DAY_MS } from "../../topology/units.ts";
 
@@ -22,13 +22,10 @@ export function judgeCertificates({ topology, snapshot }: View): Finding[] {
     if (left > CERTIFICATE_NOTICE_MS) return [];
     const until = new Date(observedAt + left).toISOString();
     return [
-      {
-        code: "CERTIFICATE_EXPIRES",
-        severity: left > URGENT_MS ? "warning" : "error",
-        node,
+      finding("CERTIFICATE_EXPIRES", left > URGENT_MS ? "warning" : "error", node, {
         message: `the certificate of ${node} is valid until ${until}; after that nobody connects to it`,
         action: `${first(tls)}vedette certs renew`,
-      },
+      }),
     ];
   });
 }
@@ -49,13 +46,10 @@ export function judgeExpired({ topology, snapshot }: View): Finding | null {
 
 /** It cannot be asked to read a new one. */
 function ended(node: string, tls: TlsSettings): Finding {
-  return {
-    code: "CERTIFICATE_EXPIRES",
-    severity: "error",
-    node,
+  return finding("CERTIFICATE_EXPIRES", "error", node, {
     message: `the certificate of ${node} has run out, and nobody connects to it any more`,
     action: `${first(tls)}vedette restart --all-at-once, which makes new ones where they are Vedette's own`,
-  };
+  });
 }
 
 function first(tls: TlsSettings): string {

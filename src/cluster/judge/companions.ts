@@ -1,6 +1,6 @@
 import { companions, urlOf } from "../../topology/companions.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import type { CompanionSeen, Snapshot, StewardSeen } from "../snapshot.ts";
 import { listed, type View } from "../view.ts";
 import { because } from "./cure.ts";
@@ -26,19 +26,16 @@ export function judgeCompanions({ topology, snapshot }: View): Finding[] {
       stopped.filter(({ kind }) => kind !== "grafana"),
       "missing",
     ).map(([why, all]) => missing(why, all)),
-  ].filter((finding) => finding !== null);
+  ].filter((each) => each !== null);
 }
 
 /** At its port Prometheus may find the steward of another cluster, and take its figures for ours. */
 function unserved({ running, unserved: why }: StewardSeen): Finding | null {
   if (!running || why == null) return null;
-  return {
-    code: "COMPANION_BLOCKED",
-    severity: "warning",
-    node: null,
+  return finding("COMPANION_BLOCKED", "warning", null, {
     message: `Prometheus cannot ask the steward: ${why}`,
     action: "set monitoring.steward.port to another and type vedette up",
-  };
+  });
 }
 
 /** Whoever goes where the topology has it finds nobody, or a stranger who takes what he is given. */
@@ -66,13 +63,10 @@ function byReason(
 
 function down(snapshot: Snapshot, seen: CompanionSeen): Finding {
   const { node, reason, gaveUp } = seen;
-  return {
-    code: "COMPANION_DOWN",
-    severity: "warning",
-    node,
+  return finding("COMPANION_DOWN", "warning", node, {
     message: gaveUp ? keepsEnding(seen, snapshot) : `${node} is not running${because(reason)}`,
     action: gaveUp ? `fix what it says (vedette logs ${node} has more), then vedette up` : "vedette up",
-  };
+  });
 }
 
 function proxy(snapshot: Snapshot, seen: CompanionSeen): Finding[] {
@@ -103,25 +97,20 @@ function blocked(why: string, all: readonly CompanionSeen[]): Finding {
     ...(pages.length > 0 ? ["console: off"] : []),
     ...(watching.length > 0 ? ["monitoring: off"] : []),
   ];
-  return {
-    code: "COMPANION_BLOCKED",
-    // Without the page nobody is harmed, and nobody would be told less.
-    severity: watching.length === 0 ? "info" : "warning",
-    node: only(all),
+  // Without the page nobody is harmed, and nobody would be told less.
+  const severity = watching.length === 0 ? "info" : "warning";
+  return finding("COMPANION_BLOCKED", severity, only(all), {
     message: `${named(all)} cannot run: ${why}`,
     action: `set ${listed([...keys])} to ${keys.size === 1 ? "another" : "others"} and type vedette up, or set ${listed(off)}`,
-  };
+  });
 }
 
 function missing(why: string, all: readonly CompanionSeen[]): Finding {
   const off = all[0]?.kind === "alertmanager" ? ".alertmanager" : "";
-  return {
-    code: "COMPANION_MISSING",
-    severity: "info",
-    node: only(all),
+  return finding("COMPANION_MISSING", "info", only(all), {
     message: `${named(all)} cannot run: ${why}`,
     action: `install it and type vedette up, or set monitoring${off}: off`,
-  };
+  });
 }
 
 function only([first, ...others]: readonly CompanionSeen[]): string | null {
@@ -151,12 +140,9 @@ export function judgeDeliveries({ topology, snapshot: { undelivered } }: View): 
   });
   if (closed.length === 0) return null;
   const whom = closed.length === ways.length ? "reach nobody" : "do not reach all who are to get them";
-  return {
-    code: "ALERTS_UNDELIVERED",
-    severity: "warning",
-    node: null,
+  return finding("ALERTS_UNDELIVERED", "warning", null, {
     message: `alerts ${whom}: ${closed.join("; ")}`,
     action:
       "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try it: vedette alerts --test",
-  };
+  });
 }

@@ -1,4 +1,4 @@
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import { foreignCure, foreignNodes, foreignSentence, mayKnowPasswords } from "../foreign.ts";
 import type { Address, RedisSeen, SentinelSeen } from "../snapshot.ts";
 import { sameNode, listed, type View } from "../view.ts";
@@ -19,15 +19,12 @@ export function judgeForeign(view: View): Finding[] {
   const told = mayKnowPasswords(view.topology, found);
   const cure = taken ? "stop it, or move it to another port, at once" : foreignCure(first.foreign);
   return [
-    {
-      code: "NOT_OURS",
-      severity: "error",
-      node: another === undefined ? first.node : null,
+    finding("NOT_OURS", "error", another === undefined ? first.node : null, {
       message: `${foreignSentence(found)}${fate}${told ? "; Sentinels and replicas tell it their passwords" : ""}`,
       action: told
         ? "have it stopped, at once; then vedette up, and vedette rotate password; with security.tls: on nobody would tell it any"
         : cure,
-    },
+    }),
   ];
 }
 
@@ -42,14 +39,13 @@ function takenForReplica({ topology, reachable }: View, other: RedisSeen | Senti
  */
 export function judgeElsewhere({ snapshot: { elsewhere } }: View): Finding | null {
   if (elsewhere == null) return null;
-  const action = wayOut(elsewhere);
-  return { code: "ELSEWHERE", severity: "error", node: null, message: elsewhere, action };
+  return finding("ELSEWHERE", "error", null, { message: elsewhere, action: wayOut(elsewhere) });
 }
 
 /** The file was edited, and the cluster serves as before. */
 export function judgeUnapplied({ snapshot: { unapplied } }: View): Finding | null {
   if (unapplied == null) return null;
-  return { code: "NOT_APPLIED", severity: "info", node: null, message: unapplied, action: wayOut(unapplied) };
+  return finding("NOT_APPLIED", "info", null, { message: unapplied, action: wayOut(unapplied) });
 }
 
 /** Sentinels of somebody else that watch this cluster's master: one of a machine that was given up, most often. */
@@ -57,13 +53,12 @@ export function judgeForeignSentinels({ topology, reachable, snapshot: { guest }
   const all = reachable.flatMap((sentinel) => strangerSentinels(topology, sentinel));
   const isAdopted = (one: Address) => guest?.sentinels?.some((each) => sameNode(topology, one, each));
   const each = distinct(topology, all).filter((one) => !isAdopted(one));
-  return each.map(({ host, port }) => ({
-    code: "FOREIGN_SENTINEL",
-    severity: "warning",
-    node: null,
-    message: `the Sentinel ${host}:${port} watches the master and is not yours: it votes, and may fail over by its own settings`,
-    action: `stop it, or type redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then vedette reset`,
-  }));
+  return each.map(({ host, port }) =>
+    finding("FOREIGN_SENTINEL", "warning", null, {
+      message: `the Sentinel ${host}:${port} watches the master and is not yours: it votes, and may fail over by its own settings`,
+      action: `stop it, or type redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then vedette reset`,
+    }),
+  );
 }
 
 type Entry = SentinelSeen["replicas"][number];
@@ -79,19 +74,16 @@ export function judgeForeignReplicas(view: View): Finding[] {
     const others = each.filter((other) => other !== one);
     return foreignReplica(topology, one, bestPriority(view, others));
   });
-  return [...servers, judgeCopiers(reachable)].filter((finding) => finding !== null);
+  return [...servers, judgeCopiers(reachable)].filter((one) => one !== null);
 }
 
 function judgeCopiers(sentinels: readonly SentinelSeen[]): Finding | null {
   const hosts = new Set(sentinels.flatMap(copiers));
   if (hosts.size === 0) return null;
-  return {
-    code: "FOREIGN_REPLICA",
-    severity: "info",
-    node: null,
+  return finding("FOREIGN_REPLICA", "info", null, {
     message: `a program at ${listed([...hosts])} copies the master, or did: it has no port, and is never promoted`,
     action: "none is needed; vedette reset has the Sentinels forget it once it has gone",
-  };
+  });
 }
 
 function foreignReplica(topology: Topology, { host, port, priority }: Entry, best: number): Finding {
@@ -102,13 +94,10 @@ function foreignReplica(topology: Topology, { host, port, priority }: Entry, bes
     : priority < best
       ? "the next failover would promote it first"
       : "a failover may promote it";
-  return {
-    code: "FOREIGN_REPLICA",
-    severity: harmless ? "info" : "warning",
-    node: null,
+  return finding("FOREIGN_REPLICA", harmless ? "info" : "warning", null, {
     message: `${address} copies the master and is not yours: ${fate}`,
     action: `vedette up, if it was a node of this cluster; else ${harmless ? "stop it if nobody needs it" : forbid(topology, { host, port })}`,
-  };
+  });
 }
 
 /** How it is kept from being promoted. */

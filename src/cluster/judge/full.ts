@@ -1,5 +1,5 @@
 import { findNode, settingOf, type NodeId, type Topology } from "../../topology/model.ts";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import type { View } from "../view.ts";
 
 /** Of `maxclients`: the rest is soon gone when a failover makes every client connect anew. */
@@ -9,13 +9,10 @@ const CROWDED = 0.8;
 export function judgeCrowds({ topology, snapshot }: View): Finding[] {
   return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
     if (clients === null || maxClients === null || clients <= maxClients * CROWDED) return [];
-    return {
-      code: "NODE_CROWDED",
-      severity: "warning",
-      node,
+    return finding("NODE_CROWDED", "warning", node, {
       message: `${node} has ${clients} clients and turns away all above ${maxClients} (maxclients)`,
       action: moreRoom(topology, node),
-    };
+    });
   });
 }
 
@@ -23,13 +20,10 @@ export function judgeCrowds({ topology, snapshot }: View): Finding[] {
 export function nodeFull({ topology }: View, id: string): Finding {
   const node = findNode(topology, id);
   const given = node === null ? undefined : settingOf(node, "maxclients");
-  return {
-    code: "NODE_FULL",
-    severity: "error",
-    node: id,
+  return finding("NODE_FULL", "error", id, {
     message: `${id} turns new clients away, as it has as many as it may${given === undefined ? "" : ` (maxclients ${given})`}`,
     action: moreRoom(topology, id),
-  };
+  });
 }
 
 function moreRoom(topology: Topology, id: NodeId): string {

@@ -1,5 +1,5 @@
 import prettyBytes from "pretty-bytes";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import type { LostWritesSeen } from "../upkeep-seen.ts";
 import type { View } from "../view.ts";
 
@@ -33,14 +33,11 @@ export function judgeLostWrites({ snapshot: { lostWrites = [] } }: View): Findin
     const { id, node, commands, gone, cause, advice } = lost;
     const kept = commands !== null;
     const fate = kept || gone > 0 ? `, which are ${kept ? "kept" : "gone"}` : "";
-    return {
-      code: "WRITES_DROPPED",
-      severity: "warning",
-      node,
+    return finding("WRITES_DROPPED", "warning", node, {
       message: `${lostSentence(lost)}${fate}: ${cause}`,
       action: kept
         ? `vedette lost-writes ${id} shows them, with --apply puts them back, with --forget deletes them; ${advice}`
         : `vedette lost-writes ${id} --forget ends this message: nothing of them can be put back; ${advice}`,
-    };
+    });
   });
 }

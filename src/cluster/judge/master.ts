@@ -1,5 +1,5 @@
 import prettyMs from "pretty-ms";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import type { RedisSeen, SentinelSeen } from "../snapshot.ts";
 import { cutShort, isGuest } from "../guest.ts";
 import { isAway } from "../stale.ts";
@@ -24,7 +24,7 @@ export function judgeMaster(view: View): Finding[] {
     ...fencedMasters(view),
     tooFewReplicas(view),
     failoverInProgress(view),
-  ].filter((finding) => finding !== null);
+  ].filter((each) => each !== null);
 }
 
 /** Too few Sentinels to name anybody is NO_QUORUM, and a failover that has not been told yet is no dispute. */
@@ -34,13 +34,10 @@ function noMaster({ topology, snapshot, reachable, failover }: View): Finding | 
     ({ node, master }) => `${node} names ${master === null ? "nobody" : nameAt(topology, master)}`,
   );
   if (reachable.every(({ master }) => master === null)) return null;
-  return {
-    code: "NO_MASTER",
-    severity: "error",
-    node: null,
+  return finding("NO_MASTER", "error", null, {
     message: `no majority of the Sentinels names one master: ${listed(opinions)}`,
     action: "vedette sentinel-status",
-  };
+  });
 }
 
 function masterUnknown(view: View): Finding | null {
@@ -48,10 +45,7 @@ function masterUnknown(view: View): Finding | null {
   if (master === null || master.node !== null || isGuest(view.snapshot, master)) return null;
   // A replica that the Sentinels have not polled yet is fit a moment later.
   const heir = bestCandidate(view) ?? replicasWithLink(view)[0]?.node ?? null;
-  return {
-    code: "MASTER_UNKNOWN",
-    severity: "error",
-    node: null,
+  return finding("MASTER_UNKNOWN", "error", null, {
     message: `the Sentinels name ${master.host}:${master.port} as master, which is no node of this topology`,
     action:
       heir === null
@@ -59,7 +53,7 @@ function masterUnknown(view: View): Finding | null {
         : view.topology.security.auth === "off"
           ? `vedette switchover --to ${heir}`
           : overrule(view),
-  };
+  });
 }
 
 /** Meant so, until the old server is not needed any more. */
@@ -67,9 +61,8 @@ function adopting({ topology, snapshot, reachable }: View): Finding | null {
   const { guest, master } = snapshot;
   if (!guest) return null;
   const server = `${guest.host}:${guest.port}`;
-  const found = (severity: Finding["severity"], message: string, action: string): Finding => {
-    return { code: "ADOPTING", severity, node: null, message, action };
-  };
+  const found = (severity: Finding["severity"], message: string, action: string) =>
+    finding("ADOPTING", severity, null, { message, action });
   const half = cutShort(guest);
   if (half !== null) return found("warning", half.reason, half.next);
   if (master !== null && isGuest(snapshot, master))
@@ -122,17 +115,14 @@ function masterDown(view: View): Finding | null {
       : pause === null
         ? `no failover can happen: ${why}`
         : `nobody is promoted: ${pauseSentence(pause, snapshot.observedAt)}`;
-  return {
-    code: "MASTER_DOWN",
-    severity: "error",
-    node: master.node,
+  return finding("MASTER_DOWN", "error", master.node, {
     message: `the master ${master.node} ${silence(master)}; ${outlook}`,
     action:
       willFailOver || underWay
         ? "vedette status --watch"
         : (cureOf(view, master) ??
           `${bringBack(view, master)}${pause === null ? "" : ", or vedette resume"}`),
-  };
+  });
 }
 
 /** A node that hangs, or waits to start, runs already: `start` would do nothing. */
@@ -157,13 +147,10 @@ function silence({ state, reason }: RedisSeen): string {
 function masterIsReplica({ master, topology, failover }: View): Finding | null {
   if (master === null || master.role !== "replica" || failover) return null;
   const follows = master.follows === null ? "another node" : nameAt(topology, master.follows);
-  return {
-    code: "MASTER_IS_REPLICA",
-    severity: "error",
-    node: master.node,
+  return finding("MASTER_IS_REPLICA", "error", master.node, {
     message: `the Sentinels name ${master.node} as master but it is a replica of ${follows}`,
     action: `vedette restart ${master.node}`,
-  };
+  });
 }
 
 /** Masters beside the named one. A fenced one takes no writes and is reported as such. */
@@ -185,39 +172,32 @@ function twoMasters({ master }: View, node: RedisSeen, writable: RedisSeen[]): F
     master === null || master.node === node.node
       ? "only one of them keeps its writes"
       : `${master.node} is the named one, so ${node.node} will be demoted and loses what it takes now`;
-  return {
-    code: "TWO_MASTERS",
-    severity: "error",
-    node: node.node,
+  return finding("TWO_MASTERS", "error", node.node, {
     message: `${names} both take writes as master: ${fate}`,
     action:
       master === null || master.node === node.node
         ? "vedette sentinel-status"
         : `vedette restart ${node.node}`,
-  };
+  });
 }
 
 function notNamed({ snapshot, topology }: View, node: RedisSeen): Finding {
   const named = snapshot.master === null ? "nobody" : nameAt(topology, snapshot.master);
-  return {
-    code: "MASTER_NOT_NAMED",
-    severity: "error",
-    node: node.node,
+  return finding("MASTER_NOT_NAMED", "error", node.node, {
     message: `${node.node} takes writes as master but the Sentinels name ${named}: its writes will be lost`,
     action: `vedette restart ${node.node}`,
-  };
+  });
 }
 
 function fencedMasters({ snapshot, master }: View): Finding[] {
   return snapshot.nodes
     .filter((node) => node.fenced)
-    .map((node) => ({
-      code: "MASTER_FENCED",
-      severity: node.node === master?.node ? "error" : "warning",
-      node: node.node,
-      message: `${node.node} started as master and refuses writes until the Sentinels have confirmed it twice`,
-      action: `vedette status --watch; if it stays, vedette logs ${node.node}`,
-    }));
+    .map((node) =>
+      finding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
+        message: `${node.node} started as master and refuses writes until the Sentinels have confirmed it twice`,
+        action: `vedette status --watch; if it stays, vedette logs ${node.node}`,
+      }),
+    );
 }
 
 /** `min-replicas-to-write` unmet: the master answers NOREPLICAS to every write. A linked replica that hangs does not count. */
@@ -229,14 +209,11 @@ function tooFewReplicas(view: View): Finding | null {
   const hung = snapshot.nodes.find(({ node, state }) => node !== master.node && state === "unreachable");
   // More than the topology asks for: `up` would change nothing.
   const byHand = toWrite > (configured(view, master.node)?.minReplicas.toWrite ?? toWrite);
-  return {
-    code: "TOO_FEW_REPLICAS",
-    severity: "error",
-    node: master.node,
+  return finding("TOO_FEW_REPLICAS", "error", master.node, {
     message: `${master.node} refuses writes: ${good} replicas acknowledge them, min-replicas-to-write asks for ${toWrite}`,
     action:
       hung === undefined ? (byHand ? "vedette doctor --fix" : "vedette up") : `vedette restart ${hung.node}`,
-  };
+  });
 }
 
 function failoverInProgress({ failover, reachable }: View): Finding | null {
@@ -244,11 +221,8 @@ function failoverInProgress({ failover, reachable }: View): Finding | null {
   const leaders = reachable
     .filter(({ flags }) => flags.includes("failover_in_progress"))
     .map(({ node }) => node);
-  return {
-    code: "FAILOVER_IN_PROGRESS",
-    severity: "warning",
-    node: null,
+  return finding("FAILOVER_IN_PROGRESS", "warning", null, {
     message: `a failover is under way, led by ${listed(leaders)}`,
     action: "vedette status --watch",
-  };
+  });
 }

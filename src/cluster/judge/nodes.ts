@@ -1,5 +1,5 @@
 import prettyBytes from "pretty-bytes";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import type { RedisSeen } from "../snapshot.ts";
 import { configured, nameAt, sameNode, type View } from "../view.ts";
 import { because, cureOfLink, cureOfFiles } from "./cure.ts";
@@ -19,7 +19,7 @@ export function judgeNodes(view: View): Finding[] {
   return view.snapshot.nodes.flatMap((node) => {
     const state = node.state === "up" ? [replication(view, node), memoryHigh(view, node)] : [];
     const persistence = [saveFailing(node), aofOff(view, node) ?? aofFailing(node)];
-    return [nodeAbsence(view, node), ...state, ...persistence].filter((finding) => finding !== null);
+    return [nodeAbsence(view, node), ...state, ...persistence].filter((each) => each !== null);
   });
 }
 
@@ -37,61 +37,46 @@ function replication(view: View, node: RedisSeen): Finding | null {
 
 function wrongMaster({ topology, snapshot: { master } }: View, node: RedisSeen): Finding | null {
   if (master === null || node.follows === null || sameNode(topology, node.follows, master)) return null;
-  return {
-    code: "REPLICA_WRONG_MASTER",
-    severity: "warning",
-    node: node.node,
+  return finding("REPLICA_WRONG_MASTER", "warning", node.node, {
     message: `${node.node} follows ${nameAt(topology, node.follows)}, expected ${nameAt(topology, master)}`,
     action: `wait for the Sentinels to redirect it (vedette status --watch), else vedette restart ${node.node}`,
-  };
+  });
 }
 
 function linkDown({ master }: View, { node, lagSeconds, uptimeSeconds, complaints }: RedisSeen): Finding {
   const look = (uptimeSeconds ?? 0) < LINKS_UP_SECONDS ? "vedette status --watch" : `vedette logs ${node}`;
   const since = lagSeconds === null ? "" : ` for ${lagSeconds} s`;
-  return {
-    code: "REPLICA_LINK_DOWN",
-    severity: "warning",
-    node,
+  return finding("REPLICA_LINK_DOWN", "warning", node, {
     message: `${node} has had no link to ${master?.node ?? "its master"}${since}${because(complaints.link)}`,
     action: cureOfLink(node, master?.node ?? "its master", complaints.link) ?? look,
-  };
+  });
 }
 
 function replicaSyncing({ node }: RedisSeen): Finding {
-  return {
-    code: "REPLICA_SYNCING",
-    severity: "warning",
-    node,
+  return finding("REPLICA_SYNCING", "warning", node, {
     message: `${node} copies the data set from its master and cannot be promoted yet`,
     action: "vedette status --watch",
-  };
+  });
 }
 
 function replicaLags({ node, lagBytes, lagSeconds }: RedisSeen): Finding | null {
   const bytes = lagBytes ?? 0;
   const seconds = lagSeconds ?? 0;
   if (bytes <= LAG_LIMIT.bytes && seconds <= LAG_LIMIT.seconds) return null;
-  return {
-    code: "REPLICA_LAGS",
-    severity: "warning",
-    node,
+  return finding("REPLICA_LAGS", "warning", node, {
     message: `${node} is ${prettyBytes(bytes)} behind and last heard from the master ${seconds} s ago (limits: ${prettyBytes(LAG_LIMIT.bytes)}, ${LAG_LIMIT.seconds} s)`,
     action: `vedette logs ${node}`,
-  };
+  });
 }
 
 /** Safe start keeps a replica at priority 0 until it has the data; then it must get its own back. */
 function notPromotable(view: View, node: RedisSeen): Finding | null {
   const priority = configured(view, node.node)?.priority ?? 0;
   if (node.priority !== 0 || priority === 0) return null;
-  return {
-    code: "REPLICA_NOT_PROMOTABLE",
-    severity: "warning",
-    node: node.node,
+  return finding("REPLICA_NOT_PROMOTABLE", "warning", node.node, {
     message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}: no failover would choose it`,
     action: "vedette up",
-  };
+  });
 }
 
 /** Of a master only, since replicas ignore maxmemory. A full cache is how a cache works: advice. */
@@ -105,13 +90,11 @@ function memoryHigh(view: View, seen: RedisSeen): Finding | null {
   // OOM for every command that needs memory, reads excepted (processCommand).
   const refuses = policy === "noeviction" && memoryBytes >= maxMemoryBytes;
   const used = `${showBytes(memoryBytes)} of ${showBytes(maxMemoryBytes)} maxmemory`;
-  return {
-    code: "MEMORY_HIGH",
-    severity: refuses ? "error" : evicts ? "info" : "warning",
-    node,
+  const severity = refuses ? "error" : evicts ? "info" : "warning";
+  return finding("MEMORY_HIGH", severity, node, {
     message: `${node} uses ${used}: ${evicts ? "it evicts keys to stay below" : refuses ? "it refuses writes (OOM)" : "at the limit it may refuse writes"}`,
     action: "raise maxmemory in vedette.yaml, then vedette up",
-  };
+  });
 }
 
 /** `maxmemory-policy` as configured; Redis's own default is `noeviction`. */
@@ -122,14 +105,11 @@ export function evictionPolicy(view: View, node: string): string {
 /** Redis refuses writes when a snapshot fails (stop-writes-on-bgsave-error). */
 function saveFailing({ node, persistence, complaints }: RedisSeen): Finding | null {
   if (persistence === null || persistence.lastSaveOk) return null;
-  return {
-    code: "SAVE_FAILING",
-    severity: "error",
-    node,
+  return finding("SAVE_FAILING", "error", node, {
     message: `the last snapshot (RDB) of ${node} failed, and it may refuse writes until one succeeds${because(complaints.save)}`,
     action:
       cureOfFiles(node, complaints.save) ?? `check free disk space and memory, then vedette logs ${node}`,
-  };
+  });
 }
 
 /**
@@ -140,27 +120,22 @@ function aofOff(view: View, { node, role, link, persistence }: RedisSeen): Findi
   const wanted = configured(view, node)?.appendOnly === true;
   if (!wanted || persistence === null || persistence.aofEnabled) return null;
   if (role !== "master" && link !== "up") return null;
-  return {
-    code: "AOF_OFF",
-    severity: "error",
-    node,
+  return finding("AOF_OFF", "error", node, {
     message: `${node} writes no append-only file any more (appendonly is no, expected yes): after a crash it would start with what the file had when it was switched off`,
     action: "vedette doctor --fix",
-  };
+  });
 }
 
 function aofFailing({ node, persistence, complaints }: RedisSeen): Finding | null {
   if (persistence === null || !persistence.aofEnabled) return null;
   if (persistence.lastAofWriteOk && persistence.lastAofRewriteOk) return null;
-  return {
-    code: "AOF_FAILING",
-    severity: persistence.lastAofWriteOk ? "warning" : "error",
-    node,
+  const severity = persistence.lastAofWriteOk ? "warning" : "error";
+  return finding("AOF_FAILING", severity, node, {
     message: `${
       persistence.lastAofWriteOk
         ? `the last rewrite of ${node}'s append-only file failed, and the file keeps growing`
         : `${node} cannot write its append-only file, and refuses writes`
     }${because(complaints.append)}`,
     action: cureOfFiles(node, complaints.append) ?? `check free disk space, then vedette logs ${node}`,
-  };
+  });
 }

@@ -1,5 +1,5 @@
 import { isHiddenNode } from "../../topology/model.ts";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import { isGuest } from "../guest.ts";
 import type { SentinelSeen } from "../snapshot.ts";
 import { staleEntries } from "../stale.ts";
@@ -15,7 +15,7 @@ export function judgeSentinels(view: View): Finding[] {
     ...view.snapshot.sentinels.flatMap((sentinel) =>
       sentinel.up ? knowledge(view, sentinel) : [sentinelAbsence(view, sentinel)],
     ),
-  ].filter((finding) => finding !== null);
+  ].filter((each) => each !== null);
 }
 
 function noQuorum(view: View): Finding[] {
@@ -23,17 +23,16 @@ function noQuorum(view: View): Finding[] {
   const { needed, reachable: count } = snapshot.quorum;
   if (count < needed) {
     const message = `${count} of ${snapshot.sentinels.length} Sentinels answer, ${needed} must agree: nobody can name a master or fail over${masterGone(view)}`;
-    return [{ code: "NO_QUORUM", severity: "error", node: null, message, action: cureOfQuorum(view) }];
+    return [finding("NO_QUORUM", "error", null, { message, action: cureOfQuorum(view) })];
   }
   return reachable
     .filter((sentinel) => sentinel.quorumOk === false && sentinel.master !== null)
-    .map(({ node, quorumMessage }) => ({
-      code: "NO_QUORUM",
-      severity: "error",
-      node,
-      message: `${node} cannot reach a quorum: ${quorumMessage ?? "no reason given"}`,
-      action: "vedette sentinel-status",
-    }));
+    .map(({ node, quorumMessage }) =>
+      finding("NO_QUORUM", "error", node, {
+        message: `${node} cannot reach a quorum: ${quorumMessage ?? "no reason given"}`,
+        action: "vedette sentinel-status",
+      }),
+    );
 }
 
 /** Without a quorum nobody names a master; a Sentinel that is left still knows who it was. */
@@ -58,13 +57,10 @@ function disagreement({ topology, snapshot, reachable, failover }: View): Findin
     (sentinel) =>
       `${sentinel.node} names ${nameAt(topology, sentinel.master ?? master)} at epoch ${sentinel.epoch ?? "unknown"}`,
   );
-  return {
-    code: "SENTINELS_DISAGREE",
-    severity: "warning",
-    node: null,
+  return finding("SENTINELS_DISAGREE", "warning", null, {
     message: `the majority names ${nameAt(topology, master)} and the highest epoch is ${epoch ?? "unknown"}, but ${listed(opinions)}`,
     action: `right after a failover wait some seconds: vedette status --watch; if it stays, vedette connect ${others[0]?.node} -- SENTINEL REMOVE ${topology.name}, then vedette restart ${others[0]?.node}`,
-  };
+  });
 }
 
 /** A Sentinel that watches nothing knows nothing, and needs no list of what. */
@@ -81,24 +77,18 @@ function knowledge(view: View, sentinel: SentinelSeen): (Finding | null)[] {
 }
 
 function notMonitoring({ topology }: View, { node }: SentinelSeen): Finding {
-  return {
-    code: "SENTINEL_NOT_MONITORING",
-    severity: "error",
-    node,
+  return finding("SENTINEL_NOT_MONITORING", "error", node, {
     message: `${node} answers but does not watch a master called ${topology.name}`,
     action: `vedette restart ${node}`,
-  };
+  });
 }
 
 function tilt({ topology }: View, { node, tilt: tilted }: SentinelSeen): Finding | null {
   if (!tilted) return null;
-  return {
-    code: "SENTINEL_TILT",
-    severity: "warning",
-    node,
+  return finding("SENTINEL_TILT", "warning", node, {
     message: `${node} is in TILT: its clock jumped or it was paused, and for ${topology.sentinel.periods.tilt / 1000} s it acts on nothing`,
     action: "vedette status --watch; if it returns, look for a paused or overloaded machine",
-  };
+  });
 }
 
 /** It holds a node for down that answers us: wrong credentials, an address that only we can reach. */
@@ -112,13 +102,10 @@ function seesDown(view: View, sentinel: SentinelSeen): Finding | null {
     return entry?.flags.includes("s_down") ?? false;
   });
   if (wrong.length === 0) return null;
-  return {
-    code: "SENTINEL_SEES_DOWN",
-    severity: "warning",
-    node: sentinel.node,
+  return finding("SENTINEL_SEES_DOWN", "warning", sentinel.node, {
     message: `${sentinel.node} holds ${listed(wrong.map((node) => node.node))} for down, though it answers us`,
     action: `vedette logs ${sentinel.node}; if it stays so: vedette restart ${sentinel.node}`,
-  };
+  });
 }
 
 /** A replica that a Sentinel has not met is no candidate of its failover. */
@@ -132,38 +119,29 @@ function missesReplica({ snapshot, topology }: View, sentinel: SentinelSeen): Fi
       !sentinel.replicas.some((replica) => sameNode(topology, replica, node)),
   );
   if (missing.length === 0) return null;
-  return {
-    code: "SENTINEL_MISSES_REPLICA",
-    severity: "warning",
-    node: sentinel.node,
+  return finding("SENTINEL_MISSES_REPLICA", "warning", sentinel.node, {
     message: `${sentinel.node} does not know ${listed(missing.map((node) => node.node))} yet: it asks the master every ${topology.sentinel.periods.info / 1000} s`,
     action: "vedette status --watch",
-  };
+  });
 }
 
 function missesPeer({ reachable }: View, { node, otherSentinels }: SentinelSeen): Finding | null {
   const expected = reachable.length - 1;
   if (otherSentinels === null || otherSentinels >= expected) return null;
-  return {
-    code: "SENTINEL_MISSES_PEER",
-    severity: "warning",
-    node,
+  return finding("SENTINEL_MISSES_PEER", "warning", node, {
     message: `${node} knows ${otherSentinels} other Sentinels, expected ${expected}`,
     action: `vedette status --watch; if it stays, vedette logs ${node}`,
-  };
+  });
 }
 
 /** Somebody used SENTINEL SET: failovers come by this number, and not by the one in the file. */
 function otherQuorum({ topology }: View, { node, quorum }: SentinelSeen): Finding | null {
   const expected = topology.sentinel.quorum;
   if (quorum == null || quorum === expected) return null;
-  return {
-    code: "SENTINEL_QUORUM",
-    severity: "warning",
-    node,
+  return finding("SENTINEL_QUORUM", "warning", node, {
     message: `${node} begins a failover once ${quorum} Sentinels take the master for down, expected ${expected}`,
     action: "vedette doctor --fix",
-  };
+  });
 }
 
 /**
@@ -174,11 +152,8 @@ function staleEntry({ topology, snapshot }: View, sentinel: SentinelSeen): Findi
   const replicas = sentinel.replicas.filter((each) => !isGuest(snapshot, each));
   const strangers = staleEntries(topology, snapshot.sentinels.length, { ...sentinel, replicas });
   if (strangers.length === 0) return null;
-  return {
-    code: "SENTINEL_STALE_ENTRY",
-    severity: "warning",
-    node: sentinel.node,
+  return finding("SENTINEL_STALE_ENTRY", "warning", sentinel.node, {
     message: `${sentinel.node} remembers ${listed(strangers)}, which this topology does not have`,
     action: "vedette reset",
-  };
+  });
 }

@@ -1,7 +1,7 @@
 import prettyMs from "pretty-ms";
 import type { Topology } from "../../topology/model.ts";
 import type { SentinelPeriods } from "../../topology/failover-profiles.ts";
-import type { Finding } from "../finding.ts";
+import { finding, type Finding } from "../finding.ts";
 import { timingNow, timingSteps } from "../sentinel-timing.ts";
 import type { SentinelSeen } from "../snapshot.ts";
 import { listed, type View } from "../view.ts";
@@ -18,8 +18,9 @@ export function judgeTiming({ topology, snapshot, reachable }: View): Finding[] 
 /** It cannot be given other periods, and without them not the down-after that was asked for. */
 function tooOld(wanted: Topology["sentinel"], { node, periods, downAfterMs }: SentinelSeen) {
   if (periods !== null || downAfterMs === null || wanted.downAfterMs >= wanted.startDownAfterMs) return null;
-  const text = `${node} has no SENTINEL DEBUG, so its ping period stays 1s and its down-after ${prettyMs(downAfterMs)}, expected ${prettyMs(wanted.downAfterMs)}`;
-  return found(node, text, "use Redis 7.0 or newer, or `failover: standard`");
+  const message = `${node} has no SENTINEL DEBUG, so its ping period stays 1s and its down-after ${prettyMs(downAfterMs)}, expected ${prettyMs(wanted.downAfterMs)}`;
+  const action = "use Redis 7.0 or newer, or `failover: standard`";
+  return finding("SENTINEL_TIMING", "warning", node, { message, action });
 }
 
 function drift(wanted: Topology["sentinel"], sentinel: SentinelSeen, action: string) {
@@ -29,7 +30,8 @@ function drift(wanted: Topology["sentinel"], sentinel: SentinelSeen, action: str
     difference("down-after", downAfterMs, wanted.downAfterMs),
     ...PERIODS.map(([key, name]) => difference(name, periods?.[key] ?? null, wanted.periods[key])),
   ].filter((text) => text !== null);
-  return found(node, `${node} runs with ${listed(different)}`, action);
+  const message = `${node} runs with ${listed(different)}`;
+  return finding("SENTINEL_TIMING", "warning", node, { message, action });
 }
 
 const PERIODS: [keyof SentinelPeriods, string][] = [
@@ -42,10 +44,6 @@ const PERIODS: [keyof SentinelPeriods, string][] = [
 
 function difference(name: string, is: number | null, expected: number): string | null {
   return is === null || is === expected ? null : `${name} ${prettyMs(is)} (expected ${prettyMs(expected)})`;
-}
-
-function found(node: string, message: string, action: string): Finding {
-  return { code: "SENTINEL_TIMING", severity: "warning", node, message, action };
 }
 
 /** A Sentinel is right again by itself after as long as its clock was set back: ms that are worth no restart. */
@@ -81,14 +79,11 @@ export function judgeClocks({ reachable, snapshot }: View): Finding[] {
     const back = setBackMs(sentinel);
     const by = back === 0 ? "" : ` by ${prettyMs(back, { unitCount: 2 })}`;
     const restarted = snapshot.steward.running && snapshot.pause === null;
-    return {
-      code: "SENTINEL_CLOCK",
-      severity: "error",
-      node: sentinel.node,
+    return finding("SENTINEL_CLOCK", "error", sentinel.node, {
       message: `the clock of ${sentinel.node} was set back${by}: for as long it asks nobody, and would not replace a master that hangs`,
       action: restarted
         ? `vedette status --watch: the steward restarts it`
         : `vedette restart ${sentinel.node}`,
-    };
+    });
   });
 }
