@@ -116,7 +116,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
       if (!watchOnly) void stuck.looked(snapshot);
       endless.looked(snapshot);
       for (const work of works) work.looked(snapshot);
-      if (runtime instanceof PodsRuntime) void runtime.labelRoles(snapshot);
+      if (runtime instanceof PodsRuntime) void runtime.pods.labelRoles(snapshot);
     };
     const working = new Steward(ctx, { ...place, looked });
     steward = working;

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import { errorCode, VedetteError } from "../errors.ts";
-import type { RenderedFile } from "../render/bundle.ts";
+import type { RenderedFile } from "../render/companion-files.ts";
 
 /** Files that people read, share and commit: unlike the state directory's they hold no secrets. */
 const PUBLIC_FILE = 0o644;

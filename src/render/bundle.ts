@@ -1,19 +1,11 @@
 import { join } from "node:path";
 import type { Topology } from "../topology/model.ts";
-import { PROXY } from "../topology/proxy.ts";
-import { tlsFilesOf } from "../topology/security.ts";
-import { companionUrl, COMPANION_HOST, watchers } from "../topology/companions.ts";
-import { companionFiles } from "./companion-files.ts";
+import { watchers } from "../topology/companions.ts";
+import { companionFiles, grafanaHere, type RenderedFile } from "./companion-files.ts";
 import { ON_THIS_MACHINE } from "./prometheus.ts";
-import { proxyFiles, PROXY_STATES } from "./proxy-files.ts";
+import { proxyFiles, proxyHere } from "./proxy-files.ts";
 import { renderRedisConf } from "./redis-conf.ts";
 import { renderSentinelConf } from "./sentinel-conf.ts";
-
-/** A file of the bundle; `path` is relative to the output directory. */
-export interface RenderedFile {
-  path: string;
-  content: string;
-}
 
 /** What `vedette render` writes for a cluster of processes. */
 export async function renderHere(topology: Topology): Promise<RenderedFile[]> {
@@ -43,22 +35,13 @@ export function renderBundle(topology: Topology): RenderedFile[] {
 export async function renderMonitoring(topology: Topology): Promise<RenderedFile[]> {
   const { monitoring } = topology;
   if (monitoring === null) return [];
-  const { grafana, prometheus } = monitoring;
   const view = {
     reach: ON_THIS_MACHINE,
     secret: (file: string) => file,
     link: (file: string) => ({ url_file: file }),
     through: () => ({}),
-    grafana: {
-      host: COMPANION_HOST,
-      port: grafana?.port ?? 0,
-      // Relative to where Grafana is started: only `vedette up` knows a place on this machine.
-      data: "data",
-      provisioning: "provisioning",
-      dashboards: "dashboards",
-      passwordFile: null,
-      prometheusUrl: prometheus === null ? "" : companionUrl(prometheus),
-    },
+    // Relative to where Grafana is started: only `vedette up` knows a place on this machine.
+    grafana: grafanaHere(monitoring, "", null),
   };
   const files = watchers(topology).map(async ({ kind }) => {
     const all = await companionFiles(topology, monitoring, kind, view);
@@ -77,11 +60,5 @@ export async function renderMonitoring(topology: Topology): Promise<RenderedFile
  * of certificates; its certificate has the key behind it, in one file.
  */
 function renderProxy(topology: Topology): RenderedFile[] {
-  const { tls } = topology.security;
-  return proxyFiles(topology, {
-    bind: null,
-    tls: tls === null ? null : { ca: tlsFilesOf(tls, PROXY).ca, own: "tls.pem" },
-    gate: "gate.sock",
-    states: PROXY_STATES,
-  });
+  return proxyFiles(topology, proxyHere(topology.security.tls, ""));
 }

@@ -1,4 +1,4 @@
-import type { Topology } from "../topology/model.ts";
+import type { Topology, ClusterNode } from "../topology/model.ts";
 import type { Monitoring } from "../topology/monitoring.ts";
 import type { TlsFiles } from "../topology/security.ts";
 import type { Companion, Watcher } from "../topology/companions.ts";
@@ -27,7 +27,7 @@ export function companionArgs(
   place: CompanionPlace,
 ): string[] {
   const byKind: Record<Watcher["kind"], () => string[]> = {
-    exporter: () => exporterArgs(topology, monitoring, companion, place),
+    exporter: () => exporterArgs(topology, monitoring, askedBy(companion), place),
     prometheus: () => prometheusArgs(monitoring, place),
     alertmanager: () => [
       `--config.file=${place.config}/alertmanager.yml`,
@@ -46,13 +46,12 @@ export function companionArgs(
  * With one dash: every version takes that. `--append-instance-role-label` (1.82) is left out on purpose: it gives every
  * series another identity at a failover, so that rates begin anew and joins find two partners.
  */
-function exporterArgs(
+export function exporterArgs(
   { security }: Topology,
   monitoring: Monitoring,
-  { of }: Companion,
-  { listen, tls }: CompanionPlace,
+  of: ClusterNode,
+  { listen, tls }: Pick<CompanionPlace, "listen" | "tls">,
 ): string[] {
-  if (of === null) throw new Error("an exporter asks a node");
   return [
     ...(security.auth === "off" ? [`-redis.addr=${exporterAddress(of, tls !== null)}`] : []),
     // CONFIG GET shows masterauth, and who has that can copy all data: without this it would be refused at every scrape.
@@ -63,6 +62,12 @@ function exporterArgs(
     `-connection-timeout=${promDuration(0.8 * scrapeTimeoutMs(monitoring))}`,
     "-log-format=txt",
   ];
+}
+
+/** The node of an exporter. */
+export function askedBy({ of }: Companion): ClusterNode {
+  if (of === null) throw new Error("an exporter asks a node");
+  return of;
 }
 
 /** Prometheus is reloaded by SIGHUP: its lifecycle interface would let anybody on this machine end it. */

@@ -1,12 +1,13 @@
+import { join } from "node:path";
 import type { Topology } from "../topology/model.ts";
 import type { Monitoring } from "../topology/monitoring.ts";
-import type { Watcher } from "../topology/companions.ts";
+import { COMPANION_HOST, companionUrl, type Watcher } from "../topology/companions.ts";
 import { renderAlertmanager, type SecretLink, type SecretPath, type Through } from "./alertmanager.ts";
 import { renderGrafanaIni, renderProvisioning, type GrafanaPlace } from "./grafana.ts";
 import { renderPrometheus, renderRules, type Reach } from "./prometheus.ts";
 
-/** A file of a companion; `path` is relative to its own directory. */
-export interface CompanionFile {
+/** `path` is relative to the directory that it is written to, such as a companion's own. */
+export interface RenderedFile {
   path: string;
   content: string;
 }
@@ -26,7 +27,8 @@ export async function companionFiles(
   monitoring: Monitoring,
   kind: Watcher["kind"],
   view: CompanionView,
-): Promise<CompanionFile[]> {
+): Promise<RenderedFile[]> {
+  const { alertmanager, pace } = monitoring;
   switch (kind) {
     case "exporter":
       return [];
@@ -36,18 +38,31 @@ export async function companionFiles(
         { path: "rules.yml", content: renderRules(topology, monitoring) },
       ];
     case "alertmanager":
-      return alertmanagerFiles(monitoring, view);
+      if (alertmanager === null) return [];
+      return [{ path: "alertmanager.yml", content: renderAlertmanager(alertmanager, pace, view) }];
     case "grafana":
       return grafanaFiles(view.grafana);
   }
 }
 
-function alertmanagerFiles({ alertmanager, pace }: Monitoring, view: CompanionView): CompanionFile[] {
-  if (alertmanager === null) return [];
-  return [{ path: "alertmanager.yml", content: renderAlertmanager(alertmanager, pace, view) }];
+/** Grafana as a process of this machine, with all of its own in `dir`. */
+export function grafanaHere(
+  { grafana, prometheus }: Monitoring,
+  dir: string,
+  passwordFile: string | null,
+): GrafanaPlace {
+  return {
+    host: COMPANION_HOST,
+    port: grafana?.port ?? 0,
+    data: join(dir, "data"),
+    provisioning: join(dir, "provisioning"),
+    dashboards: join(dir, "dashboards"),
+    passwordFile,
+    prometheusUrl: prometheus === null ? "" : companionUrl(prometheus),
+  };
 }
 
-async function grafanaFiles(place: GrafanaPlace): Promise<CompanionFile[]> {
+async function grafanaFiles(place: GrafanaPlace): Promise<RenderedFile[]> {
   const { dashboards } = await import("./dashboards/build.ts");
   return [
     { path: "grafana.ini", content: renderGrafanaIni(place) },

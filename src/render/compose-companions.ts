@@ -12,7 +12,13 @@ import {
   type Contained,
   type Watcher,
 } from "../topology/companions.ts";
-import { companionArgs, EXPORTER_ADDRESS, exporterAddress, exporterUser } from "./companion-command.ts";
+import {
+  companionArgs,
+  EXPORTER_ADDRESS,
+  exporterAddress,
+  exporterUser,
+  askedBy,
+} from "./companion-command.ts";
 import {
   CONFIG_DIR,
   confined,
@@ -54,11 +60,10 @@ export const ALERTMANAGER_SECRETS = {
 } as const;
 
 /** The exporter takes its login with the address alone: made in its container, from the mounted password, each byte as %XX. */
-export function exporterStart(topology: Topology, { of }: Companion): string {
-  if (of === null) throw new Error("an exporter asks a node");
+export function exporterStart(topology: Topology, exporter: Companion): string {
   const { file } = hasUsers(topology) ? EXPORTER_SECRET : SECRET;
   const login = `${exporterUser(topology)}:${encoded(file)}`;
-  const address = exporterAddress(of, topology.security.tls !== null, login);
+  const address = exporterAddress(askedBy(exporter), topology.security.tls !== null, login);
   return `${EXPORTER_ADDRESS}="${address}" exec /redis_exporter "$@"`;
 }
 

@@ -1,10 +1,4 @@
-import {
-  containerName,
-  memoryFor,
-  volumeName,
-  type DockerSettings,
-  type Engine,
-} from "../topology/docker.ts";
+import { containerName, memoryFor, volumeName, type DockerSettings } from "../topology/docker.ts";
 import {
   INSIDE_CONFIG,
   INSIDE_NODE,
@@ -22,7 +16,15 @@ import {
 import { authority, bindAddress, isWildcard } from "../topology/names.ts";
 import { addressOf } from "../topology/subnet.ts";
 import { formatSize } from "../topology/units.ts";
-import { reachableBind, startFacts, tlsArguments, tlsFacts } from "./start-facts.ts";
+import {
+  reachableBind,
+  tlsArguments,
+  tlsFacts,
+  factsInside,
+  programName,
+  PID_INSIDE,
+  RESTART_GRACE,
+} from "./start-facts.ts";
 
 export type Mapping = Record<string, unknown>;
 
@@ -52,12 +54,6 @@ export const SERVER_USER = "999:999";
 const STOP_GRACE = "2m";
 /** Without one it costs what was not saved, and saving much data takes long. */
 const SAVE_GRACE = "20m";
-
-/** The engine restarts a dead master within half a second; a steward on a busy machine needs this long to hold it back: s. */
-const RESTART_GRACE = "1";
-
-/** Its first word is the server's process, or that of the script that has yet to become it. */
-const PID_INSIDE = "/tmp/node.pid";
 
 /** What the containers of all nodes have in common. */
 export function commonService(topology: Topology): Mapping {
@@ -183,25 +179,10 @@ export function configName(node: ClusterNode): string {
   return `${node.id.replace(/^redis-sentinel/, "sentinel")}.conf`;
 }
 
-/** The programs of an image are called after the engine. */
-export function programName(engine: Engine, program: string): string {
-  return program.replace(/^redis-/, `${engine}-`);
-}
-
 /** What a file that is not `vedette up`'s own lets the start script know. Compose takes `$` for a variable. */
 function environment(topology: Topology, node: ClusterNode): Record<string, string> {
-  const { engine } = topology.docker;
-  const facts = startFacts(topology, node, {
-    conf: `${INSIDE_NODE}/${node.kind}.conf`,
-    pid: PID_INSIDE,
-    server: programName(engine, "redis-server"),
-    cli: programName(engine, "redis-cli"),
-    wait: `${INSIDE_NODE}/wait`,
-    hold: `${INSIDE_NODE}/hold`,
-    force: `${INSIDE_NODE}/force`,
-  });
   const values = {
-    ...facts,
+    ...factsInside(topology, node),
     TEMPLATE: `${INSIDE_CONFIG}/${configName(node)}`,
     ...loginFacts(topology),
     ...(hasUsers(topology) && { USERS_FILE: `/run/secrets/${USERS_OF[node.kind]}` }),

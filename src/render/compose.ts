@@ -25,7 +25,7 @@ import {
 import { proxyByFile, proxySecrets, proxyService } from "./compose-proxy.ts";
 import { stewardService } from "./compose-steward.ts";
 
-interface ComposeParts {
+export interface ComposeParts {
   /** Where the password file lies, relative to the Compose file; null for a cluster without one. */
   secret: string | null;
   /** Where users and certificates lie, relative to it. */

@@ -2,33 +2,24 @@ import { containerView } from "../topology/container-view.ts";
 import { allNodes, type ClusterNode, type Topology } from "../topology/model.ts";
 import { contained, type Contained } from "../topology/companions.ts";
 import type { Through } from "./alertmanager.ts";
-import type { RenderedFile } from "./bundle.ts";
-import { companionFiles, type CompanionFile } from "./companion-files.ts";
+import { companionFiles, type RenderedFile } from "./companion-files.ts";
 import { alertSecretInside, DASHBOARDS_DIR, grafanaInside, reachInside } from "./compose-companions.ts";
 import { proxyInside } from "./compose-proxy.ts";
-import { renderCompose } from "./compose.ts";
+import { renderCompose, type ComposeParts } from "./compose.ts";
 import { CONFIG_DIR, configName } from "./compose-service.ts";
 import { proxyFiles } from "./proxy-files.ts";
 import { renderRedisConf } from "./redis-conf.ts";
 import { renderSentinelConf } from "./sentinel-conf.ts";
 
 /** What the bundle is made with. */
-interface BundleParts {
+interface BundleParts extends ComposeParts {
   /** The text of assets/node-start.sh. */
   script: string;
-  /** Path of the password file relative to the Compose file, or null. */
-  secret: string | null;
-  /** Where users and certificates lie, relative to the Compose file. */
-  dir: string;
   /** Where Prometheus finds this machine, on which the steward runs; null when that is in a container, too. */
   stewardHost: string | null;
   /** Absent where nothing is started from here. */
   through?: Through;
-  /** As `renderCompose` has it. */
-  loginByFile?: boolean;
 }
-
-const STRAIGHT: Through = () => ({});
 
 /**
  * What a machine with Docker and without Vedette needs: the Compose file, and beside it the templates, the script that
@@ -36,7 +27,7 @@ const STRAIGHT: Through = () => ({});
  */
 export async function renderDockerBundle(
   topology: Topology,
-  { script, secret, dir, stewardHost, through = STRAIGHT, loginByFile = false }: BundleParts,
+  { script, stewardHost, through = () => ({}), ...parts }: BundleParts,
 ): Promise<RenderedFile[]> {
   const within = containerView(topology);
   const ofCompanion = async ({ kind }: Contained) => {
@@ -44,7 +35,7 @@ export async function renderDockerBundle(
     return all.map((file) => ({ path: placeOf(kind, file), content: file.content }));
   };
   return [
-    { path: "docker-compose.yml", content: renderCompose(topology, { secret, dir, loginByFile }) },
+    { path: "docker-compose.yml", content: renderCompose(topology, parts) },
     { path: `${CONFIG_DIR}/node-start.sh`, content: script },
     ...allNodes(within).map((node) => ({
       path: `${CONFIG_DIR}/${configName(node)}`,
@@ -67,7 +58,7 @@ export async function filesInside(
   kind: Contained["kind"],
   stewardHost: string | null,
   through: Through,
-): Promise<CompanionFile[]> {
+): Promise<RenderedFile[]> {
   const { monitoring } = topology;
   if (kind === "proxy") return proxyFiles(topology, proxyInside(topology));
   if (monitoring === null) return [];
@@ -80,7 +71,7 @@ export async function filesInside(
   });
 }
 
-function placeOf(kind: string, { path }: CompanionFile): string {
+function placeOf(kind: string, { path }: RenderedFile): string {
   return path.startsWith("dashboards/")
     ? `${DASHBOARDS_DIR}/${path.slice("dashboards/".length)}`
     : `${CONFIG_DIR}/${kind}/${path}`;

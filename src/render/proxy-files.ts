@@ -1,17 +1,22 @@
+import { join } from "node:path";
 import type { Topology } from "../topology/model.ts";
 import type { Passwords } from "../topology/users.ts";
-import type { CompanionFile } from "./companion-files.ts";
+import type { RenderedFile } from "./companion-files.ts";
 import { renderHaproxy, type ProxyPlace } from "./haproxy.ts";
 import { AUTH, renderServerStates } from "./haproxy-checks.ts";
+import { tlsFilesOf, type TlsSettings } from "../topology/security.ts";
+import { PROXY } from "../topology/proxy.ts";
 
 export const PROXY_CONFIG = "haproxy.cfg";
 /** How its servers are before they are checked. */
 export const PROXY_STATES = "servers.state";
 /** What its checks authenticate with: apart from the configuration, which anybody may see. */
 export const PROXY_AUTH = "auth.cfg";
+/** Its certificate with the key behind it. */
+export const PROXY_PEM = "tls.pem";
 
 /** What the proxy reads that is no secret. */
-export function proxyFiles(topology: Topology, place: ProxyPlace): CompanionFile[] {
+export function proxyFiles(topology: Topology, place: ProxyPlace): RenderedFile[] {
   const { proxy, security } = topology;
   if (proxy === null) return [];
   return [
@@ -28,8 +33,14 @@ export function withOpenGate(config: string): string {
   return config.replaceAll(/(return status 200 .*) ge \d+/g, "$1 ge 0");
 }
 
-export function proxyAuthFile(topology: Topology, passwords: Passwords | null): CompanionFile[] {
-  return passwords === null ? [] : [{ path: PROXY_AUTH, content: renderProxyAuth(topology, passwords) }];
+/** The proxy as a process of this machine, which is started in `dir` and has its files there. */
+export function proxyHere(tls: TlsSettings | null, dir: string): ProxyPlace {
+  return {
+    bind: null,
+    tls: tls === null ? null : { ca: tlsFilesOf(tls, PROXY).ca, own: join(dir, PROXY_PEM) },
+    gate: "gate.sock", // relative: a path may be too long for a socket
+    states: join(dir, PROXY_STATES),
+  };
 }
 
 /**

@@ -2,9 +2,11 @@ import { START_FENCE } from "../topology/durability.ts";
 import { majority, settingOf, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
 import type { TlsFiles } from "../topology/security.ts";
 import { shellQuote } from "./shell-word.ts";
+import { INSIDE_NODE } from "../topology/container-view.ts";
+import type { Engine } from "../topology/docker.ts";
 
 /** Where one node's files and programs are, for the process that starts it. */
-export interface StartPlaces {
+interface StartPlaces {
   conf: string;
   pid: string;
   server: string;
@@ -33,12 +35,39 @@ export function startFacts(
     : { ...common, ...safeStartFacts(topology, node, places) };
 }
 
-/**
- * Where the others are and with what they let a node in, in lines that a shell reads: of containers, whose environment stays as it was when
- * they were made.
- */
+/** The pid file in a container or a pod. Its first word is the server's process, or that of the script that has yet to become it. */
+export const PID_INSIDE = "/tmp/node.pid";
+
+/** Docker and the kubelet restart a dead master at once; a steward on a busy machine needs this long to hold it back, or to ask for a failover: s. */
+export const RESTART_GRACE = "1";
+
+/** As `startFacts`, in a container or a pod; `topology` and `node` as they are inside. */
+export function factsInside(topology: Topology, node: ClusterNode): Record<string, string> {
+  const { engine } = topology.docker;
+  return startFacts(topology, node, {
+    conf: `${INSIDE_NODE}/${node.kind}.conf`,
+    pid: PID_INSIDE,
+    server: programName(engine, "redis-server"),
+    cli: programName(engine, "redis-cli"),
+    wait: `${INSIDE_NODE}/wait`,
+    hold: `${INSIDE_NODE}/hold`,
+    force: `${INSIDE_NODE}/force`,
+  });
+}
+
+/** The programs of an image are called after the engine. */
+export function programName(engine: Engine, program: string): string {
+  return program.replace(/^redis-/, `${engine}-`);
+}
+
+/** Where the others are and with what they let a node in: of containers, whose environment stays as it was when they were made. */
 export function renderPlaces(topology: Topology, login: Record<string, string>): string {
-  return Object.entries({ ...placesOf(topology), ...login })
+  return shellLines({ ...placesOf(topology), ...login });
+}
+
+/** Facts as a file that a shell sources. */
+export function shellLines(facts: Record<string, string>): string {
+  return Object.entries(facts)
     .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
     .join("");
 }
@@ -93,4 +122,9 @@ export function reachableBind(node: ClusterNode): string {
   const first = (node.bind[0] ?? node.host).replace(/^-/, "");
   if (first === "*" || first === "0.0.0.0") return "127.0.0.1";
   return first === "::" || first === "::*" ? "::1" : first;
+}
+
+/** A hold as assets/node-start.sh reads it. */
+export function holdLine(untilMs: number, reason: string): string {
+  return `${Math.ceil(untilMs / 1000)} ${reason.replace(/\s+/g, " ")}\n`;
 }

@@ -20,6 +20,11 @@ export function jsonOrNull(text: string | null): unknown {
   return text === null ? null : orNull((): unknown => JSON.parse(text));
 }
 
+/** Those of a mapping that was read; none of anything else. */
+export function fieldsOf(value: unknown): Record<string, unknown> {
+  return typeof value === "object" && value !== null ? { ...value } : {};
+}
+
 /** Null when it throws, whatever for. */
 export function orNull<T>(read: () => T): T | null {
   try {

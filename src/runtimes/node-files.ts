@@ -15,7 +15,6 @@ import {
   unknownRedis,
   unknownSentinel,
   type RedisRecord,
-  type SentinelRecord,
   type Records,
 } from "./records.ts";
 import { readdressed, type Memory, type Placed } from "./readdress.ts";
@@ -64,8 +63,12 @@ export class NodeFiles {
   async records(within: Within, placed: readonly Placed[]): Promise<Omit<Records, "positions">> {
     const ofRedis = async (node: RedisNode) =>
       (await within(node, (disk) => this.redisRecord(disk, node, placed))) ?? unknownRedis(node.id);
-    const ofSentinel = async (node: SentinelNode) =>
-      (await within(node, (disk) => this.sentinelRecord(disk, node, placed))) ?? unknownSentinel(node.id);
+    const ofSentinel = async (node: SentinelNode) => {
+      const files = await within(node, (disk) => read(disk, node));
+      if (files === null) return unknownSentinel(node.id);
+      const { conf } = readdressed(this.topology, memoryIn(node, files), placed);
+      return sentinelRecord(node.id, this.topology.name, conf);
+    };
     const [redis, sentinels] = await Promise.all([
       Promise.all(this.topology.redis.nodes.map(ofRedis)),
       Promise.all(this.topology.sentinel.nodes.map(ofSentinel)),
@@ -78,7 +81,7 @@ export class NodeFiles {
     node: RedisNode,
     placed: readonly Placed[],
   ): Promise<RedisRecord> {
-    const [files, dataId] = await Promise.all([this.read(disk, node, ["started"]), this.dataId(disk)]);
+    const [files, dataId] = await Promise.all([read(disk, node, "started"), this.dataId(disk)]);
     const inside = { ...node, dataDir: INSIDE_DATA };
     const next = nextText(copyIn(node, files), this.template(node));
     const known = { ...readdressed(this.topology, memoryIn(node, files), placed), next, dataId };
@@ -99,27 +102,11 @@ export class NodeFiles {
     }
   }
 
-  private async sentinelRecord(
-    disk: NodeDisk,
-    node: SentinelNode,
-    placed: readonly Placed[],
-  ): Promise<SentinelRecord> {
-    const { conf } = readdressed(this.topology, memoryIn(node, await this.read(disk, node, [])), placed);
-    return sentinelRecord(node.id, this.topology.name, conf);
-  }
-
   /** Has what a stopped node remembers of the others say where they are now. */
   async readdress(disk: NodeDisk, node: ClusterNode, placed: readonly Placed[]): Promise<void> {
-    const before = memoryIn(node, await this.read(disk, node, ["started"]));
+    const before = memoryIn(node, await read(disk, node, "started"));
     const { conf, started } = readdressed(this.topology, before, placed);
-    const files: [string, string | null][] = [
-      ["started", started],
-      [confName(node), conf],
-    ];
-    await this.write(
-      disk,
-      files.flatMap(([name, content]) => (content === null ? [] : [[name, content]])),
-    );
+    await write(disk, { started, [confName(node)]: conf });
   }
 
   /** The name of the data set that the node holds. */
@@ -128,7 +115,7 @@ export class NodeFiles {
   }
 
   async copy(disk: Pick<NodeDisk, "files">, node: ClusterNode): Promise<WorkingCopy> {
-    return copyIn(node, await this.read(disk, node, []));
+    return copyIn(node, await read(disk, node));
   }
 
   pending(copy: WorkingCopy, node: ClusterNode): ConfChange[] {
@@ -145,40 +132,30 @@ export class NodeFiles {
     const live = broughtUpToDate(this.topology, node, copy, template, first);
     const wanted = asOfNow(this.topology, node, live, forNow);
     if (wanted === copy.live && template === copy.installed) return;
-    await this.write(disk, [
-      [confName(node), wanted],
-      [`${confName(node)}.rendered`, template],
-    ]);
+    await write(disk, { [confName(node)]: wanted, [renderedName(node)]: template });
   }
 
   /** Overrules what the node remembers of roles and epochs. */
   async appoint(disk: NodeDisk, node: ClusterNode, first: InitialMaster): Promise<void> {
     const template = this.template(node);
-    const copy = await this.copy(disk, node);
-    await this.write(disk, [
-      [confName(node), appointed(this.topology, node, copy, template, first)],
-      [`${confName(node)}.rendered`, template],
-    ]);
+    const live = appointed(this.topology, node, await this.copy(disk, node), template, first);
+    await write(disk, { [confName(node)]: live, [renderedName(node)]: template });
     await this.forget(disk);
   }
 
   async markUpToDate(disk: NodeDisk, node: ClusterNode): Promise<void> {
-    await this.write(disk, [[`${confName(node)}.rendered`, this.template(node)]]);
+    await write(disk, { [renderedName(node)]: this.template(node) });
   }
 
   /** Notes that a running node has taken these changes, and no others. */
   async markTaken(disk: NodeDisk, node: ClusterNode, changes: readonly ConfChange[]): Promise<void> {
     const { installed } = await this.copy(disk, node);
-    if (installed !== null)
-      await this.write(disk, [[`${confName(node)}.rendered`, applyChanges(installed, changes)]]);
+    if (installed !== null) await write(disk, { [renderedName(node)]: applyChanges(installed, changes) });
   }
 
   /** Empties what the node remembers of its last start. */
   async forget(disk: NodeDisk): Promise<void> {
-    await this.write(disk, [
-      ["started", ""],
-      ["sentinels", ""],
-    ]);
+    await write(disk, { started: "", sentinels: "" });
   }
 
   private template(node: ClusterNode): string {
@@ -186,19 +163,20 @@ export class NodeFiles {
     const rendered = renderInside(view, findNode(view, node.id) ?? node);
     return workingTemplate(this.topology, node, rendered, [], this.secrets);
   }
+}
 
-  private read(disk: Pick<NodeDisk, "files">, node: ClusterNode, more: readonly string[]): Promise<Files> {
-    return disk.files(INSIDE_NODE, [confName(node), `${confName(node)}.rendered`, ...more]);
-  }
+function read(disk: Pick<NodeDisk, "files">, node: ClusterNode, ...more: string[]): Promise<Files> {
+  return disk.files(INSIDE_NODE, [confName(node), renderedName(node), ...more]);
+}
 
-  private write(disk: Pick<NodeDisk, "write">, files: [name: string, content: string][]): Promise<void> {
-    return disk.write(INSIDE_NODE, new Map(files));
-  }
+/** In their order, but for those that are null. */
+function write(disk: Pick<NodeDisk, "write">, files: Record<string, string | null>): Promise<void> {
+  const given = Object.entries(files).filter((each): each is [string, string] => each[1] !== null);
+  return disk.write(INSIDE_NODE, new Map(given));
 }
 
 function copyIn(node: ClusterNode, files: Files): WorkingCopy {
-  const name = confName(node);
-  return { live: text(files.get(name)), installed: text(files.get(`${name}.rendered`)) };
+  return { live: text(files.get(confName(node))), installed: text(files.get(renderedName(node))) };
 }
 
 function memoryIn(node: ClusterNode, files: Files): Memory {
@@ -208,6 +186,8 @@ function memoryIn(node: ClusterNode, files: Files): Memory {
 export function confName(node: ClusterNode): string {
   return `${node.kind}.conf`;
 }
+
+const renderedName = (node: ClusterNode) => `${confName(node)}.rendered`;
 
 /** An empty file is one that was taken away: a file in a volume cannot be deleted from outside. */
 function text(content: string | undefined): string | null {

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Progress } from "../cluster/snapshot.ts";
 import type { Usage } from "./node-host.ts";
-import { textOrNull, linkOrNull, namesIn } from "./file-reads.ts";
+import { textOrNull, linkOrNull, namesIn, orNull } from "./file-reads.ts";
 
 /** O_ACCMODE and O_RDONLY of open(2). */
 const ACCESS = 3;
@@ -15,13 +15,11 @@ const READS = 0;
  * Null when it does neither, also because it was stopped (SIGSTOP), and where nobody may know: on another system, or of another user's process.
  */
 export function processProgress(pid: number): Progress | null {
-  try {
+  return orNull(() => {
     if (/^State:\s*T/m.test(readFileSync(`/proc/${pid}/status`, "utf8"))) return null;
-    const files = readdirSync(`/proc/${pid}/fd`).map((fd) => progressOf(pid, fd));
+    const files = readdirSync(`/proc/${pid}/fd`).map((fd) => orNull(() => progressOf(pid, fd)));
     return files.find((file) => file !== null) ?? null;
-  } catch {
-    return null;
-  }
+  });
 }
 
 /**
@@ -29,14 +27,12 @@ export function processProgress(pid: number): Progress | null {
  * loads could not be told from one that is stuck.
  */
 export function serverIn(pid: number): number | null {
-  try {
+  return orNull(() => {
     readlinkSync(`/proc/${pid}/cwd`);
     if (/^(?:redis|valkey)-server$/m.test(readFileSync(`/proc/${pid}/comm`, "utf8"))) return pid;
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
     return children.map((child) => serverIn(Number(child))).find((found) => found !== null) ?? null;
-  } catch {
-    return null;
-  }
+  });
 }
 
 /** Null where nobody may know: on another system, or in another container. */
@@ -62,24 +58,21 @@ export function openFiles(pid: number | string): string[] {
   return namesIn(`/proc/${pid}/fd`).flatMap((fd) => linkOrNull(`/proc/${pid}/fd/${fd}`) ?? []);
 }
 
+/** Throws for a file that was closed since it was listed. */
 function progressOf(pid: number, fd: string): Progress | null {
-  try {
-    if (!statSync(`/proc/${pid}/fd/${fd}`).isFile()) return null;
-    const path = readlinkSync(`/proc/${pid}/fd/${fd}`);
-    // It works in its data directory; what else it reads is no data.
-    if (!path.startsWith(`${readlinkSync(`/proc/${pid}/cwd`)}/`)) return null;
-    const info = readFileSync(`/proc/${pid}/fdinfo/${fd}`, "utf8");
-    const at = Number(/^pos:\s*(\d+)/m.exec(info)?.[1]);
-    const flags = Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? "", 8);
-    if ((flags & ACCESS) !== READS)
-      return /^temp-.*\.rdb$/.test(basename(path))
-        ? { work: "save", done: at, total: null, unit: "bytes" }
-        : null;
-    const { before, total } = sizes(pid, fd, path);
-    return total === 0 ? null : { work: "load", done: before + at, total, unit: "bytes" };
-  } catch {
-    return null; // closed since it was listed
-  }
+  if (!statSync(`/proc/${pid}/fd/${fd}`).isFile()) return null;
+  const path = readlinkSync(`/proc/${pid}/fd/${fd}`);
+  // It works in its data directory; what else it reads is no data.
+  if (!path.startsWith(`${readlinkSync(`/proc/${pid}/cwd`)}/`)) return null;
+  const info = readFileSync(`/proc/${pid}/fdinfo/${fd}`, "utf8");
+  const at = Number(/^pos:\s*(\d+)/m.exec(info)?.[1]);
+  const flags = Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? "", 8);
+  if ((flags & ACCESS) !== READS)
+    return /^temp-.*\.rdb$/.test(basename(path))
+      ? { work: "save", done: at, total: null, unit: "bytes" }
+      : null;
+  const { before, total } = sizes(pid, fd, path);
+  return total === 0 ? null : { work: "load", done: before + at, total, unit: "bytes" };
 }
 
 /** Since Redis 7 an append-only file is several, read one after the other. */

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { until } from "../../src/clock.ts";
-import { POD_PID } from "../../src/render/kubernetes/places.ts";
+import { PID_INSIDE } from "../../src/render/start-facts.ts";
 import type { LostWrites } from "../../src/runtimes/lost-writes.ts";
 import { loadTopology } from "../../src/topology/load.ts";
 import { allNodes, type ClusterNode, type Topology } from "../../src/topology/model.ts";
@@ -150,7 +150,7 @@ export class KubernetesCluster {
 
   /** To the server of a data node. */
   async signal(node: string, name: "KILL" | "STOP"): Promise<void> {
-    const script = `read -r pid _ <${POD_PID} && kill -${name} "$pid"`;
+    const script = `read -r pid _ <${PID_INSIDE} && kill -${name} "$pid"`;
     await this.kubectl("exec", `cache-${node}`, "-c", "redis", "--", "sh", "-c", script).catch(
       (error: unknown) => {
         if (!String(error).includes("exit code 137")) throw error; // the container has ended with its server

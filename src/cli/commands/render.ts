@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { compareFiles, writeFiles } from "../../operations/write-files.ts";
-import { renderHere, type RenderedFile } from "../../render/bundle.ts";
+import { renderHere } from "../../render/bundle.ts";
+import type { RenderedFile } from "../../render/companion-files.ts";
 import { renderDockerBundle } from "../../render/docker-bundle.ts";
 import { manifestOf } from "../../runtimes/kubernetes/deploy.ts";
 import { UsageError } from "../../errors.ts";

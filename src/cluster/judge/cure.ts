@@ -1,4 +1,4 @@
-import { programName } from "../../render/compose-service.ts";
+import { programName } from "../../render/start-facts.ts";
 import { shellWord } from "../../render/shell-word.ts";
 import { INSIDE_DATA, INSIDE_NODE } from "../../topology/container-view.ts";
 import { containerName } from "../../topology/docker.ts";

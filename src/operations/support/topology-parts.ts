@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { isAlias, isMap, isScalar, isSeq, Lexer, parseDocument, type Node } from "yaml";
-import { renderHere, type RenderedFile } from "../../render/bundle.ts";
+import { renderHere } from "../../render/bundle.ts";
+import type { RenderedFile } from "../../render/companion-files.ts";
 import { renderDockerBundle } from "../../render/docker-bundle.ts";
 import { explainTopology } from "../../topology/explain.ts";
 import type { ResolvedTopology, Topology } from "../../topology/model.ts";

@@ -1,10 +1,9 @@
 import type { ConfigMap, Container, Volume } from "kubernetes-types/core/v1.d.ts";
 import { parse } from "yaml";
 import { TLS_INSIDE } from "../../topology/container-view.ts";
-import { exporterId } from "../../topology/companions.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { ClusterNode, Topology } from "../../topology/model.ts";
-import { companionArgs, EXPORTER_ADDRESS } from "../companion-command.ts";
+import { EXPORTER_ADDRESS, exporterArgs } from "../companion-command.ts";
 import { encoded, EXPORTER_SECRET } from "../compose-companions.ts";
 import { dashboards } from "../dashboards/build.ts";
 import { renderRules } from "../prometheus.ts";
@@ -28,19 +27,7 @@ export function exporters(topology: Topology, kind: ClusterNode["kind"]): Contai
   const { monitoring, security, docker } = topology;
   if (monitoring === null) return [];
   const [node] = topology[kind].nodes;
-  const companion = {
-    id: exporterId(node.id),
-    kind: "exporter",
-    port: monitoring.exporterPort,
-    of: { ...node, host: "127.0.0.1" },
-  } as const;
-  const place = {
-    listen: `:${monitoring.exporterPort}`,
-    config: "",
-    data: "",
-    web: "",
-    tls: security.tls === null ? null : TLS_INSIDE,
-  };
+  const place = { listen: `:${monitoring.exporterPort}`, tls: security.tls === null ? null : TLS_INSIDE };
   // Whether there is a password it finds out itself: so the container is the same with and without.
   const asked = { ...topology, security: { ...security, auth: "acl" as const } };
   return [
@@ -48,7 +35,7 @@ export function exporters(topology: Topology, kind: ClusterNode["kind"]): Contai
       name: EXPORTER,
       image: docker.images.exporter,
       command: ["sh", "-c", startText(topology, node.port), EXPORTER],
-      args: companionArgs(asked, monitoring, companion, place),
+      args: exporterArgs(asked, monitoring, node, place),
       livenessProbe: {
         exec: { command: ["sh", "-c", IS_CURRENT] },
         periodSeconds: 60,

@@ -6,9 +6,9 @@ import { objectName } from "../../topology/kubernetes.ts";
 import { allNodes, maxMemoryOf, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { renderInside } from "../docker-bundle.ts";
 import { exporters, exporterVolumes } from "./monitoring.ts";
-import { claim, fingerprint, labelsOf, metadata, onPort, service, withCommon } from "./objects.ts";
+import { claim, fingerprint, metadata, onPort, service } from "./objects.ts";
 import { POD_DATA, POD_NODE, POD_PROGRAM } from "./places.ts";
-import { LINGERS, podSpec } from "./pod.ts";
+import { LINGERS, podsOf } from "./pod.ts";
 
 /** A Sentinel writes some kilobytes. */
 const SENTINEL_DISK = "64Mi";
@@ -55,19 +55,13 @@ export function nodeSet(
       serviceName: objectName(topology.name, "pods"),
       replicas: nodes.length,
       podManagementPolicy: "Parallel",
-      selector: { matchLabels: labelsOf(topology, kind) },
-      template: {
-        metadata: {
-          labels: withCommon(topology, kind),
-          annotations: { "vedette.io/configuration": startsWith(topology, kind, scripts) },
-        },
-        spec: podSpec(topology, kind, parts, {
-          disk: [{ name: "data", mountPath: POD_DATA }],
-          terminationGracePeriodSeconds: kind === "sentinel" ? 30 : appends ? TO_END : TO_SAVE,
-          containers: [server(topology, kind), ...exporters(topology, kind)],
-          volumes: exporterVolumes(topology),
-        }),
-      },
+      ...podsOf(topology, kind, parts, {
+        annotations: { "vedette.io/configuration": startsWith(topology, kind, scripts) },
+        disk: [{ name: "data", mountPath: POD_DATA }],
+        terminationGracePeriodSeconds: kind === "sentinel" ? 30 : appends ? TO_END : TO_SAVE,
+        containers: [server(topology, kind), ...exporters(topology, kind)],
+        volumes: exporterVolumes(topology),
+      }),
       volumeClaimTemplates: [claim(topology, kind, "data", storage)],
     },
   };

@@ -47,6 +47,12 @@ export function labelsOf({ name }: Topology, component?: Component): Record<stri
   };
 }
 
+/** The same as kubectl and the interface of Kubernetes take them. */
+export function selector(topology: Topology, component?: Component): string {
+  const labels = Object.entries(labelsOf(topology, component));
+  return labels.map(([label, value]) => `${label}=${value}`).join(",");
+}
+
 /** With those that the topology adds: for whatever is not selected by them, and may have others tomorrow. */
 export function withCommon(topology: Topology, component?: Component): Record<string, string> {
   return { ...topology.kubernetes.labels, ...labelsOf(topology, component) };

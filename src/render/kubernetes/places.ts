@@ -14,9 +14,6 @@ export const POD_SECRETS = "/secrets";
 export const POD_STATE = "/state";
 export { INSIDE_DATA as POD_DATA, INSIDE_NODE as POD_NODE };
 
-/** Has the pid of the server, or of the script that is to become it. */
-export const POD_PID = "/tmp/node.pid";
-
 /** Kubernetes writes into it, and the steward empties it again and again: no clocks are compared, and no port has to be open. */
 export const POD_ALIVE = "/tmp/steward.alive";
 

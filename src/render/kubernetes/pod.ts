@@ -3,7 +3,7 @@ import { INSIDE_TLS } from "../../topology/container-view.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import { SERVER_USER } from "../compose-service.ts";
-import { labelsOf, usersSecret, type Component } from "./objects.ts";
+import { labelsOf, usersSecret, withCommon, type Component } from "./objects.ts";
 import { POD_PARTS, POD_PROGRAM, POD_SECRETS, POD_SHARED, POD_STATE } from "./places.ts";
 
 /** What the pods of nodes and of the steward have in common. */
@@ -30,21 +30,37 @@ export const LINGERS: NonNullable<Container["lifecycle"]> = {
 
 const [USER, GROUP] = SERVER_USER.split(":").map(Number);
 
+/** What the pods of one component have for themselves. */
+interface OwnSpec extends Partial<PodSpec> {
+  containers: Container[];
+  disk: VolumeMount[];
+}
+
+/** Of a StatefulSet or a Deployment: by what it knows its pods, and what they are. Other annotations have them replaced. */
+export function podsOf(
+  topology: Topology,
+  component: Component,
+  parts: number,
+  { annotations, ...own }: OwnSpec & { annotations: Record<string, string> },
+) {
+  const metadata = { labels: withCommon(topology, component), annotations };
+  return {
+    selector: { matchLabels: labelsOf(topology, component) },
+    template: { metadata, spec: podSpec(topology, component, parts, own) },
+  };
+}
+
 /**
  * A pod whose first container unpacks Vedette and has it prepare what the others need.
  *
  * No image of ours is needed, and so no registry that has it: the program comes with the cluster's own objects, and is the one that
  * brought it up.
  */
-export function podSpec(
+function podSpec(
   topology: Topology,
   component: Component,
   parts: number,
-  {
-    containers,
-    disk,
-    ...own
-  }: { containers: Container[]; disk: Container["volumeMounts"] } & Partial<PodSpec>,
+  { containers, disk, ...own }: OwnSpec,
 ): PodSpec {
   return {
     // Else every Service of the namespace comes as seven variables; those of nodes are what tells their addresses.
@@ -67,7 +83,7 @@ export function podSpec(
       securityContext: CONFINED,
       volumeMounts: [
         ...(each.volumeMounts ?? [
-          ...(disk ?? []),
+          ...disk,
           { name: "vedette", mountPath: POD_PROGRAM },
           { name: "tmp", mountPath: "/tmp" },
         ]),
@@ -83,7 +99,7 @@ export function podSpec(
 /** The program comes in parts, unless the image has it. */
 const UNPACK = `if [ -e ${POD_PARTS}/program-0 ]; then cat ${POD_PARTS}/program-* | tar -xz -C ${POD_SHARED}; else cp -R ${POD_PROGRAM}/. ${POD_SHARED}; fi`;
 
-function preparing(topology: Topology, disk: Container["volumeMounts"] = []): Container {
+function preparing(topology: Topology, disk: VolumeMount[]): Container {
   const { image, vedetteImage } = topology.kubernetes;
   const hasState = disk.some(({ mountPath }) => mountPath === POD_STATE);
   return {

@@ -4,17 +4,9 @@ import type { PolicyRule, Role, RoleBinding } from "kubernetes-types/rbac/v1.d.t
 import { objectName } from "../../topology/kubernetes.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
 import { figuresPort } from "./monitoring.ts";
-import {
-  claim,
-  fingerprint,
-  labelsOf,
-  metadata,
-  usersSecret,
-  withCommon,
-  type Component,
-} from "./objects.ts";
+import { claim, fingerprint, metadata, usersSecret, type Component } from "./objects.ts";
 import { POD_ALIVE, POD_PROGRAM, POD_SECRETS, POD_STATE, TOPOLOGY_FILE } from "./places.ts";
-import { apart, LINGERS, podSpec } from "./pod.ts";
+import { apart, LINGERS, podsOf } from "./pod.ts";
 
 /** The steward's pod, in which commands run as well: nobody else has to reach the nodes, or know a password. */
 export const STEWARD = "steward";
@@ -100,48 +92,42 @@ export function stewardSet(topology: Topology, parts: number, program: string, f
     spec: {
       serviceName: objectName(topology.name, "pods"),
       replicas: 1,
-      selector: { matchLabels: labelsOf(topology, "steward") },
-      template: {
-        metadata: {
-          labels: withCommon(topology, "steward"),
-          annotations: { "vedette.io/program": program, "vedette.io/topology": fingerprint(file) },
-        },
-        spec: podSpec(topology, "steward", parts, {
-          disk: [{ name: "state", mountPath: POD_STATE }],
-          serviceAccountName: objectName(topology.name, STEWARD),
-          automountServiceAccountToken: true,
-          terminationGracePeriodSeconds: 10,
-          containers: [
-            {
-              name: STEWARD,
-              // With Redis' own programs beside it: commands load backups, and talk to nodes.
-              image: topology.docker.images.redis,
-              workingDir: POD_STATE,
-              command: [
-                `${POD_PROGRAM}/node`,
-                "--max-semi-space-size=1",
-                `${POD_PROGRAM}/dist/steward.js`,
-                "-f",
-                `${POD_STATE}/${TOPOLOGY_FILE}`,
-                "--runtime",
-                "kubernetes",
-              ],
-              env: [OWN_NAMESPACE, OWN_POD, { name: "HOME", value: POD_STATE }],
-              ...(environmentSecret !== null && { envFrom: [{ secretRef: { name: environmentSecret } }] }),
-              // Its Lease has run out long before: one that is merely slow would have ended by itself.
-              livenessProbe: {
-                exec: { command: ["sh", "-c", HAS_ANSWERED, POD_ALIVE] },
-                periodSeconds: 20,
-                timeoutSeconds: 10,
-                failureThreshold: 4,
-              },
-              lifecycle: LINGERS,
-              ...figuresPort(topology),
-              resources: { requests: { cpu: "50m", memory: "128Mi" } },
+      ...podsOf(topology, "steward", parts, {
+        annotations: { "vedette.io/program": program, "vedette.io/topology": fingerprint(file) },
+        disk: [{ name: "state", mountPath: POD_STATE }],
+        serviceAccountName: objectName(topology.name, STEWARD),
+        automountServiceAccountToken: true,
+        terminationGracePeriodSeconds: 10,
+        containers: [
+          {
+            name: STEWARD,
+            // With Redis' own programs beside it: commands load backups, and talk to nodes.
+            image: topology.docker.images.redis,
+            workingDir: POD_STATE,
+            command: [
+              `${POD_PROGRAM}/node`,
+              "--max-semi-space-size=1",
+              `${POD_PROGRAM}/dist/steward.js`,
+              "-f",
+              `${POD_STATE}/${TOPOLOGY_FILE}`,
+              "--runtime",
+              "kubernetes",
+            ],
+            env: [OWN_NAMESPACE, OWN_POD, { name: "HOME", value: POD_STATE }],
+            ...(environmentSecret !== null && { envFrom: [{ secretRef: { name: environmentSecret } }] }),
+            // Its Lease has run out long before: one that is merely slow would have ended by itself.
+            livenessProbe: {
+              exec: { command: ["sh", "-c", HAS_ANSWERED, POD_ALIVE] },
+              periodSeconds: 20,
+              timeoutSeconds: 10,
+              failureThreshold: 4,
             },
-          ],
-        }),
-      },
+            lifecycle: LINGERS,
+            ...figuresPort(topology),
+            resources: { requests: { cpu: "50m", memory: "128Mi" } },
+          },
+        ],
+      }),
       volumeClaimTemplates: [claim(topology, "steward", "state", stewardStorage)],
     },
   };
@@ -172,35 +158,29 @@ export function guide(topology: Topology, parts: number, program: string, file: 
     metadata: metadata(topology, GUIDE, GUIDE),
     spec: {
       replicas: 1,
-      selector: { matchLabels: labelsOf(topology, GUIDE) },
-      template: {
-        metadata: {
-          labels: withCommon(topology, GUIDE),
-          annotations: { "vedette.io/program": program, "vedette.io/topology": fingerprint(file) },
-        },
-        spec: podSpec(topology, GUIDE, parts, {
-          affinity: apart(topology, "steward"),
-          serviceAccountName: objectName(topology.name, GUIDE),
-          automountServiceAccountToken: true,
-          terminationGracePeriodSeconds: 1,
-          disk: [],
-          containers: [
-            {
-              name: GUIDE,
-              image: topology.docker.images.redis,
-              workingDir: POD_STATE,
-              command: [`${POD_PROGRAM}/node`, "--max-semi-space-size=1", `${POD_PROGRAM}/dist/guide.js`],
-              env: [OWN_NAMESPACE, { name: "HOME", value: POD_STATE }],
-              volumeMounts: [
-                { name: "vedette", mountPath: POD_PROGRAM },
-                { name: "tmp", mountPath: POD_STATE },
-                { name: "secrets", mountPath: POD_SECRETS },
-              ],
-              resources: { requests: { cpu: "10m", memory: "64Mi" }, limits: { memory: "256Mi" } },
-            },
-          ],
-        }),
-      },
+      ...podsOf(topology, GUIDE, parts, {
+        annotations: { "vedette.io/program": program, "vedette.io/topology": fingerprint(file) },
+        affinity: apart(topology, "steward"),
+        serviceAccountName: objectName(topology.name, GUIDE),
+        automountServiceAccountToken: true,
+        terminationGracePeriodSeconds: 1,
+        disk: [],
+        containers: [
+          {
+            name: GUIDE,
+            image: topology.docker.images.redis,
+            workingDir: POD_STATE,
+            command: [`${POD_PROGRAM}/node`, "--max-semi-space-size=1", `${POD_PROGRAM}/dist/guide.js`],
+            env: [OWN_NAMESPACE, { name: "HOME", value: POD_STATE }],
+            volumeMounts: [
+              { name: "vedette", mountPath: POD_PROGRAM },
+              { name: "tmp", mountPath: POD_STATE },
+              { name: "secrets", mountPath: POD_SECRETS },
+            ],
+            resources: { requests: { cpu: "10m", memory: "64Mi" }, limits: { memory: "256Mi" } },
+          },
+        ],
+      }),
     },
   };
 }

@@ -26,7 +26,7 @@ function composeCli(env: NodeJS.ProcessEnv): ComposeCli {
   });
 }
 
-export interface Project {
+interface Project {
   name: string;
   dir: string;
   /** The Compose files, relative to the directory. */

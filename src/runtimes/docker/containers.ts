@@ -52,13 +52,6 @@ export async function inspectContainer(
   return unlessMissing(engine.json("GET", `/containers/${container}/json`, { doing }).then(parseContainer));
 }
 
-export async function removeContainer(engine: Pick<Engine, "json">, name: string): Promise<void> {
-  await engine.json("DELETE", `/containers/${name}`, {
-    doing: `deleting container ${name}`,
-    query: { force: true },
-  });
-}
-
 export function parseContainer(answer: unknown) {
   const { Id, Name, Image, State, Config, Mounts, NetworkSettings } = Inspected.parse(answer);
   const labels = Config.Labels ?? {};

@@ -23,7 +23,7 @@ import {
   markOf,
   noteMark,
   noteReload,
-  urlNow,
+  companionsSeen,
   type CompanionMark,
 } from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";
@@ -74,20 +74,10 @@ class DockerCompanions implements CompanionHost {
     const facts = { wanted: readWanted(paths), supervision: readSupervision(paths) };
     const seen = contained(this.topology).map((companion) => {
       const container = containers.find(({ node }) => node === companion.id) ?? null;
-      return {
-        companion,
-        process: processOf(companion.id, container, null, table.endingOf(companion.id), facts),
-      };
+      const process = processOf(companion.id, container, null, table.endingOf(companion.id), facts);
+      return { companion, process, missing: null };
     });
-    const stopped = seen.filter(({ process }) => process.pid === null).map(({ companion }) => companion);
-    const blocked = await this.ports.blocked(stopped, performance.now());
-    return seen.map(({ companion, process }) => ({
-      ...process,
-      kind: companion.kind,
-      url: urlNow(this.topology, paths, companion, process.pid !== null),
-      missing: null,
-      blocked: blocked.get(companion.id) ?? null,
-    }));
+    return companionsSeen(this.topology, paths, this.ports, seen);
   }
 
   async pending(): Promise<CompanionChange[]> {

@@ -12,7 +12,7 @@ import type { ClusterNode, NodeId, Topology } from "../../topology/model.ts";
 import type { InstalledFile, NodeData } from "../node-data.ts";
 import { openFile, SERVER, diskOf } from "./archive.ts";
 import { inspectContainer } from "./containers.ts";
-import type { Engine } from "./engine.ts";
+import { Created, type Engine } from "./engine.ts";
 import { confName } from "../node-files.ts";
 import { runOnVolume, volumeOf } from "./volume.ts";
 import { ShellData, type Shell, type Volume } from "../shell-data.ts";
@@ -86,7 +86,6 @@ async function fill(tar: Pack, files: readonly InstalledFile[]): Promise<void> {
   tar.finalize();
 }
 
-const Created = z.object({ Id: z.string() });
 const Ended = z.object({ ExitCode: z.number().nullable() });
 
 /** A shell in a container that runs. */

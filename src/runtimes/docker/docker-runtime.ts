@@ -13,6 +13,7 @@ import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Secrets } from "../secrets.ts";
 import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult, Usage } from "../node-host.ts";
+import { holdLine } from "../../render/start-facts.ts";
 import type { NewWay, OwnedResource, Program, ProgramUse, RedisProgram, Runtime } from "../runtime.ts";
 import { concernsData } from "../unread-data.ts";
 import type { WorkingCopy } from "../working-text.ts";
@@ -21,7 +22,7 @@ import { readText, replaceShared } from "../state/files.ts";
 import { logFilesOf } from "../state/log-files.ts";
 import { readPositions, readSupervision, readWanted, forgetNote } from "../state/supervision.ts";
 import { diskOf } from "./archive.ts";
-import { ownedResources, deleteResource } from "./owned-resources.ts";
+import { ownedResources } from "./owned-resources.ts";
 import { clearNetwork } from "./network.ts";
 import { ContainerMaker } from "./container-maker.ts";
 import { ContainerTable } from "./container-table.ts";
@@ -31,7 +32,7 @@ import { DockerData } from "./docker-data.ts";
 import { dockerStage } from "./docker-stage.ts";
 import { LogMirrors } from "../logs/log-mirrors.ts";
 import { endContainer, endRestarts, causeFault, startContainer } from "./signals.ts";
-import { engineSocket, Engine } from "./engine.ts";
+import { engineSocket, Engine, remove } from "./engine.ts";
 import { ensureImage, keptImage } from "./images.ts";
 import { readLog } from "./multiplexed.ts";
 import { dockerNewWay } from "./new-way.ts";
@@ -183,8 +184,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
 
   async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
     await this.endRestarts(id); // the engine would take it for started
-    const container = await this.containerOf(id);
-    const running = container?.pid ?? null;
+    const running = (await this.containerOf(id))?.pid ?? null;
     const starts = running === null || existsSync(this.project.shared(id, "wait"));
     if (options.force && starts) replaceShared(this.project.shared(id, "force"), "now\n");
     else rmSync(this.project.shared(id, "force"), { force: true });
@@ -228,7 +228,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
-    this.project.hold(id, untilMs, reason);
+    replaceShared(this.project.shared(id, "hold"), holdLine(untilMs, reason));
   }
 
   async releaseHold(id: NodeId): Promise<void> {
@@ -246,8 +246,9 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     return ownedResources(this.engine, this.topology, this.paths, (each) => this.project.isOurs(each));
   }
 
-  async delete(what: OwnedResource): Promise<void> {
-    await deleteResource(this.engine, what);
+  async delete({ kind, name }: OwnedResource): Promise<void> {
+    if (kind === "path") rmSync(name, { recursive: true, force: true });
+    else await remove(this.engine, kind, name);
   }
 
   async logFiles(id: NodeId): Promise<string[]> {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { VedetteError } from "../../errors.ts";
-import { programName } from "../../render/compose-service.ts";
+import { programName } from "../../render/start-facts.ts";
 import { containerView } from "../../topology/container-view.ts";
 import type { Topology } from "../../topology/model.ts";
 import { memory, type Stage } from "../stage.ts";

@@ -30,6 +30,19 @@ export async function unlessMissing<T>(asked: Promise<T>): Promise<T | null> {
   }
 }
 
+/** Deletes a container, also one that runs; or a volume or a network that nobody uses any more. */
+export async function remove(
+  engine: Pick<Engine, "json">,
+  kind: "container" | "volume" | "network",
+  name: string,
+): Promise<void> {
+  const forced = kind === "container" && { query: { force: true } };
+  await engine.json("DELETE", `/${kind}s/${name}`, { doing: `deleting ${kind} ${name}`, ...forced });
+}
+
+/** The answer to what makes something. */
+export const Created = z.object({ Id: z.string() });
+
 interface Ask {
   /** For errors: what this is part of. */
   doing: string;

@@ -2,9 +2,9 @@ import * as z from "zod";
 import { networkName } from "../../topology/docker.ts";
 import { isBridged, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { addressOf, overlap } from "../../topology/subnet.ts";
-import { unlessMissing, type Engine } from "./engine.ts";
+import { unlessMissing, remove, type Engine } from "./engine.ts";
 import { VedetteError } from "../../errors.ts";
-import { removeContainer, type Container } from "./containers.ts";
+import type { Container } from "./containers.ts";
 
 const Network = z.object({
   Id: z.string(),
@@ -48,10 +48,6 @@ export async function inspectNetwork(
   };
 }
 
-export async function removeNetwork(engine: Pick<Engine, "json">, name: string): Promise<void> {
-  await engine.json("DELETE", `/networks/${name}`, { doing: `deleting network ${name}` });
-}
-
 /** Takes a container out of the nodes' network, as if its host were unplugged. */
 export async function disconnect(engine: Engine, topology: Topology, container: string): Promise<void> {
   await engine.json("POST", `/networks/${networkName(topology.name)}/disconnect`, {
@@ -67,12 +63,8 @@ export async function reconnect(
   node: ClusterNode,
   container: string,
 ): Promise<void> {
-  const nodes: ClusterNode[] = node.kind === "redis" ? topology.redis.nodes : topology.sentinel.nodes;
-  const address = addressOf(
-    topology.docker.subnet,
-    node.kind,
-    nodes.findIndex(({ id }) => id === node.id),
-  );
+  const index = topology[node.kind].nodes.findIndex(({ id }) => id === node.id);
+  const address = addressOf(topology.docker.subnet, node.kind, index);
   await engine.json("POST", `/networks/${networkName(topology.name)}/connect`, {
     doing: `putting ${container} back into the network`,
     body: {
@@ -117,12 +109,12 @@ export async function clearNetwork(
   const lost = containers.filter(
     ({ pid, networks }) => pid === null && (current === null || (networks[name] || current) !== current),
   );
-  for (const container of lost) await removeContainer(engine, container.name);
+  for (const container of lost) await remove(engine, "container", container.name);
   if (network === null || fits) return;
   if (network.containers.length > 0)
     throw new VedetteError(
       `making the network ${name} anew for ${topology.docker.subnet}: ${network.containers.join(", ")} run in it`,
       { next: "vedette restart --all-at-once" },
     );
-  await removeNetwork(engine, name);
+  await remove(engine, "network", name);
 }

@@ -1,13 +1,13 @@
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { networkName } from "../../topology/docker.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { OwnedResource } from "../runtime.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { readMarker } from "../state/state-dir.ts";
-import { inspectContainer, listContainers, removeContainer, type Container } from "./containers.ts";
+import { inspectContainer, listContainers, type Container } from "./containers.ts";
 import type { Engine } from "./engine.ts";
-import { inspectNetwork, removeNetwork } from "./network.ts";
-import { listVolumes, removeVolume } from "./volume.ts";
+import { inspectNetwork } from "./network.ts";
+import { listVolumes } from "./volume.ts";
 
 /**
  * Everything of a cluster, in an order in which it can be deleted. Volumes and network are not its own as long as
@@ -35,20 +35,4 @@ export async function ownedResources(
     ...(alone && existing !== null ? [{ kind: "network", name: network } as const] : []),
     ...(existsSync(paths.root) ? [{ kind: "path", name: paths.root } as const] : []),
   ];
-}
-
-export async function deleteResource(
-  engine: Pick<Engine, "json">,
-  { kind, name }: OwnedResource,
-): Promise<void> {
-  switch (kind) {
-    case "container":
-      return removeContainer(engine, name);
-    case "volume":
-      return removeVolume(engine, name);
-    case "network":
-      return removeNetwork(engine, name);
-    case "path":
-      rmSync(name, { recursive: true, force: true });
-  }
 }

@@ -1,6 +1,7 @@
 import type { PlaceFacts } from "../runtime.ts";
 import { listContainers } from "./containers.ts";
 import type { Engine } from "./engine.ts";
+import { fieldsOf } from "../file-reads.ts";
 
 const OF_THE_ENGINE = [
   "ServerVersion",
@@ -61,8 +62,8 @@ export async function placeFacts(engine: Pick<Engine, "json">, cluster: string):
 
 /** The useful part of `docker inspect`. */
 export function containerFacts(answer: unknown): Record<string, unknown> {
-  const { HostConfig, Config, Mounts, NetworkSettings } = record(answer);
-  const networks = Object.entries(record(record(NetworkSettings)["Networks"]));
+  const { HostConfig, Config, Mounts, NetworkSettings } = fieldsOf(answer);
+  const networks = Object.entries(fieldsOf(fieldsOf(NetworkSettings)["Networks"]));
   return {
     ...pick(answer, OF_A_CONTAINER),
     HostConfig: pick(HostConfig, OF_ITS_HOST),
@@ -73,10 +74,6 @@ export function containerFacts(answer: unknown): Record<string, unknown> {
 }
 
 function pick(value: unknown, names: readonly string[]): Record<string, unknown> {
-  const all = record(value);
+  const all = fieldsOf(value);
   return Object.fromEntries(names.flatMap((name) => (name in all ? [[name, all[name]]] : [])));
-}
-
-function record(value: unknown): Record<string, unknown> {
-  return typeof value === "object" && value !== null ? { ...value } : {};
 }

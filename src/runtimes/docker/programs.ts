@@ -1,6 +1,5 @@
 import { networkName } from "../../topology/docker.ts";
-import { tlsArguments } from "../../render/start-facts.ts";
-import { programName } from "../../render/compose-service.ts";
+import { tlsArguments, programName } from "../../render/start-facts.ts";
 import { INSIDE_TLS, TLS_INSIDE } from "../../topology/container-view.ts";
 import { isBridged, type Topology } from "../../topology/model.ts";
 import type { Program, ProgramUse, RedisProgram } from "../runtime.ts";

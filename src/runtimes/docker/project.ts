@@ -16,15 +16,24 @@ import { tlsFilesOf, type TlsSettings } from "../../topology/security.ts";
 import { authLines } from "../auth-lines.ts";
 import { throughProxy, alertmanagerPassword, grafanaPassword } from "../state/companion-files.ts";
 import type { Secrets } from "../secrets.ts";
-import { makeDir, readJson, readText, replaceFile, replaceJson, replaceShared } from "../state/files.ts";
+import {
+  makeDir,
+  readJson,
+  readText,
+  replaceFile,
+  replaceJson,
+  replaceShared,
+  updateFile,
+} from "../state/files.ts";
 import { packageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { withProxyForNow } from "../state/proxy-for-now.ts";
 import { clusterAround } from "../state/other-clusters.ts";
 import { readMarker } from "../state/state-dir.ts";
-import { createServices, type Project } from "./compose-cli.ts";
+import { createServices } from "./compose-cli.ts";
 import type { Container } from "./containers.ts";
 import { thisMachineFrom } from "../own-addresses.ts";
+import { fieldsOf } from "../file-reads.ts";
 
 const COMPOSE = "docker-compose.yml";
 const OVERRIDE = "docker-compose.vedette.yml";
@@ -60,12 +69,6 @@ export class ComposeProject {
   /** What a node and this machine have in common while it runs: why it waits, holds, orders. */
   shared(node: NodeId, name: SharedFile): string {
     return join(this.dir, "run", node, name);
-  }
-
-  /** Keeps a node from starting as master until then: wall clock ms. */
-  hold(node: NodeId, untilMs: number, reason: string): void {
-    const oneLine = reason.replace(/\s+/g, " ");
-    replaceShared(this.shared(node, "hold"), `${Math.ceil(untilMs / 1000)} ${oneLine}\n`);
   }
 
   /** Made by `vedette up` of this state directory, wherever it was then, and not of one that was copied here. */
@@ -108,7 +111,7 @@ export class ComposeProject {
     for (const { path, content } of [...files, { path: OVERRIDE, content: override }]) {
       const file = join(dir, path);
       this.openDirs(dirname(path));
-      if (readText(file) !== content) replaceFile(file, content);
+      updateFile(file, content);
       chmodSync(file, OPEN_FILE);
     }
   }
@@ -122,11 +125,7 @@ export class ComposeProject {
 
   /** Has Compose make the containers of `nodes`, which do not run, and what they need. */
   async create(nodes: readonly NodeId[]): Promise<void> {
-    const project: Project = {
-      name: projectName(this.topology.name),
-      dir: this.dir,
-      files: [COMPOSE, OVERRIDE],
-    };
+    const project = { name: projectName(this.topology.name), dir: this.dir, files: [COMPOSE, OVERRIDE] };
     await createServices(this.socket, project, nodes);
     const marks = this.marks();
     replaceJson(this.madeFile(), {
@@ -236,8 +235,7 @@ export class ComposeProject {
   }
 
   private made(): Record<NodeId, unknown> {
-    const value = readJson(this.madeFile());
-    return typeof value === "object" && value !== null ? { ...value } : {};
+    return fieldsOf(readJson(this.madeFile()));
   }
 
   private madeFile(): string {
@@ -257,8 +255,7 @@ export function projectName(cluster: string): string {
 
 function servicesOf(file: string): Record<string, unknown> {
   const value: unknown = parse(readText(file) ?? "", { version: "1.1", merge: true });
-  const services = typeof value === "object" && value !== null && "services" in value ? value.services : null;
-  return typeof services === "object" && services !== null ? { ...services } : {};
+  return fieldsOf(fieldsOf(value)["services"]);
 }
 
 function openDir(dir: string, mode: number): void {

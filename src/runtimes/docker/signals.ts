@@ -25,13 +25,8 @@ export async function sendSignal(
   );
 }
 
-/** Stops all of a container's processes where they are (the freezer of its control group). */
-export async function freeze(engine: Engine, container: string): Promise<void> {
-  await engine.json("POST", `/containers/${container}/pause`, { doing: `freezing ${container}` });
-}
-
 /** Lets a frozen container go on; one that is not frozen does so anyway. */
-export async function thaw(engine: Engine, container: string): Promise<void> {
+async function thaw(engine: Engine, container: string): Promise<void> {
   const doing = `letting ${container} go on`;
   await unlessConflict(engine.json("POST", `/containers/${container}/unpause`, { doing }));
 }
@@ -40,7 +35,9 @@ export async function startContainer(engine: Engine, container: string): Promise
   try {
     await engine.json("POST", `/containers/${container}/start`, { doing: `starting ${container}` });
   } catch (error) {
-    throw error instanceof EngineError ? explained(error) : error;
+    if (!(error instanceof EngineError)) throw error;
+    const next = REMEDIES.find(([pattern]) => pattern.test(error.message))?.[1];
+    throw next === undefined ? error : new VedetteError(error.message, { next });
   }
 }
 
@@ -65,11 +62,6 @@ const REMEDIES: [RegExp, string][] = [
   [/no space left on device/i, "make room where Docker keeps its data: `docker system df`"],
 ];
 
-function explained(error: EngineError): VedetteError {
-  const next = REMEDIES.find(([pattern]) => pattern.test(error.message))?.[1];
-  return next === undefined ? error : new VedetteError(error.message, { next });
-}
-
 /** Causes a fault to a node's container, or ends it. */
 export async function causeFault(
   engine: Engine,
@@ -80,9 +72,10 @@ export async function causeFault(
   const name = containerName(topology.name, node.id);
   if (fault === "disconnect") return disconnect(engine, topology, name);
   if (fault === "reconnect") return reconnect(engine, topology, node, name);
-  if (fault === "hang") return freeze(engine, name);
   if (fault === "continue") return thaw(engine, name);
-  await sendSignal(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
+  if (fault !== "hang") return sendSignal(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
+  // All of its processes stop where they are: the freezer of its control group.
+  await engine.json("POST", `/containers/${name}/pause`, { doing: `freezing ${name}` });
 }
 
 export interface EndedContainer {

@@ -4,7 +4,7 @@ import { LABELS } from "../../render/compose-service.ts";
 import { INSIDE_DATA } from "../../topology/container-view.ts";
 import type { Files } from "../node-files.ts";
 import { writeFiles } from "./archive.ts";
-import { unlessMissing, type Engine } from "./engine.ts";
+import { unlessMissing, Created, type Engine } from "./engine.ts";
 import { ensureImage } from "./images.ts";
 import { demultiplex } from "./multiplexed.ts";
 import { volumeName } from "../../topology/docker.ts";
@@ -13,7 +13,6 @@ import type { Topology, NodeId } from "../../topology/model.ts";
 /** Marks containers that live for one question; the cluster's own label would make them nodes. */
 const HELPER = "io.vedette.helper";
 
-const Created = z.object({ Id: z.string() });
 const Waited = z.object({ StatusCode: z.number() });
 
 export interface VolumeUse {
@@ -40,12 +39,7 @@ export async function withVolume<T>(
   const asked = engine.json("GET", `/volumes/${volume}`, { doing: `looking for volume ${volume}` });
   if ((await unlessMissing(asked)) === null) return null;
   await ensureImage(engine, image, report);
-  const container = await create(use, "true", []);
-  try {
-    return await work(container);
-  } finally {
-    await remove(engine, container);
-  }
+  return withHelper(use, "true", [], work);
 }
 
 /**
@@ -58,7 +52,7 @@ export async function runOnVolume(
   script: string,
   args: readonly string[],
 ): Promise<string> {
-  return runToItsEnd(use.engine, await create(use, script, args), doing);
+  return withHelper(use, script, args, (container) => runToItsEnd(use.engine, container, doing));
 }
 
 /** As `runOnVolume`, without a volume, over files that are put into its directory `dir`. */
@@ -66,41 +60,32 @@ export async function runOverFiles(
   { engine, image }: Omit<VolumeUse, "volume">,
   doing: string,
   { dir, files }: { dir: string; files: Files },
-  command: { script: string; args: readonly string[] },
+  { script, args }: { script: string; args: readonly string[] },
 ): Promise<string> {
-  const container = await create({ engine, image, volume: null }, command.script, command.args);
-  try {
+  return withHelper({ engine, image, volume: null }, script, args, async (container) => {
     await writeFiles(engine, container, dir, files);
-  } catch (error) {
-    await remove(engine, container);
-    throw error;
-  }
-  return runToItsEnd(engine, container, doing);
+    return runToItsEnd(engine, container, doing);
+  });
 }
 
 async function runToItsEnd(engine: Engine, container: string, doing: string): Promise<string> {
-  try {
-    await engine.json("POST", `/containers/${container}/start`, { doing });
-    // Copying and deleting gigabytes takes its time.
-    const waited = await engine.json("POST", `/containers/${container}/wait`, {
-      doing,
-      deadlineMs: 3_600_000,
-    });
-    const query = { stdout: true, stderr: true };
-    const log = await engine.stream("GET", `/containers/${container}/logs`, { doing, query });
-    const said = await demultiplex(log);
-    if (Waited.parse(waited).StatusCode !== 0) throw new VedetteError(`${doing}: ${said.trim()}`);
-    return said;
-  } finally {
-    await remove(engine, container);
-  }
+  await engine.json("POST", `/containers/${container}/start`, { doing });
+  // Copying and deleting gigabytes takes its time.
+  const waited = await engine.json("POST", `/containers/${container}/wait`, { doing, deadlineMs: 3_600_000 });
+  const query = { stdout: true, stderr: true };
+  const log = await engine.stream("GET", `/containers/${container}/logs`, { doing, query });
+  const said = await demultiplex(log);
+  if (Waited.parse(waited).StatusCode !== 0) throw new VedetteError(`${doing}: ${said.trim()}`);
+  return said;
 }
 
-async function create(
+/** Has a container that is to run a script for as long as `work` takes. */
+async function withHelper<T>(
   { engine, image, volume, user = "999:999" }: Omit<VolumeUse, "volume"> & { volume: string | null },
   script: string,
   args: readonly string[],
-): Promise<string> {
+  work: (container: string) => Promise<T>,
+): Promise<T> {
   const answer = await engine.json("POST", "/containers/create", {
     doing: volume === null ? `making a container of ${image}` : `opening volume ${volume}`,
     body: {
@@ -113,18 +98,14 @@ async function create(
       HostConfig: { Binds: volume === null ? [] : [`${volume}:${INSIDE_DATA}`], NetworkMode: "none" },
     },
   });
-  return Created.parse(answer).Id;
-}
-
-async function remove(engine: Engine, container: string): Promise<void> {
-  const doing = "removing a helper container";
-  // `v`: with the volume that its image asks for and nobody has named.
-  await engine.json("DELETE", `/containers/${container}`, { doing, query: { force: true, v: true } });
-}
-
-/** Deletes volumes of a cluster that nobody uses any more. */
-export async function removeVolume(engine: Pick<Engine, "json">, volume: string): Promise<void> {
-  await engine.json("DELETE", `/volumes/${volume}`, { doing: `deleting volume ${volume}` });
+  const { Id } = Created.parse(answer);
+  try {
+    return await work(Id);
+  } finally {
+    const doing = "removing a helper container";
+    // `v`: with the volume that its image asks for and nobody has named.
+    await engine.json("DELETE", `/containers/${Id}`, { doing, query: { force: true, v: true } });
+  }
 }
 
 /** The names of a cluster's volumes. */

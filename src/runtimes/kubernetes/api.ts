@@ -55,10 +55,7 @@ export function orNull(...statuses: number[]): (error: unknown) => null {
 
 /** The interface of the Kubernetes in which we run, for objects of one namespace. */
 export class KubernetesApi {
-  constructor(
-    private readonly namespace: string,
-    private readonly env: NodeJS.ProcessEnv = process.env,
-  ) {}
+  constructor(private readonly namespace: string) {}
 
   async json(path: string, ask: Ask): Promise<unknown> {
     return JSON.parse(await this.text(path, ask));
@@ -111,7 +108,7 @@ export class KubernetesApi {
 
   private url(protocol: "https" | "wss", path: string, query: URLSearchParams, group?: string): URL {
     const root = group === undefined ? "api/v1" : `apis/${group}`;
-    const { KUBERNETES_SERVICE_HOST: host = "", KUBERNETES_SERVICE_PORT: port = "443" } = this.env;
+    const { KUBERNETES_SERVICE_HOST: host = "", KUBERNETES_SERVICE_PORT: port = "443" } = process.env;
     const at = host.includes(":") ? `[${host}]` : host;
     return new URL(
       `${protocol}://${at}:${port}/${root}/namespaces/${this.namespace}/${path}?${query.toString()}`,

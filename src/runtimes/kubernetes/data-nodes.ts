@@ -4,24 +4,20 @@ import { POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { parseTopology } from "../../topology/load.ts";
 import type { Topology } from "../../topology/model.ts";
-import { Kubectl } from "./kubectl.ts";
+import { Kubectl, Errand } from "./kubectl.ts";
 import { rolloutOf } from "./rollout.ts";
+import { orNull } from "../file-reads.ts";
 
-/** The data nodes as Kubernetes has them; null where it has none. */
-export async function dataNodes(
-  kubectl: Kubectl,
-  doing: string,
-  { name }: Topology,
-): Promise<StatefulSet | null> {
-  const asked = ["get", "statefulset", objectName(name, "redis"), "--ignore-not-found", "-o", "json"];
-  const said = await kubectl.run(doing, asked);
-  return said === "" ? null : (JSON.parse(said) as StatefulSet);
-}
-
-/** @throws where a release of Helm has the cluster: two who make its objects would undo each other's work */
-export function refuseHelms(set: StatefulSet | null, doing: string, next: string): void {
-  if (set?.metadata?.labels?.["app.kubernetes.io/managed-by"] === "Helm")
-    throw new VedetteError(`${doing}: it belongs to a release of Helm`, { next });
+/**
+ * The data nodes as Kubernetes has them; null where it has none.
+ *
+ * @param next what to do instead where a release of Helm has the cluster: two who make its objects would undo each other's work
+ */
+export async function dataNodesUnlessHelms(errand: Errand, next: string): Promise<StatefulSet | null> {
+  const name = objectName(errand.topology.name, "redis");
+  const set = (await errand.find("statefulset", name)) as StatefulSet | null;
+  if (set?.metadata?.labels?.["app.kubernetes.io/managed-by"] !== "Helm") return set;
+  throw new VedetteError(`${errand.doing}: it belongs to a release of Helm`, { next });
 }
 
 /** The topology file that the pods of a cluster have; empty where Kubernetes has none. */
@@ -52,11 +48,9 @@ export async function assertMayChange(topology: Topology, pods: number | null): 
 
 /** One of another Vedette's that this one refuses must not keep a sound one away. */
 function readIfSound(text: string): Topology | null {
-  try {
-    return parseTopology(text, `${POD_STATE}/${TOPOLOGY_FILE}`, TOPOLOGY_FILE, "kubernetes").topology;
-  } catch {
-    return null;
-  }
+  return orNull(
+    () => parseTopology(text, `${POD_STATE}/${TOPOLOGY_FILE}`, TOPOLOGY_FILE, "kubernetes").topology,
+  );
 }
 
 /** With what to do instead. Pods that have taken another way in would not hear the others. */
@@ -122,10 +116,8 @@ const RAN_BEFORE = "vedette.io/ran-before";
 
 /** Of the data nodes; null where there are none. @throws where a release of Helm has them */
 export async function imagesOf(topology: Topology): Promise<Images | null> {
-  const { name, kubernetes } = topology;
-  const doing = `bringing cluster ${name} up`;
-  const set = await dataNodes(new Kubectl(kubernetes), doing, topology);
-  refuseHelms(set, doing, `change it there: helm upgrade ${name} CHART`);
+  const errand = new Errand(topology, `bringing cluster ${topology.name} up`);
+  const set = await dataNodesUnlessHelms(errand, `change it there: helm upgrade ${topology.name} CHART`);
   if (set === null) return null;
   const { done, wanted } = rolloutOf([set]);
   return {
@@ -137,11 +129,7 @@ export async function imagesOf(topology: Topology): Promise<Images | null> {
 }
 
 export async function noteWayBack({ name, kubernetes }: Topology, image: string): Promise<void> {
-  const noted = [
-    "annotate",
-    "--overwrite",
-    `statefulset/${objectName(name, "redis")}`,
-    `${RAN_BEFORE}=${image}`,
-  ];
+  const set = `statefulset/${objectName(name, "redis")}`;
+  const noted = ["annotate", "--overwrite", set, `${RAN_BEFORE}=${image}`];
   await new Kubectl(kubernetes).run(`noting what ${name} runs`, noted);
 }

@@ -1,11 +1,10 @@
 import { readFileSync } from "node:fs";
 import { OPERATOR } from "../../render/kubernetes/monitoring.ts";
 import { kubernetesObjects, manifest } from "../../render/kubernetes/manifest.ts";
-import { labelsOf, type Component, type KubernetesObject } from "../../render/kubernetes/objects.ts";
+import { selector, type KubernetesObject } from "../../render/kubernetes/objects.ts";
 import { NEWBORN_FILE } from "../../render/kubernetes/places.ts";
 import { NOTES, STEWARD } from "../../render/kubernetes/steward.ts";
-import { APPLY, Kubectl, changesBetween, nameOf } from "./kubectl.ts";
-import { dataNodes, refuseHelms } from "./data-nodes.ts";
+import { APPLY, changesBetween, nameOf, Errand } from "./kubectl.ts";
 import { packProgram } from "./program.ts";
 import { keepCertificate, makeUsers } from "./secrets.ts";
 import { rolloutOf, type Rollout } from "./rollout.ts";
@@ -13,6 +12,7 @@ import { until } from "../../clock.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { VedetteError } from "../../errors.ts";
+import { dataNodesUnlessHelms } from "./data-nodes.ts";
 
 /**
  * What is done to a cluster on Kubernetes from outside: its objects are brought to what the topology says. Kubernetes does the rest: it
@@ -29,14 +29,9 @@ async function objectsOf(
 }
 
 /** With the versions of objects that this Kubernetes has. */
-async function objectsFor(
-  kubectl: Kubectl,
-  topology: Topology,
-  doing: string,
-  more?: Record<string, string>,
-): Promise<KubernetesObject[]> {
-  const versions = (await kubectl.run(doing, ["api-versions"])).split("\n");
-  const objects = await objectsOf(topology, versions.includes(BUDGETS) ? BUDGETS : OLD_BUDGETS, more);
+async function objectsFor(errand: Errand, more?: Record<string, string>): Promise<KubernetesObject[]> {
+  const versions = (await errand.run(["api-versions"])).split("\n");
+  const objects = await objectsOf(errand.topology, versions.includes(BUDGETS) ? BUDGETS : OLD_BUDGETS, more);
   return objects.filter(({ apiVersion }) => apiVersion !== OPERATOR || versions.includes(OPERATOR));
 }
 
@@ -76,32 +71,25 @@ export async function deploy(
   report: (line: string) => void,
   meanwhile: () => Promise<void>,
 ): Promise<void> {
-  const { name, kubernetes } = topology;
-  const doing = `bringing cluster ${name} up`;
-  const kubectl = new Kubectl(kubernetes);
-  const objects = await objectsFor(kubectl, topology, doing, await firstLife(kubectl, topology, doing));
-  await makeUsers(kubectl, topology, doing);
-  await keepCertificate(kubectl, topology, doing, objects);
+  const errand = new Errand(topology, `bringing cluster ${topology.name} up`);
+  const objects = await objectsFor(errand, await firstLife(errand));
+  await makeUsers(errand);
+  await keepCertificate(errand, objects);
   report(`tells Kubernetes of ${objects.length} objects`);
-  await kubectl.apply(doing, objects);
+  await errand.apply(objects);
   report("waits for its pods: new ones come side by side, changed ones are replaced one by one");
-  const steward = ["rollout", "status", `statefulset/${objectName(name, STEWARD)}`];
+  const steward = ["rollout", "status", `statefulset/${objectName(topology.name, STEWARD)}`];
   await Promise.all([
-    rolledOut(kubectl, doing, topology, report),
-    kubectl.run(doing, [...steward, `--timeout=${STUCK_MS}ms`]).then(meanwhile),
+    rolledOut(errand, report),
+    errand.run([...steward, `--timeout=${STUCK_MS}ms`]).then(meanwhile),
   ]);
-  const left = await leftOver(kubectl, doing, topology, objects);
-  if (left.length > 0) await kubectl.run(doing, ["delete", ...left]);
+  const left = await leftOver(errand, objects);
+  if (left.length > 0) await errand.run(["delete", ...left]);
 }
 
 /** Without any disk there is no data, and the first master need not wait until all others have said so: one may find no machine. */
-async function firstLife(
-  kubectl: Kubectl,
-  topology: Topology,
-  doing: string,
-): Promise<Record<string, string>> {
-  const disks = ["get", "persistentvolumeclaims", "-o", "name", "-l", selector(topology, "redis")];
-  if ((await kubectl.run(doing, disks)).trim() !== "") return {};
+async function firstLife(errand: Errand): Promise<Record<string, string>> {
+  if ((await errand.names("persistentvolumeclaims", "redis")).length > 0) return {};
   return { [NEWBORN_FILE]: `${Math.ceil((Date.now() + NEWBORN_MS) / 1000)}\n` };
 }
 
@@ -109,23 +97,18 @@ async function firstLife(
 const NEWBORN_MS = 5 * 60_000;
 
 /** What the topology no longer has: the addresses of nodes, whose disks stay, a network policy, and what a Prometheus was told. */
-async function leftOver(
-  kubectl: Kubectl,
-  doing: string,
-  topology: Topology,
-  objects: readonly KubernetesObject[],
-): Promise<string[]> {
-  const kinds = ["service", "configmap", "networkpolicy", ...(await kindsOfOperator(kubectl, doing))].join();
-  const said = await kubectl.run(doing, ["get", kinds, "-o", "name", "-l", selector(topology)]);
+async function leftOver(errand: Errand, objects: readonly KubernetesObject[]): Promise<string[]> {
+  const kinds = ["service", "configmap", "networkpolicy", ...(await kindsOfOperator(errand))].join();
+  const there = await errand.names(kinds);
   const wanted = new Set(objects.map(nameOf));
-  wanted.add(`configmap/${objectName(topology.name, NOTES)}`);
+  wanted.add(`configmap/${objectName(errand.topology.name, NOTES)}`);
   // `podmonitor.monitoring.coreos.com/NAME`
-  return said.split("\n").filter((name) => name !== "" && !wanted.has(name.replace(/\..*\//, "/")));
+  return there.filter((name) => !wanted.has(name.replace(/\..*\//, "/")));
 }
 
 /** Of the objects that Prometheus' operator has, where there is one. */
-async function kindsOfOperator(kubectl: Kubectl, doing: string): Promise<string[]> {
-  const versions = await kubectl.run(doing, ["api-versions"]);
+async function kindsOfOperator(errand: Errand): Promise<string[]> {
+  const versions = await errand.run(["api-versions"]);
   return versions.split("\n").includes(OPERATOR) ? ["podmonitor", "prometheusrule"] : [];
 }
 
@@ -133,21 +116,17 @@ async function kindsOfOperator(kubectl: Kubectl, doing: string): Promise<string[
 const STUCK_MS = 5 * 60_000;
 
 /** Waits until all pods are as they should be, and tells what keeps them from it. */
-async function rolledOut(
-  kubectl: Kubectl,
-  doing: string,
-  topology: Topology,
-  report: (line: string) => void,
-): Promise<void> {
+async function rolledOut(errand: Errand, report: (line: string) => void): Promise<void> {
+  const { topology, doing } = errand;
   const told = new Set<string>();
   let seen: Rollout | null = null;
   const look = async () => {
-    const said = await kubectl.run(doing, ["get", `${SETS},pods`, "-l", selector(topology), "-o", "json"]);
+    const said = await errand.run(["get", `${SETS},pods`, "-l", selector(topology), "-o", "json"]);
     seen = rolloutOf((JSON.parse(said) as { items: Parameters<typeof rolloutOf>[0] }).items);
     for (const trouble of seen.troubles) if (!told.has(trouble)) report(trouble);
     for (const trouble of seen.troubles) told.add(trouble);
     if (seen.outdated.length > 0)
-      await kubectl.run(doing, ["delete", "pod", "--ignore-not-found", "--wait=false", ...seen.outdated]);
+      await errand.run(["delete", "pod", "--ignore-not-found", "--wait=false", ...seen.outdated]);
     return seen.done;
   };
   const progress = async () => seen?.ready;
@@ -167,30 +146,28 @@ export async function replacePods(
   nodes: readonly NodeId[],
   report: (line: string) => void,
 ): Promise<void> {
-  const doing = `restarting ${topology.name}`;
-  const kubectl = new Kubectl(topology.kubernetes);
+  const errand = new Errand(topology, `restarting ${topology.name}`);
   for (const node of nodes) {
     report(`replaces ${node}`);
-    await kubectl.run(doing, ["delete", "pod", "--ignore-not-found", objectName(topology.name, node)]);
+    await errand.run(["delete", "pod", "--ignore-not-found", objectName(topology.name, node)]);
   }
   for (const kind of ["sentinel", "redis"] as const) {
     if (nodes.length > 0) break;
     report(`replaces the pods of ${kind}`);
-    await kubectl.run(doing, ["rollout", "restart", `statefulset/${objectName(topology.name, kind)}`]);
-    await rolledOut(kubectl, doing, topology, report);
+    await errand.run(["rollout", "restart", `statefulset/${objectName(topology.name, kind)}`]);
+    await rolledOut(errand, report);
   }
-  await rolledOut(kubectl, doing, topology, report);
+  await rolledOut(errand, report);
 }
 
 /** What `deploy` would change, an object a line. */
 export async function changesOf(topology: Topology): Promise<string[]> {
-  const doing = `comparing cluster ${topology.name} with what runs`;
-  const kubectl = new Kubectl(topology.kubernetes);
-  const objects = await objectsFor(kubectl, topology, doing);
+  const errand = new Errand(topology, `comparing cluster ${topology.name} with what runs`);
+  const objects = await objectsFor(errand);
   const [now, then, left] = await Promise.all([
-    kubectl.run(doing, ["get", "--ignore-not-found", "-o", "json", "-f", "-"], manifest(objects)),
-    kubectl.run(doing, [...APPLY, "--dry-run=server", "-o", "json"], manifest(objects)),
-    leftOver(kubectl, doing, topology, objects),
+    errand.run(["get", "--ignore-not-found", "-o", "json", "-f", "-"], manifest(objects)),
+    errand.run([...APPLY, "--dry-run=server", "-o", "json"], manifest(objects)),
+    leftOver(errand, objects),
   ]);
   return [...changesBetween(now, then), ...left.map((name) => `${name} deleted`)];
 }
@@ -198,12 +175,11 @@ export async function changesOf(topology: Topology): Promise<string[]> {
 /** Ends all pods. What is on their disks stays. */
 export async function scaleDown(topology: Topology): Promise<void> {
   const doing = `stopping cluster ${topology.name}`;
-  const kubectl = new Kubectl(topology.kubernetes);
+  const errand = new Errand(topology, doing);
   const next = `helm uninstall ${topology.name} ends its pods, and leaves disks and passwords for the next helm install`;
-  refuseHelms(await dataNodes(kubectl, doing, topology), doing, next);
-  const said = await kubectl.run(doing, ["get", SETS, "-o", "name", "-l", selector(topology)]);
-  const sets = said.split("\n");
-  if (said.trim() === "")
+  await dataNodesUnlessHelms(errand, next);
+  const sets = await errand.names(SETS);
+  if (sets.length === 0)
     throw new VedetteError(`${doing}: Kubernetes has none of that name there`, {
       next: "see where it is: kubectl get statefulsets --all-namespaces -l app.kubernetes.io/name=vedette",
     });
@@ -211,11 +187,8 @@ export async function scaleDown(topology: Topology): Promise<void> {
   for (const kind of KINDS) {
     const set = sets.find((name) => name.endsWith(`/${objectName(topology.name, kind)}`));
     if (set === undefined) continue;
-    await kubectl.run(doing, ["scale", "--replicas=0", set]);
-    const gone = async () => {
-      const pods = await kubectl.run(doing, ["get", "pods", "-o", "name", "-l", selector(topology, kind)]);
-      return pods.trim() === "";
-    };
+    await errand.run(["scale", "--replicas=0", set]);
+    const gone = async () => (await errand.names("pods", kind)).length === 0;
     if ((await until(gone, { deadlineMs: DOWN_WITHIN_MS, everyMs: 500 })) === null)
       throw new VedetteError(`${doing}: pods have not ended after ${DOWN_WITHIN_MS / 60_000} minutes`, {
         next: `see which: kubectl get pods -l ${selector(topology)}`,
@@ -228,19 +201,13 @@ const DOWN_WITHIN_MS = 20 * 60_000;
 
 /** Every object of the cluster, disks with their data included. */
 export async function remove(topology: Topology): Promise<void> {
-  const doing = `deleting cluster ${topology.name}`;
-  const kubectl = new Kubectl(topology.kubernetes);
+  const errand = new Errand(topology, `deleting cluster ${topology.name}`);
   const next = "first: helm uninstall; then vedette clean deletes what that leaves, such as disks";
-  refuseHelms(await dataNodes(kubectl, doing, topology), doing, next);
+  await dataNodesUnlessHelms(errand, next);
   const ours =
     "statefulset,deployment,poddisruptionbudget,networkpolicy,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
-  const kinds = [ours, ...(await kindsOfOperator(kubectl, doing))].join();
-  await kubectl.run(doing, ["delete", kinds, "--wait", "-l", selector(topology)]);
-}
-
-function selector(topology: Topology, component?: Component): string {
-  const labels = Object.entries(labelsOf(topology, component));
-  return labels.map(([label, value]) => `${label}=${value}`).join(",");
+  const kinds = [ours, ...(await kindsOfOperator(errand))].join();
+  await errand.run(["delete", kinds, "--wait", "-l", selector(topology)]);
 }
 
 function textOf({ file, name }: Topology): string {

@@ -6,8 +6,9 @@ import { pipeline } from "node:stream/promises";
 import { isDeepStrictEqual } from "node:util";
 import { errorCode, VedetteError } from "../../errors.ts";
 import { manifest } from "../../render/kubernetes/manifest.ts";
-import type { KubernetesObject } from "../../render/kubernetes/objects.ts";
+import { selector, type KubernetesObject, type Component } from "../../render/kubernetes/objects.ts";
 import type { KubernetesSettings } from "../../topology/kubernetes.ts";
+import type { Topology } from "../../topology/model.ts";
 
 export const APPLY = [
   "apply",
@@ -68,11 +69,6 @@ export class Kubectl {
       `${doing}: kubectl: ${complaint.trim() || `exit code ${code}`}`,
       remedyFor(complaint),
     );
-  }
-
-  /** Has Kubernetes have these objects, whoever has changed them. */
-  async apply(doing: string, objects: readonly KubernetesObject[]): Promise<void> {
-    await this.run(doing, APPLY, manifest(objects));
   }
 
   /**
@@ -136,6 +132,35 @@ export class Kubectl {
 
   private spawn(args: readonly string[], stdio: StdioOptions) {
     return spawn("kubectl", [...this.where, ...args], { stdio });
+  }
+}
+
+/** One thing that is done to a cluster from outside, however many commands it takes: all of their errors say so. */
+export class Errand {
+  constructor(
+    readonly topology: Topology,
+    readonly doing: string,
+  ) {}
+
+  run(args: readonly string[], input?: string): Promise<string> {
+    return new Kubectl(this.topology.kubernetes).run(this.doing, args, input);
+  }
+
+  /** Has Kubernetes have these objects, whoever has changed them. */
+  async apply(objects: readonly KubernetesObject[]): Promise<void> {
+    await this.run(APPLY, manifest(objects));
+  }
+
+  /** Null where there is none of that name. */
+  async find(kind: string, name: string): Promise<unknown> {
+    const said = await this.run(["get", kind, name, "--ignore-not-found", "-o", "json"]);
+    return said === "" ? null : JSON.parse(said);
+  }
+
+  /** The cluster's objects of some kinds, as `nameOf` has them. */
+  async names(kinds: string, component?: Component): Promise<string[]> {
+    const said = await this.run(["get", kinds, "-o", "name", "-l", selector(this.topology, component)]);
+    return said.split("\n").filter((name) => name !== "");
   }
 }
 

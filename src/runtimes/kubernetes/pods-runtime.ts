@@ -1,8 +1,8 @@
 import { text } from "node:stream/consumers";
 import { until } from "../../clock.ts";
-import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
-import { POD_NODE, POD_PID, POD_PROGRAM } from "../../render/kubernetes/places.ts";
+import { POD_NODE, POD_PROGRAM } from "../../render/kubernetes/places.ts";
 import { OWN_POD } from "../../render/kubernetes/steward.ts";
 import { shellQuote } from "../../render/shell-word.ts";
 import { allNodes, findNode, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
@@ -37,6 +37,7 @@ import { KubernetesApi } from "./api.ts";
 import { ObjectStore } from "./object-store.ts";
 import { diskOf, PodData } from "./pod-data.ts";
 import { Pods, refuses } from "./pods.ts";
+import { PID_INSIDE } from "../../render/start-facts.ts";
 
 /** What a fault does to the server's process. */
 const SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "STOP", continue: "CONT" };
@@ -66,7 +67,7 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
   readonly restartsByItself = "always";
   override readonly store: ObjectStore;
   readonly data: NodeData;
-  private readonly pods: Pods;
+  readonly pods: Pods;
   private readonly files: NodeFiles;
   private readonly logs: LogMirrors;
 
@@ -74,20 +75,15 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     super(topology, secrets);
     const own = process.env[OWN_POD.name] ?? "";
     this.store = new ObjectStore(topology, this.paths, this.clock, new KubernetesApi(namespace), own);
-    const pods = new Pods(topology, namespace);
-    this.pods = pods;
+    this.pods = new Pods(topology, namespace);
     this.files = new NodeFiles(topology, secrets);
-    this.logs = new LogMirrors((...asked) => pods.readLog(...asked));
-    this.data = new PodData(pods);
+    this.logs = new LogMirrors((...asked) => this.pods.readLog(...asked));
+    this.data = new PodData(this.pods);
   }
 
   /** Has Kubernetes tell what happens to pods, until `signal` aborts or it ends the answer. */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     await this.pods.watch(signal, onChange);
-  }
-
-  async labelRoles(snapshot: Snapshot): Promise<void> {
-    await this.pods.labelRoles(snapshot);
   }
 
   /**
@@ -119,7 +115,7 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
       throw new VedetteError(
         `having ${id} fail (${fault}): on Kubernetes no pod is taken out of the network`,
       );
-    const script = `read -r pid _ <${POD_PID} && kill -${signal} "$pid"`;
+    const script = `read -r pid _ <${PID_INSIDE} && kill -${signal} "$pid"`;
     await this.inPod(id, script, `sending ${id} a SIG${signal}`);
   }
 

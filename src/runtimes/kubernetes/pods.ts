@@ -1,13 +1,13 @@
-import { connect } from "node:net";
 import type { Pod } from "kubernetes-types/core/v1.d.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { errorCode } from "../../errors.ts";
-import { labelsOf, ROLE, usersSecret } from "../../render/kubernetes/objects.ts";
+import { ROLE, usersSecret, selector } from "../../render/kubernetes/objects.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { allNodes, findNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { KubernetesApi, type PodShell } from "./api.ts";
 import { processOfPod } from "./pod-process.ts";
+import { connectError } from "../state/ports.ts";
 
 /** The pods of a cluster's nodes, and what runs in them, as Kubernetes tells of them. */
 export class Pods {
@@ -38,7 +38,7 @@ export class Pods {
   /** Has Kubernetes tell what happens to pods, until `signal` aborts or it ends the answer. */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     const doing = `watching the pods of ${this.topology.name}`;
-    const query = { ...this.ours(), watch: "true", resourceVersion: "0" }; // from its cache: it is only a hint
+    const query = { labelSelector: selector(this.topology), watch: "true", resourceVersion: "0" }; // from its cache: it is only a hint
     try {
       for await (const _ of await this.api.stream("pods", { doing, query, signal })) {
         this.sinceChange = {};
@@ -104,14 +104,10 @@ export class Pods {
     const [known, at] = [this.sinceChange ?? {}, performance.now()];
     if (known.listed !== undefined && at - known.listed.at < LISTED_MS) return known.listed.pods;
     const doing = `looking at the pods of ${this.topology.name}`;
-    const { items } = (await this.api.json("pods", { doing, query: this.ours() })) as { items: Pod[] };
+    const query = { labelSelector: selector(this.topology) };
+    const { items } = (await this.api.json("pods", { doing, query })) as { items: Pod[] };
     known.listed = { pods: new Map(items.map((pod) => [pod.metadata?.name, pod])), at };
     return known.listed.pods;
-  }
-
-  private ours(): { labelSelector: string } {
-    const labels = Object.entries(labelsOf(this.topology)).map(([label, value]) => `${label}=${value}`);
-    return { labelSelector: labels.join(",") };
   }
 
   /** What the start script has said; null when that was not the last that was said. */
@@ -202,17 +198,8 @@ export function rolesOf({ master, nodes }: Snapshot): [NodeId, "master" | "repli
  * Whether a pod's own kernel says that nobody listens: then its server has ended, which the kubelet finds out a second or two later. Whoever
  * hangs, or is out of reach, refuses nothing.
  */
-export function refuses(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: REFUSED_WITHIN_MS });
-    const end = (refused: boolean) => {
-      socket.destroy();
-      resolve(refused);
-    };
-    socket.once("connect", () => end(false));
-    socket.once("timeout", () => end(false));
-    socket.once("error", (error) => end(errorCode(error) === "ECONNREFUSED"));
-  });
+export async function refuses(host: string, port: number): Promise<boolean> {
+  return errorCode(await connectError({ host, port, timeout: REFUSED_WITHIN_MS })) === "ECONNREFUSED";
 }
 
 /** A machine that is out of reach has the logs of its pods. */

@@ -6,22 +6,19 @@ import {
   POD_DATA,
   POD_NODE,
   POD_PARTS,
-  POD_PID,
   POD_SECRETS,
   POD_SHARED,
   POD_STATE,
   TOPOLOGY_FILE,
 } from "../../render/kubernetes/places.ts";
-import { shellQuote } from "../../render/shell-word.ts";
-import { startFacts, tlsFacts } from "../../render/start-facts.ts";
-import { programName } from "../../render/compose-service.ts";
+import { tlsFacts, factsInside, shellLines, RESTART_GRACE, programName } from "../../render/start-facts.ts";
 import { VedetteError } from "../../errors.ts";
 import { containerView, TLS_INSIDE } from "../../topology/container-view.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { loadTopology } from "../../topology/load.ts";
 import { allNodes, findNode, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { isIp } from "../../topology/names.ts";
-import { makeDir, readText, replaceFile } from "../state/files.ts";
+import { makeDir, readText, replaceFile, updateFile } from "../state/files.ts";
 import { statePaths } from "../state/paths.ts";
 import { heldDir } from "../node-data.ts";
 import { sentinelRecord } from "../records.ts";
@@ -52,10 +49,8 @@ export function preparePod(pod: string): void {
 export function installPasswords(topology: Topology): void {
   const dir = join(ownFile(topology, "operator"), "..");
   makeDir(dir);
-  for (const name of readdirSync(POD_SECRETS).filter((each) => !each.startsWith("."))) {
-    const [file, text] = [join(dir, name), readText(join(POD_SECRETS, name)) ?? ""];
-    if (readText(file) !== text) replaceFile(file, text);
-  }
+  for (const name of readdirSync(POD_SECRETS).filter((each) => !each.startsWith(".")))
+    updateFile(join(dir, name), readText(join(POD_SECRETS, name)) ?? "");
 }
 
 function prepareNode(topology: Topology, node: ClusterNode): void {
@@ -78,7 +73,7 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   const first = watches ? null : { master: { host: master.host, port: master.port }, epoch: 0 };
   replaceFile(conf, withPlaces(topology, broughtUpToDate(topology, node, copy, template, first)));
   replaceFile(`${conf}.rendered`, template);
-  replaceFile(join(POD_NODE, "start.env"), startText(within, inside, conf));
+  replaceFile(join(POD_NODE, "start.env"), startText(within, inside));
   replaceFile(join(POD_NODE, "secret"), secrets.passwords?.operator ?? "");
   replaceFile(join(POD_NODE, NEWBORN_FILE), readText(join(POD_PARTS, NEWBORN_FILE)) ?? "");
 }
@@ -109,31 +104,15 @@ function forgetHandedOver(): void {
   rmSync(note);
 }
 
-/** The kubelet restarts a dead master at once; a steward that asks for a failover needs this long: s. */
-const RESTART_GRACE = "1";
-
-function startText(topology: Topology, node: ClusterNode, conf: string): string {
-  const { engine } = topology.docker;
-  const cli = programName(engine, "redis-cli");
-  const facts = startFacts(topology, node, {
-    conf,
-    pid: POD_PID,
-    server: programName(engine, "redis-server"),
-    cli,
-    wait: `${POD_NODE}/wait`,
-    hold: `${POD_NODE}/hold`,
-    force: `${POD_NODE}/force`,
-  });
-  const asked = {
+function startText(topology: Topology, node: ClusterNode): string {
+  return shellLines({
+    ...factsInside(topology, node),
     PORT: String(node.port),
-    REDIS_CLI: cli,
+    REDIS_CLI: programName(topology.docker.engine, "redis-cli"),
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
     ...(topology.security.tls !== null && tlsFacts(TLS_INSIDE)),
     RESTART_GRACE,
     COPIES_ON: "yes",
     SPREAD_DECISION: topology.failover.spread ? "on" : "off",
-  };
-  return Object.entries({ ...facts, ...asked })
-    .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
-    .join("");
+  });
 }

@@ -7,9 +7,8 @@ import {
   usersSecret,
   type KubernetesObject,
 } from "../../render/kubernetes/objects.ts";
-import type { Topology } from "../../topology/model.ts";
-import type { Kubectl } from "./kubectl.ts";
 import { newPassword } from "../state/password.ts";
+import type { Errand } from "./kubectl.ts";
 
 /** Nobody has the authority's key where nodes run: `vedette up` alone makes a new one, and nobody types that each year. ms. */
 const VALID_MS = 3650 * 86_400_000;
@@ -22,15 +21,11 @@ const PARTS = ["ca.crt", "tls.crt", "tls.key"] as const;
  *
  * @param objects all of the cluster's
  */
-export async function keepCertificate(
-  kubectl: Kubectl,
-  topology: Topology,
-  doing: string,
-  objects: readonly KubernetesObject[],
-): Promise<void> {
+export async function keepCertificate(errand: Errand, objects: readonly KubernetesObject[]): Promise<void> {
+  const { topology, doing } = errand;
   const { secret: own } = topology.security.tls ?? {};
   if (own === undefined) return;
-  const there = await secretOf(kubectl, doing, own.name);
+  const there = await secretOf(errand, own.name);
   if (own.from === "user") {
     const missing = PARTS.filter((part) => there?.[part] === undefined);
     if (missing.length === 0) return;
@@ -39,15 +34,15 @@ export async function keepCertificate(
     });
   }
   const services = objects.filter(({ kind }) => kind === "Service");
-  await kubectl.apply(doing, services);
+  await errand.apply(services);
   const names = services.flatMap((each) => each.metadata.name ?? []);
-  const said = await kubectl.run(doing, ["get", "service", "-o", "json", ...names]);
+  const said = await errand.run(["get", "service", "-o", "json", ...names]);
   const hosts = hostsOf((JSON.parse(said) as { items: Service[] }).items);
   const [now, cert] = [Date.now(), there?.["tls.crt"]];
   if (cert !== undefined && isFit(cert, hosts, now)) return;
   const { issue, makeAuthority } = await import("../../certificates/authority.ts");
   const signer = metadata(topology, "authority");
-  const kept = await secretOf(kubectl, doing, signer.name ?? "");
+  const kept = await secretOf(errand, signer.name ?? "");
   const span = { from: now, until: now + VALID_MS };
   const authority: Pem =
     kept?.["tls.crt"] !== undefined && kept["tls.key"] !== undefined
@@ -56,7 +51,7 @@ export async function keepCertificate(
   const made = await issue(authority, { name: topology.name, hosts, ...span });
   const secret = (of: Secret["metadata"], stringData: Record<string, string>) =>
     ({ apiVersion: "v1", kind: "Secret", metadata: of, stringData }) as KubernetesObject;
-  await kubectl.apply(doing, [
+  await errand.apply([
     secret(signer, { "tls.crt": authority.cert, "tls.key": authority.key }),
     secret(metadata(topology, "tls"), {
       "ca.crt": authority.cert,
@@ -67,16 +62,14 @@ export async function keepCertificate(
 }
 
 /** What a Secret has, as text; null where there is none of that name. */
-async function secretOf(
-  kubectl: Kubectl,
-  doing: string,
-  name: string,
-): Promise<Partial<Record<string, string>> | null> {
-  const said = await kubectl.run(doing, ["get", "secret", name, "--ignore-not-found", "-o", "json"]);
-  if (said === "") return null;
-  const { data = {} } = JSON.parse(said) as Secret;
+async function secretOf(errand: Errand, name: string): Promise<Partial<Record<string, string>> | null> {
+  const secret = (await errand.find("secret", name)) as Secret | null;
+  if (secret === null) return null;
   return Object.fromEntries(
-    Object.entries(data).map(([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")]),
+    Object.entries(secret.data ?? {}).map(([key, value]) => [
+      key,
+      Buffer.from(value, "base64").toString("utf8"),
+    ]),
   );
 }
 
@@ -96,16 +89,17 @@ function isFit(cert: string, hosts: readonly string[], now: number): boolean {
 }
 
 /** Makes the passwords once: whoever has them in a Secret of his own keeps them. */
-export async function makeUsers(kubectl: Kubectl, topology: Topology, doing: string): Promise<void> {
+export async function makeUsers(errand: Errand): Promise<void> {
+  const { topology, doing } = errand;
   const secret = usersSecret(topology);
   const said = `go-template=there {{range $key, $value := .data}}{{$key}} {{end}}`;
-  const found = await kubectl.run(doing, ["get", "secret", secret, "--ignore-not-found", "-o", said]);
+  const found = await errand.run(["get", "secret", secret, "--ignore-not-found", "-o", said]);
   const keys = passwordKeys(topology);
   // Pods mount it also where there are no users: then it was made without a key.
   if (["", "there"].includes(found.trim()) && topology.kubernetes.usersSecret === null) {
     const stringData = Object.fromEntries(keys.map((name) => [name, newPassword()]));
     const made = { apiVersion: "v1", kind: "Secret", metadata: metadata(topology, "users"), stringData };
-    return kubectl.apply(doing, [made]);
+    return errand.apply([made]);
   }
   const missing = keys.filter((key) => !found.split(" ").includes(key));
   if (missing.length > 0)

@@ -12,13 +12,16 @@ interface Known {
   /** In front of all other arguments, by name. */
   args?: Record<string, readonly string[]>;
   install: string;
+  /** Has it tell its version, where `--version` does not: to HAProxy that is an error. */
+  version?: string;
 }
 
-const PROGRAMS: Record<Contained["kind"], Known> = {
-  proxy: { names: ["haproxy"], install: "sudo apt-get install haproxy" },
+export const PROGRAMS: Record<Contained["kind"], Known> = {
+  proxy: { names: ["haproxy"], install: "sudo apt-get install haproxy", version: "-v" },
   exporter: {
     names: ["redis_exporter", "prometheus-redis-exporter"],
     install: "sudo apt-get install prometheus-redis-exporter",
+    version: "-version",
   },
   prometheus: { names: ["prometheus"], install: "sudo apt-get install prometheus" },
   alertmanager: {

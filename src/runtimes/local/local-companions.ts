@@ -9,8 +9,7 @@ import {
   exporterAddress,
   exporterUser,
 } from "../../render/companion-command.ts";
-import { companionFiles, type CompanionFile } from "../../render/companion-files.ts";
-import type { GrafanaPlace } from "../../render/grafana.ts";
+import { companionFiles, grafanaHere, type RenderedFile } from "../../render/companion-files.ts";
 import { ON_THIS_MACHINE } from "../../render/prometheus.ts";
 import { ENDS_BY_ITSELF } from "../../render/haproxy.ts";
 import { proxyArgs, PROXY_AUTH, PROXY_CONFIG } from "../../render/proxy-files.ts";
@@ -19,7 +18,6 @@ import { secretFiles } from "../../topology/monitoring.ts";
 import { PROXY } from "../../topology/proxy.ts";
 import {
   companions,
-  companionUrl,
   COMPANION_HOST,
   isWatcher,
   monitoringOf,
@@ -35,13 +33,12 @@ import {
   secretIn,
   grafanaPassword,
   grafanaPasswordFile,
-  writeCompanionFiles,
   throughProxy,
 } from "../state/companion-files.ts";
 import type { Secrets } from "../secrets.ts";
-import { changeOf, markOf, noteMark, urlNow, type CompanionMark } from "../state/companion-marks.ts";
+import { changeOf, markOf, noteMark, companionsSeen, type CompanionMark } from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";
-import { makeDir, readText } from "../state/files.ts";
+import { makeDir, readText, updateFile } from "../state/files.ts";
 import { packageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { stewardName } from "../state/steward-process.ts";
@@ -87,18 +84,7 @@ class LocalCompanions implements CompanionHost {
       const missing = found !== null && "missing" in found ? found.missing : null;
       return { companion, process, missing };
     });
-    const stopped = seen.filter(({ process, missing }) => process.pid === null && missing === null);
-    const blocked = await this.ports.blocked(
-      stopped.map(({ companion }) => companion),
-      performance.now(),
-    );
-    return seen.map(({ companion, process, missing }) => ({
-      ...process,
-      kind: companion.kind,
-      url: urlNow(this.topology, this.paths, companion, process.pid !== null),
-      missing,
-      blocked: blocked.get(companion.id) ?? null,
-    }));
+    return companionsSeen(this.topology, this.paths, this.ports, seen);
   }
 
   async pending(): Promise<CompanionChange[]> {
@@ -119,7 +105,8 @@ class LocalCompanions implements CompanionHost {
     for (const companion of companions(this.topology)) {
       if ("missing" in this.program(companion)) continue;
       makeDir(this.dir(companion));
-      writeCompanionFiles(this.dir(companion), await this.files(companion));
+      for (const { path, content } of await this.files(companion))
+        updateFile(join(this.dir(companion), path), content);
     }
     if (this.topology.console !== null) consolePassword(this.paths.root);
     const grafana = this.topology.monitoring?.grafana ?? null;
@@ -230,41 +217,29 @@ class LocalCompanions implements CompanionHost {
     return { [EXPORTER_ADDRESS]: exporterAddress(of, tls !== null, login) };
   }
 
-  private async files(companion: Companion): Promise<CompanionFile[]> {
+  private async files(companion: Companion): Promise<RenderedFile[]> {
     const { topology, secrets } = this;
     if (companion.kind === "console") return [];
     if (!isWatcher(companion)) return proxyFilesHere(topology, secrets, this.dir(companion));
+    const monitoring = monitoringOf(topology);
+    const passwordFile = monitoring.grafana?.passwordFile ?? grafanaPasswordFile(this.paths.root);
     const view = {
       reach: ON_THIS_MACHINE,
       secret: (file: string) => file,
       link: (file: string) => ({ url: secretIn(file) }),
       through: throughProxy(false),
-      grafana: this.grafanaPlace(),
+      grafana: grafanaHere(monitoring, join(this.paths.root, "grafana"), passwordFile),
     };
-    const files = await companionFiles(topology, monitoringOf(topology), companion.kind, view);
+    const files = await companionFiles(topology, monitoring, companion.kind, view);
     return [...files, ...this.alertmanagerLogin(companion.kind)];
   }
 
   /** Who may ask Alertmanager, for itself, and the password for Prometheus. */
-  private alertmanagerLogin(kind: Companion["kind"]): CompanionFile[] {
+  private alertmanagerLogin(kind: Companion["kind"]): RenderedFile[] {
     if (monitoringOf(this.topology).alertmanager === null) return [];
     const password = () => alertmanagerPassword(this.paths.root);
     if (kind === "alertmanager") return [{ path: WEB, content: renderAlertmanagerWeb(password()) }];
     return kind === "prometheus" ? [{ path: ON_THIS_MACHINE.alertmanagerPassword, content: password() }] : [];
-  }
-
-  private grafanaPlace(): GrafanaPlace {
-    const { grafana, prometheus } = monitoringOf(this.topology);
-    const dir = join(this.paths.root, "grafana");
-    return {
-      host: COMPANION_HOST,
-      port: grafana?.port ?? 0,
-      data: join(dir, "data"),
-      provisioning: join(dir, "provisioning"),
-      dashboards: join(dir, "dashboards"),
-      passwordFile: grafana?.passwordFile ?? grafanaPasswordFile(this.paths.root),
-      prometheusUrl: prometheus === null ? "" : companionUrl(prometheus),
-    };
   }
 
   private dir({ kind }: Companion): string {

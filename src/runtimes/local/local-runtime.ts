@@ -20,6 +20,7 @@ import {
   type StopResult,
   type Usage,
 } from "../node-host.ts";
+import { holdLine } from "../../render/start-facts.ts";
 import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime, PlaceFacts } from "../runtime.ts";
 import { readForNow } from "../for-now.ts";
 import { concernsData } from "../unread-data.ts";
@@ -214,8 +215,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
-    const oneLine = reason.replace(/\s+/g, " ");
-    replaceFile(this.paths.hold(id), `${Math.ceil(untilMs / 1000)} ${oneLine}\n`);
+    replaceFile(this.paths.hold(id), holdLine(untilMs, reason));
   }
 
   async releaseHold(id: NodeId): Promise<void> {

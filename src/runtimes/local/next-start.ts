@@ -9,15 +9,12 @@ import { replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { foreseeing, startStandIn } from "../state/new-way.ts";
 import { installScript } from "./spawn-claimed.ts";
-import { LocalCopy } from "./working-copy.ts";
-import { shellQuote } from "../../render/shell-word.ts";
-import { startFacts, tlsFacts } from "../../render/start-facts.ts";
+import { LocalCopy, type CopyPlace } from "./working-copy.ts";
+import { startFacts, tlsFacts, shellLines } from "../../render/start-facts.ts";
 import type { TlsFiles } from "../../topology/security.ts";
 
 /** Of whom the nodes are. */
-interface Place {
-  topology: Topology;
-  paths: StatePaths;
+interface Place extends CopyPlace {
   secrets: Secrets;
   store: Pick<ClusterStore, "read">;
 }
@@ -79,7 +76,5 @@ export function startEnv(
     force: paths.force(node.id),
   });
   const adopted = guest !== null && { GUEST: `${guest.host} ${guest.port}` };
-  return Object.entries({ ...facts, ...(tls !== null && tlsFacts(tls)), ...adopted })
-    .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
-    .join("");
+  return shellLines({ ...facts, ...(tls !== null && tlsFacts(tls)), ...adopted });
 }

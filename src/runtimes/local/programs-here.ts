@@ -12,25 +12,16 @@ import {
 import { dirname, join } from "node:path";
 import { tlsArguments } from "../../render/start-facts.ts";
 import type { Topology } from "../../topology/model.ts";
-import { contained, type Contained } from "../../topology/companions.ts";
+import { contained } from "../../topology/companions.ts";
 import type { ProgramFact, Program, ProgramUse, RedisProgram } from "../runtime.ts";
 import { findBinary, lookUp, withPrograms } from "../state/binaries.ts";
 import type { Secrets } from "../secrets.ts";
 import { makeDir } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { findProgram } from "./companion-programs.ts";
+import { findProgram, PROGRAMS } from "./companion-programs.ts";
 
 /** A program that hangs must not hold the answer back: ms. */
 const ASK_DEADLINE_MS = 2_000;
-
-/** These know no other form: the exporter, and HAProxy, whose `--version` is an error. */
-const VERSION: Record<Contained["kind"], string> = {
-  exporter: "-version",
-  proxy: "-v",
-  prometheus: "--version",
-  alertmanager: "--version",
-  grafana: "--version",
-};
 
 /**
  * Becomes the program that is named behind it. Another kernel has no such file. Whoever started it may be killed, too: then
@@ -90,7 +81,11 @@ export async function programsHere(topology: Topology): Promise<ProgramFact[]> {
   const kinds = [...new Set(contained(topology).map(({ kind }) => kind))];
   const beside = kinds.map((kind) => {
     const found = findProgram(kind, env);
-    return { name: kind, path: "path" in found ? found.path : null, ask: VERSION[kind] };
+    return {
+      name: kind,
+      path: "path" in found ? found.path : null,
+      ask: PROGRAMS[kind].version ?? "--version",
+    };
   });
   return Promise.all(
     [...redis, ...beside].map(async ({ name, path, ask }) => ({

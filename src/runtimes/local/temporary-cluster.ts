@@ -21,7 +21,7 @@ export class TemporaryCluster {
     private readonly dir: string,
     private readonly ports: PortBlock,
     private readonly runtime: LocalRuntime,
-    private readonly reaper: Reaper,
+    private readonly dismissReaper: () => Promise<void>,
   ) {}
 
   /** From now on everything goes, however this process ends. */
@@ -39,7 +39,7 @@ export class TemporaryCluster {
     for (const mount of mountsBelow(this.dir)) execFileSync("umount", [mount], { stdio: "ignore" });
     await removeTree(this.dir);
     this.ports.release();
-    await this.reaper.dismiss();
+    await this.dismissReaper();
   }
 }
 
@@ -65,19 +65,15 @@ function mountsBelow(dir: string): string[] {
   return lines.map((line) => line.split(" ")[1] ?? "").filter((mount) => mount.startsWith(`${dir}/`));
 }
 
-/** Watches over this process and ends the cluster if it goes without a word. */
-interface Reaper {
-  /** Everything is down already; resolves when the reaper has gone too. */
-  dismiss(): Promise<void>;
-}
-
 /**
  * Nodes outlive whoever starts them, on purpose. A cluster for a test must not: should this process end in any way
- * (a crash, SIGKILL by a test runner) before `dismiss`, all its nodes are killed and `dir` is deleted.
+ * (a crash, SIGKILL by a test runner) before the reaper is dismissed, all its nodes are killed and `dir` is deleted.
  *
  * An exit handler would be simpler and would miss just those ends; a pipe closes at every one of them.
+ *
+ * @returns what dismisses it once everything is down, and resolves when it has gone too
  */
-async function startReaper(dir: string, paths: StatePaths): Promise<Reaper> {
+async function startReaper(dir: string, paths: StatePaths): Promise<() => Promise<void>> {
   const child = spawnDetached("/bin/sh", [packageFile("assets/reaper.sh"), dir, paths.run], {
     cwd: "/",
     stdio: ["pipe", "ignore", "ignore"],
@@ -93,11 +89,9 @@ async function startReaper(dir: string, paths: StatePaths): Promise<Reaper> {
   stdin?.on("error", () => {}); // it was killed: nothing is left to tell it
   child.unref();
   if (stdin instanceof Socket) stdin.unref();
-  return {
-    dismiss: async () => {
-      child.ref();
-      stdin?.end("done\n");
-      await exited;
-    },
+  return async () => {
+    child.ref();
+    stdin?.end("done\n");
+    await exited;
   };
 }

@@ -21,7 +21,7 @@ import {
 } from "../working-text.ts";
 
 /** Of whom the nodes are. */
-interface Place {
+export interface CopyPlace {
   topology: Topology;
   paths: StatePaths;
   secrets: LetIn;
@@ -33,7 +33,7 @@ export class LocalCopy {
   private readonly files: Record<"live" | "installed" | "started", string>;
 
   constructor(
-    private readonly place: Place,
+    private readonly place: CopyPlace,
     private readonly node: ClusterNode,
   ) {
     const { topology, paths } = place;

@@ -2,22 +2,13 @@ import { randomBytes } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { VedetteError } from "../../errors.ts";
-import type { CompanionFile } from "../../render/companion-files.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { GrafanaSettings } from "../../topology/monitoring.ts";
-import { readText, replaceFile } from "./files.ts";
+import { replaceFile } from "./files.ts";
 import { textOrNull } from "../file-reads.ts";
 import type { Through } from "../../render/alertmanager.ts";
 import { isLoopback } from "../../topology/names.ts";
 import { proxyFor } from "../proxy-for.ts";
-
-/** Writes what is new or differs. */
-export function writeCompanionFiles(dir: string, files: readonly CompanionFile[]): void {
-  for (const { path, content } of files) {
-    const file = join(dir, path);
-    if (readText(file) !== content) replaceFile(file, content);
-  }
-}
 
 /** Alertmanager starts without them, and fails at the first alert. */
 export function assertReadable(id: NodeId, files: readonly string[]): void {

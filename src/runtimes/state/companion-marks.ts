@@ -1,10 +1,13 @@
 import { createHash } from "node:crypto";
+import { join } from "node:path";
 import { urlOf, type Companion } from "../../topology/companions.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { CompanionChange } from "../companion-host.ts";
 import { readJson, replaceJson } from "./files.ts";
-import { join } from "node:path";
 import type { StatePaths } from "./paths.ts";
+import type { CompanionPorts } from "./companion-ports.ts";
+import type { NodeProcess, CompanionSeen } from "../../cluster/snapshot.ts";
+import { fieldsOf } from "../file-reads.ts";
 
 /** What a companion was started with: when one of them differs, it has to be told. */
 export interface CompanionMark {
@@ -38,14 +41,29 @@ export function changeOf(paths: StatePaths, id: NodeId, mark: CompanionMark): Co
   return before.config === mark.config ? null : { id, how: "reload" };
 }
 
-/** Where a companion is reached: one that runs may still be where the topology had it when it was started. */
-export function urlNow(topology: Topology, paths: StatePaths, companion: Companion, runs: boolean): string {
-  return (runs ? noted(paths, companion.id).url : null) ?? urlOf(topology, companion);
+/** Companions as a look tells of them: with where they are reached, and what keeps those that could be started from listening. */
+export async function companionsSeen(
+  topology: Topology,
+  paths: StatePaths,
+  ports: CompanionPorts,
+  found: readonly { companion: Companion; process: NodeProcess; missing: string | null }[],
+): Promise<CompanionSeen[]> {
+  const stopped = found.flatMap(({ companion, process, missing }) =>
+    process.pid === null && missing === null ? [companion] : [],
+  );
+  const blocked = await ports.blocked(stopped, performance.now());
+  return found.map(({ companion, process, missing }) => ({
+    ...process,
+    kind: companion.kind,
+    // One that runs may still be where the topology had it when it was started.
+    url: (process.pid === null ? null : noted(paths, companion.id).url) ?? urlOf(topology, companion),
+    missing,
+    blocked: blocked.get(companion.id) ?? null,
+  }));
 }
 
 function noted(paths: StatePaths, id: NodeId): Partial<CompanionMark> {
-  const mark = readJson(markFile(paths, id));
-  return typeof mark === "object" && mark !== null ? mark : {};
+  return fieldsOf(readJson(markFile(paths, id)));
 }
 
 function markFile(paths: StatePaths, id: NodeId): string {

@@ -1,10 +1,9 @@
-import { connect } from "node:net";
 import { until } from "../../clock.ts";
 import { errorCode } from "../../errors.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { listensAt, type Companion } from "../../topology/companions.ts";
 import { nameAndPlace } from "./other-clusters.ts";
-import { LEAVING_MS, portHolder, listenError, type Holder } from "./ports.ts";
+import { LEAVING_MS, portHolder, listenError, connectError, type Holder } from "./ports.ts";
 import { realPath } from "./state-dir.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 
@@ -76,14 +75,6 @@ async function isHere(host: string): Promise<boolean> {
   return errorCode(await listenError({ host, port: 0 })) !== "EADDRNOTAVAIL";
 }
 
-function answers(address: Address): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(address);
-    const done = (answer: boolean) => {
-      socket.destroy();
-      resolve(answer);
-    };
-    socket.once("connect", () => done(true));
-    socket.once("error", () => done(false));
-  });
+async function answers(address: Address): Promise<boolean> {
+  return (await connectError(address)) === null;
 }

@@ -49,6 +49,11 @@ export function replaceFile(path: string, content: string, fsync = true): void {
   explained(`writing ${path}`, () => writeFileAtomic.sync(path, content, { mode: PRIVATE_FILE, fsync }));
 }
 
+/** As `replaceFile`, unless the file says so already. */
+export function updateFile(path: string, content: string): void {
+  if (readText(path) !== content) replaceFile(path, content);
+}
+
 /**
  * As `replaceFile`, but not synced: for hints that are written every second and may be a little old after a power cut.
  * Its directory must be there: one that was deleted a moment ago (`clean`) must not come back.

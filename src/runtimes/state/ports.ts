@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
-import { createServer, type ListenOptions } from "node:net";
+import { createServer, connect, type ListenOptions, type TcpNetConnectOpts } from "node:net";
 import { until } from "../../clock.ts";
 import { errorCode } from "../../errors.ts";
 import { clusterOf, ofCluster, type OtherCluster } from "./other-clusters.ts";
@@ -60,6 +60,16 @@ export function listenError(where: ListenOptions): Promise<Error | null> {
     server.once("error", resolve);
     server.listen(where, () => server.close(() => resolve(null)));
   });
+}
+
+/** Connects there for a moment; null when that has worked. */
+export function connectError(where: TcpNetConnectOpts): Promise<Error | null> {
+  const socket = connect(where);
+  return new Promise<Error | null>((resolve) => {
+    socket.once("connect", () => resolve(null));
+    socket.once("timeout", () => resolve(new Error("it does not answer")));
+    socket.once("error", resolve);
+  }).finally(() => socket.destroy());
 }
 
 /** As a sentence for whoever would start the node. */
