@@ -177,11 +177,9 @@ export async function exclusively<T>(
 /**
  * The same cluster at the addresses, and with the way in, with which its nodes run: the topology file may have been edited since.
  * For whoever has to ask a running node before it is stopped.
- *
- * @param of whose way in it is, where nodes may have several; else that of the first that runs
  */
-export async function asItRuns(ctx: Context, of?: NodeId): Promise<Context> {
-  return asInForce(ctx, await ctx.runtime.inForce(of));
+export async function asItRuns(ctx: Context): Promise<Context> {
+  return asInForce(ctx, await ctx.runtime.inForce());
 }
 
 /** The same by what the runtime has told before. */

@@ -87,7 +87,8 @@ function unescape(word: string): string {
   return Buffer.from(bytes, "latin1").toString("utf8");
 }
 
-function list(value: unknown): unknown[] {
+/** A reply that is no list is taken as an empty one. */
+export function list(value: unknown): unknown[] {
   return Array.isArray(value) ? value : [];
 }
 

@@ -1,4 +1,5 @@
 import { SCRAPE_MS, type Monitoring } from "../topology/monitoring.ts";
+import { formatDuration } from "../topology/units.ts";
 
 /** Spans of time as PromQL writes them, at the pace of a topology. */
 export interface Spans {
@@ -49,14 +50,5 @@ export function windowMs(monitoring: Monitoring, seconds: number): number {
 
 /** The largest unit without a fraction, as Prometheus itself would write it: 300000 → `5m`. */
 export function promDuration(ms: number): string {
-  const whole = Math.round(ms);
-  for (const [unit, size] of [
-    ["d", 86_400_000],
-    ["h", 3_600_000],
-    ["m", 60_000],
-    ["s", 1000],
-  ] as const) {
-    if (whole >= size && whole % size === 0) return `${whole / size}${unit}`;
-  }
-  return `${whole}ms`;
+  return formatDuration(Math.round(ms));
 }

@@ -39,7 +39,7 @@ export function closest(text: string, candidates: Iterable<string>, limit = 2): 
 }
 
 /** `did you mean "x"?`, or null when nothing is near. */
-export function didYouMean(text: string, candidates: Iterable<string>, limit = 2): string | null {
-  const near = closest(text, candidates, limit);
+export function didYouMean(text: string, candidates: Iterable<string>): string | null {
+  const near = closest(text, candidates);
   return near === null ? null : `did you mean "${near}"?`;
 }

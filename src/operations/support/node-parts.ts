@@ -7,7 +7,8 @@ import { pairs, withoutPasswords } from "../examine/replies.ts";
 import type { KnownSecrets } from "./known-secrets.ts";
 import { joined, jsonPart, lacking, only, orLacking, type Gathered, type Part } from "./part.ts";
 import { REDACTED } from "./redact.ts";
-import { connections, list, ownUsers, refusals, slowCommands, usersIn } from "./users-data.ts";
+import { connections, ownUsers, refusals, slowCommands, usersIn } from "./users-data.ts";
+import { list } from "../../redis/slow.ts";
 
 /** A node under load has a second for an answer when it is watched, and more here: ms. */
 const CONNECT_DEADLINE_MS = 2_000;

@@ -1,5 +1,5 @@
 import type { Examination, NodeExamined } from "../../cluster/doctor/examination.ts";
-import { parseSlowlog, type SlowEntry } from "../../redis/slow.ts";
+import { parseSlowlog, list, type SlowEntry } from "../../redis/slow.ts";
 import type { Topology } from "../../topology/model.ts";
 import { USERS, userName } from "../../topology/users.ts";
 import { clientIn, clientsIn, pairs } from "../examine/replies.ts";
@@ -129,8 +129,4 @@ function isWord(text: string): boolean {
 
 function sizeOf(text: string): string {
   return `(${bytesOf(text)} bytes)`;
-}
-
-export function list(value: unknown): unknown[] {
-  return Array.isArray(value) ? value : [];
 }
