@@ -53,3 +53,20 @@ export function errorCode(error: unknown): string | null {
   if (typeof error !== "object" || error === null || !("code" in error)) return null;
   return typeof error.code === "string" ? error.code : null;
 }
+
+/** For `catch`: what stands for a system error of this code. Any other is thrown on. */
+export function unless<T>(code: string, value: T): (error: unknown) => T {
+  return (error) => {
+    if (errorCode(error) === code) return value;
+    throw error;
+  };
+}
+
+/** Null when it throws, whatever for. */
+export function orNull<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch {
+    return null;
+  }
+}

@@ -1,4 +1,5 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { orNull } from "../errors.ts";
 
 /** A certificate and its key, as text. */
 export interface Pem {
@@ -80,11 +81,7 @@ export function isServers(cert: string): boolean {
 
 /** Null for what is no certificate, which others will tell. */
 export function parsed(text: string): X509Certificate | null {
-  try {
-    return new X509Certificate(text);
-  } catch {
-    return null;
-  }
+  return orNull(() => new X509Certificate(text));
 }
 
 /**

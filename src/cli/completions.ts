@@ -1,4 +1,3 @@
-import { readdirSync } from "node:fs";
 import { RootCommand, type Command } from "@bomb.sh/tab";
 import { SCENARIOS } from "../operations/drill/scenarios.ts";
 import { CLIENTS } from "../render/clients/catalog.ts";
@@ -6,6 +5,8 @@ import { loadTopology } from "../topology/load.ts";
 import { RUNTIMES } from "../topology/settings.ts";
 import type { CommandSpec, Invocation } from "./command.ts";
 import { COMMANDS } from "./commands.ts";
+import { orNull } from "../errors.ts";
+import { namesIn } from "../runtimes/file-reads.ts";
 
 /** What can stand in place of a word that only the topology, or the directory, knows. */
 export interface Known {
@@ -113,14 +114,11 @@ function offer(values: readonly string[]): Offer {
  * is simply less to offer.
  */
 export function whatIsKnown(words: readonly string[]): Known {
-  const files = attempt(() => readdirSync(".").filter((name) => /\.ya?ml$/.test(name)), []);
-  return attempt(
-    () => {
-      const { redis, sentinel } = loadTopology(fileIn(words), process.cwd()).topology;
-      return { redis: redis.nodes.map(({ id }) => id), sentinels: sentinel.nodes.map(({ id }) => id), files };
-    },
-    { redis: [], sentinels: [], files },
-  );
+  const files = namesIn(".").filter((name) => /\.ya?ml$/.test(name));
+  const topology = orNull(() => loadTopology(fileIn(words), process.cwd()).topology);
+  if (topology === null) return { redis: [], sentinels: [], files };
+  const { redis, sentinel } = topology;
+  return { redis: redis.nodes.map(({ id }) => id), sentinels: sentinel.nodes.map(({ id }) => id), files };
 }
 
 /** The topology file that the unfinished command line names. */
@@ -128,14 +126,6 @@ function fileIn(words: readonly string[]): string | null {
   const at = words.findIndex((word) => word === "-f" || word === "--file");
   if (at >= 0 && at + 1 < words.length - 1) return words[at + 1] ?? null;
   return words.find((word) => word.startsWith("--file="))?.slice("--file=".length) ?? null;
-}
-
-function attempt<T>(work: () => T, otherwise: T): T {
-  try {
-    return work();
-  } catch {
-    return otherwise;
-  }
 }
 
 /** `vedette complete -- WORDS`: what the shell's completion script calls at every press of the Tab key. */

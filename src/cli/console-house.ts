@@ -1,7 +1,8 @@
 import { execFile } from "node:child_process";
-import { existsSync, readFileSync, closeSync, openSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, closeSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import * as z from "zod";
 import type { House } from "../console/app.ts";
 import type { Desk, Order, OrderSeen, Proposed } from "../console/orders.ts";
 import { VedetteError } from "../errors.ts";
@@ -14,6 +15,7 @@ import { CONSOLE, isPrivate, type ConsoleSettings } from "../topology/console.ts
 import type { Topology } from "../topology/model.ts";
 import { tlsFilesOf } from "../topology/security.ts";
 import { askVedette, commandLine } from "./steward-child.ts";
+import { namesIn } from "../runtimes/file-reads.ts";
 
 /** What a console of this cluster works with, wherever it listens. */
 export function houseOf(topology: Topology, place: ConsoleSettings): House {
@@ -41,8 +43,6 @@ function certificateOf({ name, security: { tls } }: Topology): { cert: string; k
     next: "vedette up makes one where the topology says `security: on`",
   });
 }
-
-import * as z from "zod";
 
 /** Orders whose end can still be read. */
 const KEPT = 50;
@@ -131,12 +131,8 @@ export class OrderDesk implements Desk {
 
   /** The newest first. */
   private ids(): string[] {
-    try {
-      const names = readdirSync(this.dir).filter((name) => name.endsWith(".json"));
-      return names.map((name) => name.slice(0, -".json".length)).toSorted((a, b) => (a < b ? 1 : -1));
-    } catch {
-      return []; // nothing was ordered yet
-    }
+    const names = namesIn(this.dir).filter((name) => name.endsWith(".json"));
+    return names.map((name) => name.slice(0, -".json".length)).toSorted((a, b) => (a < b ? 1 : -1));
   }
 
   private forgetOld(): void {

@@ -1,9 +1,9 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { Context as Request } from "hono";
 import { deleteCookie, getSignedCookie, setSignedCookie } from "hono/cookie";
-import { HOUR_MS } from "../topology/units.ts";
-
 import * as z from "zod";
+import { HOUR_MS } from "../topology/units.ts";
+import { jsonOrNull } from "../runtimes/file-reads.ts";
 
 /** Who has shown that he may be here. */
 export interface Visitor {
@@ -102,9 +102,5 @@ function isSame(one: string, other: string): boolean {
 }
 
 function read(value: string | false | undefined): z.infer<typeof Cookie> | null {
-  try {
-    return typeof value === "string" ? (Cookie.safeParse(JSON.parse(value)).data ?? null) : null;
-  } catch {
-    return null;
-  }
+  return typeof value === "string" ? (Cookie.safeParse(jsonOrNull(value)).data ?? null) : null;
 }

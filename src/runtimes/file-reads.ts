@@ -1,4 +1,5 @@
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from "node:fs";
+import { orNull } from "../errors.ts";
 
 /** Null whatever keeps it from being read: for files of the kernel, which another one has not, or not for us, and for mere hints. */
 export function textOrNull(path: string): string | null {
@@ -23,15 +24,6 @@ export function jsonOrNull(text: string | null): unknown {
 /** Those of a mapping that was read; none of anything else. */
 export function fieldsOf(value: unknown): Record<string, unknown> {
   return typeof value === "object" && value !== null ? { ...value } : {};
-}
-
-/** Null when it throws, whatever for. */
-export function orNull<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch {
-    return null;
-  }
 }
 
 /** Has a file open for as long as `use` takes. */

@@ -2,7 +2,8 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Progress } from "../cluster/snapshot.ts";
 import type { Usage } from "./node-host.ts";
-import { textOrNull, linkOrNull, namesIn, orNull } from "./file-reads.ts";
+import { textOrNull, linkOrNull, namesIn } from "./file-reads.ts";
+import { orNull } from "../errors.ts";
 
 /** O_ACCMODE and O_RDONLY of open(2). */
 const ACCESS = 3;

@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import type { Topology } from "../topology/model.ts";
 import { replaceFile } from "./state/files.ts";
-import { orNull } from "./file-reads.ts";
+import { orNull } from "../errors.ts";
 
 /** Files below a directory, by their path in it. */
 export type StageFiles = ReadonlyMap<string, string>;

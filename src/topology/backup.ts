@@ -16,6 +16,7 @@ import type { DirectiveSet } from "./profiles.ts";
 import { parseS3Url, s3Url, type S3Settings } from "./s3-url.ts";
 import { section, type ValuesOf } from "./sections.ts";
 import { must, text, yesNo } from "./shapes.ts";
+import { orNull } from "../errors.ts";
 
 export const COMPRESSIONS = ["gzip", "none"] as const;
 export type Compression = (typeof COMPRESSIONS)[number];
@@ -32,21 +33,13 @@ function cron(what: string, example: string) {
 
 /** Five fields, as cron has them: seconds would have a backup made every second. */
 function isSchedule(expression: string): boolean {
-  try {
-    return (
-      expression.trim().split(/\s+/).length === 5 && new Cron(expression, { paused: true }).nextRun() !== null
-    );
-  } catch {
-    return false;
-  }
+  if (expression.trim().split(/\s+/).length !== 5) return false;
+  return orNull(() => new Cron(expression, { paused: true }).nextRun()) !== null;
 }
 
 function isTimeZone(name: string): boolean {
-  try {
-    return new Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions().timeZone !== "";
-  } catch {
-    return false;
-  }
+  const known = orNull(() => new Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions().timeZone);
+  return known !== null && known !== "";
 }
 
 const recipients = () =>

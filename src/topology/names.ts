@@ -1,3 +1,5 @@
+import { orNull } from "../errors.ts";
+
 /** Names and addresses: what may be one, and what it tells about who can reach it. */
 
 export const NAMINGS = ["roles", "numbered"] as const;
@@ -37,11 +39,8 @@ export function canonicalHost(host: string): string {
 
 /** `0:0:0:0:0:0:0:1` as `::1`: Sentinel resolves and prints addresses so, and nodes are found by comparing them. */
 function shortest(ipv6: string): string {
-  try {
-    return new URL(`http://[${ipv6}]`).hostname.slice(1, -1);
-  } catch {
-    return ipv6; // `::*`, or nothing that is an address
-  }
+  // `::*`, and what is no address, stay as they are.
+  return orNull(() => new URL(`http://[${ipv6}]`).hostname.slice(1, -1)) ?? ipv6;
 }
 
 /** What `bind` takes: one or several addresses separated by spaces, as in redis.conf. */

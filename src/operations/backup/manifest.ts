@@ -123,7 +123,7 @@ export function parseManifest(text: string): BackupManifest {
  * @param form its `schema` is a number that grows when older versions cannot read it any more
  */
 export function readAs<T>(form: z.ZodType<T>, schema: number, text: string): T {
-  const read = jsonOrNull(text);
+  const read = jsonOrNull(text); // null for what is half written, or written over
   const found: unknown = typeof read === "object" && read !== null ? Reflect.get(read, "schema") : null;
   if (typeof found === "number" && found > schema)
     throw new Error(`it is of a newer Vedette (form ${found}, and this one reads ${schema})`);

@@ -17,12 +17,8 @@ export function examineHost(root: string): HostExamined {
 
 /** The soft limit of open files of a process of this machine; null when it cannot be read. */
 export async function fileLimit(pid: number, root: string): Promise<number | null> {
-  try {
-    const limits = await readFile(join(root, `proc/${pid}/limits`), "utf8");
-    return count(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? null);
-  } catch {
-    return null;
-  }
+  const limits = await readFile(join(root, `proc/${pid}/limits`), "utf8").catch(() => "");
+  return count(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? null);
 }
 
 function read(root: string, path: string): string | null {

@@ -1,13 +1,12 @@
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
+import * as z from "zod";
 import { VedetteError } from "../../errors.ts";
 import { textWithin } from "../../runtimes/text-within.ts";
 import { SEVERITIES } from "../../topology/alerts.ts";
 import { companions, companionUrl } from "../../topology/companions.ts";
 import type { Context } from "../context.ts";
 import { jsonOrNull } from "../../runtimes/file-reads.ts";
-
-import * as z from "zod";
 
 /** How long Prometheus may take to answer: ms. */
 const ASK_MS = 5_000;

@@ -15,6 +15,7 @@ import { directiveShape, knownDirectives } from "../../topology/directives.ts";
 import { displayName } from "../../topology/load.ts";
 import { isSensitive } from "../../topology/owned-directives.ts";
 import { didYouMean } from "../../topology/suggest.ts";
+import { jsonOrNull } from "../../runtimes/file-reads.ts";
 
 /**
  * Has real servers say what they make of the topology's configurations: each different one is started, used as Vedette,
@@ -33,21 +34,13 @@ async function tried(
 ): Promise<Problem[]> {
   const secrets = withSome(given, topology);
   const mark = markOf(stage, secrets);
-  const known = blamesIn(stage.recall(mark));
+  // Without a memory, or with one that another version has written, the trial is made (again).
+  const known = Blames.safeParse(jsonOrNull(stage.recall(mark))).data ?? null;
   const blames = known ?? (await blameSettings(trialsOf(stage.view, secrets), rehearseOnce(stage, secrets)));
   const problems = blames.map((blame) => problemOf(topology, blame));
   if (known === null && problems.every(({ level }) => level === "info"))
     stage.remember(mark, JSON.stringify(blames));
   return problems;
-}
-
-/** What was remembered of a trial; null when it is to be made (again). */
-function blamesIn(text: string | null): Blame[] | null {
-  try {
-    return text === null ? null : Blames.parse(JSON.parse(text));
-  } catch {
-    return null; // written by another version
-  }
 }
 
 const Blames = z.array(

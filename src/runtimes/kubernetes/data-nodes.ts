@@ -1,12 +1,11 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
-import { VedetteError } from "../../errors.ts";
+import { VedetteError, orNull } from "../../errors.ts";
 import { POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { parseTopology } from "../../topology/load.ts";
 import type { Topology } from "../../topology/model.ts";
 import { Kubectl, Errand } from "./kubectl.ts";
 import { rolloutOf } from "./rollout.ts";
-import { orNull } from "../file-reads.ts";
 
 /**
  * The data nodes as Kubernetes has them; null where it has none.
@@ -48,9 +47,8 @@ export async function assertMayChange(topology: Topology, pods: number | null): 
 
 /** One of another Vedette's that this one refuses must not keep a sound one away. */
 function readIfSound(text: string): Topology | null {
-  return orNull(
-    () => parseTopology(text, `${POD_STATE}/${TOPOLOGY_FILE}`, TOPOLOGY_FILE, "kubernetes").topology,
-  );
+  const file = `${POD_STATE}/${TOPOLOGY_FILE}`;
+  return orNull(() => parseTopology(text, file, TOPOLOGY_FILE, "kubernetes").topology);
 }
 
 /** With what to do instead. Pods that have taken another way in would not hear the others. */

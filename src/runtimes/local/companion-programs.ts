@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import type { Contained } from "../../topology/companions.ts";
 import { lookUp } from "../state/binaries.ts";
-import { orNull } from "../file-reads.ts";
+import { orNull } from "../../errors.ts";
 
 /** Older exporters have other names for what the rules ask. */
 const OLDEST_EXPORTER = [1, 44] as const;

@@ -13,7 +13,7 @@ import {
   stat,
 } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { VedetteError, errorCode } from "../../errors.ts";
+import { VedetteError, errorCode, unless } from "../../errors.ts";
 import type { ClusterNode, NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import {
   heldDir,
@@ -26,6 +26,7 @@ import {
 import { readText, makeDir } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { livingProcess } from "./process-table.ts";
+import { syncToDisk } from "../disk-sync.ts";
 
 /** Says that what lay in the place of the old data is gone, so that a second attempt deletes none of what is back. */
 const RETURNING = ".returning";
@@ -86,7 +87,7 @@ export class LocalData implements NodeData {
     for (const name of back.filter((each) => each !== RETURNING))
       await rename(join(from, name), join(node.dataDir, name));
     await rm(from, { recursive: true });
-    await settle(node.dataDir);
+    await syncToDisk(node.dataDir);
   }
 
   async deleteAside(id: NodeId): Promise<void> {
@@ -180,9 +181,9 @@ export class LocalData implements NodeData {
       await mkdir(dirname(to), { recursive: true, mode: 0o700 });
       if ("text" in content) await writeFile(to, content.text, { mode: 0o600, flag: "wx" });
       else await copyFile(content.from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-      await settle(to);
+      await syncToDisk(to);
     }
-    await settle(node.dataDir);
+    await syncToDisk(node.dataDir);
   }
 
   private stopped(id: NodeId, doing: string): RedisNode {
@@ -203,13 +204,6 @@ function isAside(name: string): boolean {
   return /^aside-\d+$/.test(name);
 }
 
-function unless<T>(code: string, value: T): (error: unknown) => T {
-  return (error) => {
-    if (errorCode(error) === code) return value;
-    throw error;
-  };
-}
-
 function linkAll(from: string, to: string): void {
   const stat = statSync(from, { throwIfNoEntry: false });
   if (stat === undefined) return; // a running server renames and deletes its files
@@ -226,14 +220,5 @@ function sizeOf(path: string): number {
   } catch (error) {
     if (errorCode(error) === "ENOENT") return 0; // a running server renames and deletes its files
     throw error;
-  }
-}
-
-async function settle(path: string): Promise<void> {
-  const file = await open(path, "r");
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
   }
 }

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { orNull } from "../file-reads.ts";
+import { orNull } from "../../errors.ts";
 
 /** Memory and processor time of a process. */
 export interface ProcessUsage {

@@ -2,7 +2,8 @@ import { constants, fstatSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { logsIn } from "./paths.ts";
 import { isMarker, realPath, type StateMarker } from "./state-dir.ts";
-import { linkOrNull, jsonOrNull, orNull, withFile } from "../file-reads.ts";
+import { linkOrNull, jsonOrNull, withFile } from "../file-reads.ts";
+import { orNull } from "../../errors.ts";
 
 /** A cluster of Vedette's on this machine. */
 export interface OtherCluster {

@@ -2,9 +2,9 @@ import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { createServer, connect, type ListenOptions, type TcpNetConnectOpts } from "node:net";
 import { until } from "../../clock.ts";
-import { errorCode } from "../../errors.ts";
+import { errorCode, orNull } from "../../errors.ts";
 import { clusterOf, ofCluster, type OtherCluster } from "./other-clusters.ts";
-import { textOrNull, orNull } from "../file-reads.ts";
+import { textOrNull } from "../file-reads.ts";
 import { openFiles } from "../process-progress.ts";
 
 /** Listening processes and their ports. */

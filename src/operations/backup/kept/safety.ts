@@ -3,8 +3,9 @@ import { join } from "node:path";
 import * as z from "zod";
 import { isFromFuture } from "./future.ts";
 import type { Topology } from "../../../topology/model.ts";
-import { readPlain, gone } from "../store/plain-file.ts";
+import { readPlain } from "../store/plain-file.ts";
 import { MANIFEST_BYTES } from "../store/store.ts";
+import { unless } from "../../../errors.ts";
 
 /** What there is to go back to. Times are wall clock ms. */
 export interface BackupsKept {
@@ -68,7 +69,7 @@ export async function newestBackup(
 ): Promise<NewestBackup | null> {
   const isOurs = ({ cluster, origin }: z.infer<typeof Manifest>) =>
     origin == null ? cluster === name : ids.includes(origin.id);
-  const names = await readdir(backupDir).catch(gone<string[]>([])); // nothing was ever backed up
+  const names = await readdir(backupDir).catch(unless<string[]>("ENOENT", [])); // nothing was ever backed up
   const newestFirst = names
     .filter((each) => /^dump-.*\.json$/.test(each))
     .toSorted()

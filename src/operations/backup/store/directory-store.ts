@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
 import type { Dirent } from "node:fs";
-import { link, lstat, mkdir, open, readdir, rename, rm, statfs } from "node:fs/promises";
+import { link, lstat, mkdir, readdir, rename, rm, statfs, open } from "node:fs/promises";
 import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { errorCode, VedetteError } from "../../../errors.ts";
+import { errorCode, VedetteError, unless } from "../../../errors.ts";
 import {
   fileName,
   isFileName,
@@ -13,8 +13,9 @@ import {
   type StoredFile,
   type Storing,
 } from "./store.ts";
-import { openPlain, readPlain, seePlain, gone } from "./plain-file.ts";
+import { openPlain, readPlain, seePlain } from "./plain-file.ts";
 import { DAY_MS } from "../../../topology/units.ts";
+import { syncToDisk } from "../../../runtimes/disk-sync.ts";
 
 const PRIVATE_FILE = 0o600;
 const PRIVATE_DIR = 0o700;
@@ -51,7 +52,9 @@ export class DirectoryStore implements BackupStore {
 
   async list(): Promise<StoredFile[]> {
     return this.attempt("listing", async () => {
-      const entries = await readdir(this.place, { withFileTypes: true }).catch(gone<Dirent[]>([]));
+      const entries = await readdir(this.place, { withFileTypes: true }).catch(
+        unless<Dirent[]>("ENOENT", []),
+      );
       const names = entries.filter((each) => each.isFile() && isFileName(each.name)).map(({ name }) => name);
       const files = await Promise.all(
         names.toSorted().map(async (name) => {
@@ -65,7 +68,7 @@ export class DirectoryStore implements BackupStore {
 
   async read(name: string, mostBytes = MANIFEST_BYTES): Promise<string | null> {
     const path = this.path("reading", name);
-    return this.attempt(`reading ${name} of`, () => readPlain(path, mostBytes).catch(gone(null)));
+    return this.attempt(`reading ${name} of`, () => readPlain(path, mostBytes).catch(unless("ENOENT", null)));
   }
 
   async open(name: string): Promise<Readable> {
@@ -85,7 +88,7 @@ export class DirectoryStore implements BackupStore {
       await write(temporary, [Buffer.from(text)]);
       // Not write-file-atomic, which writes to where a link of that name leads.
       await rename(temporary, path);
-      await sync(this.place);
+      await syncToDisk(this.place);
     });
   }
 
@@ -167,19 +170,9 @@ async function take(from: string, to: string): Promise<boolean> {
     if (errorCode(error) === "EEXIST") return false;
     // A file system without hard links (some network shares): rename would replace, so look first.
     if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"].includes(errorCode(error) ?? "")) throw error;
-    if ((await lstat(to).catch(gone(null))) !== null) return false;
+    if ((await lstat(to).catch(unless("ENOENT", null))) !== null) return false;
     await rename(from, to);
   }
-  await sync(dirname(to));
+  await syncToDisk(dirname(to));
   return true;
-}
-
-/** The names of a directory, on the disk before we call it a backup. */
-async function sync(path: string): Promise<void> {
-  const file = await open(path, "r");
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }

@@ -1,6 +1,6 @@
 import { constants, type Stats } from "node:fs";
 import { lstat, open, type FileHandle } from "node:fs/promises";
-import { errorCode } from "../../../errors.ts";
+import { errorCode, unless } from "../../../errors.ts";
 import { NotOurs, textWithin } from "../../../runtimes/text-within.ts";
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
@@ -23,7 +23,7 @@ export async function openPlain(path: string): Promise<FileHandle> {
 
 /** Null for what is no plain file, or is gone. */
 export async function seePlain(path: string): Promise<Stats | null> {
-  const found = await lstat(path).catch(gone(null));
+  const found = await lstat(path).catch(unless("ENOENT", null));
   return found?.isFile() === true ? found : null;
 }
 
@@ -31,14 +31,6 @@ export async function seePlain(path: string): Promise<Stats | null> {
 export async function readPlain(path: string, mostBytes: number): Promise<string> {
   const file = await openPlain(path);
   return textWithin(file.createReadStream({ end: mostBytes }), mostBytes);
-}
-
-/** For `catch`: what stands for a file that is not there. */
-export function gone<T>(value: T): (error: unknown) => T {
-  return (error) => {
-    if (errorCode(error) === "ENOENT") return value;
-    throw error;
-  };
 }
 
 function notPlain(): NotOurs {
