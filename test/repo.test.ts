@@ -15,6 +15,7 @@ import {
   noFixedSleep,
   noOtherWayOut,
   noReplacedModule,
+  packagesAtStart,
   parse,
   purity,
   roomDirections,
@@ -144,6 +145,16 @@ describe("sources", () => {
   test("of operations import from the rooms below theirs only", () =>
     expect(product.flatMap(roomDirections)).toEqual([]));
   test("load only files of ours lazily", () => expect(product.flatMap(lazyImportsAreOurs)).toEqual([]));
+  // Every command once read Grafana's megabyte at its start, for the name of a port.
+  test.each(["cli/commands/status", "cli/commands/up", "cli/steward-main", "cli/guide-main", "index"])(
+    "leave the large packages to whoever needs them: %s",
+    (entry) => {
+      const large = /^(?:@grafana|@aws-sdk|@peculiar|age-encryption|ws$)/;
+      const packages = packagesAtStart(product, `src/${entry}.ts`);
+      expect(packages).toContain("ioredis");
+      expect(packages.filter((name) => large.test(name))).toEqual([]);
+    },
+  );
   test("that judge or render are pure", () => expect(product.flatMap(purity)).toEqual([]));
   test("have named exports only", () => expect(sources.flatMap(noDefaultExport)).toEqual([]));
   test("have no barrels", () => expect(sources.flatMap(noBarrel)).toEqual([]));

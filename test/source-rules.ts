@@ -63,6 +63,20 @@ export function importsOf(source: Source): Import[] {
   return found;
 }
 
+/** The packages that are loaded with a file, by itself or by what it imports. */
+export function packagesAtStart(sources: readonly Source[], entry: string): string[] {
+  const [reached, packages] = [new Set([entry]), new Set<string>()];
+  for (const path of reached) {
+    const source = sources.find((each) => each.path === path);
+    for (const { specifier, target, typeOnly, lazy } of source ? importsOf(source) : []) {
+      if (typeOnly || lazy) continue;
+      if (target === null) packages.add(specifier);
+      else reached.add(target);
+    }
+  }
+  return [...packages];
+}
+
 // --- Import directions ---------------------------------------------------------------------------------------
 
 // Downward only. Parts of the same height do not know each other, but for what `siblings` allows.

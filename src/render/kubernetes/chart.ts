@@ -7,8 +7,8 @@ import { ALERT_GROUP } from "../prometheus.ts";
 import { dashboards } from "../dashboards/build.ts";
 import { chartAlerts, Under } from "./chart-rules.ts";
 import { kubernetesObjects, PROGRAM_PARTS } from "./manifest.ts";
-import { EXPORTER, FIGURES } from "./monitoring.ts";
-import type { KubernetesObject } from "./objects.ts";
+import { EXPORTER } from "./monitoring.ts";
+import { FIGURES, type KubernetesObject } from "./objects.ts";
 import { NEWBORN_FILE, TOPOLOGY_FILE } from "./places.ts";
 import { TLS } from "./pod.ts";
 

@@ -2,7 +2,8 @@ import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { parseTopology } from "../../topology/load.ts";
-import { kubernetesObjects, manifest } from "./manifest.ts";
+import { kubernetesObjects } from "./manifest.ts";
+import { manifest } from "./objects.ts";
 
 const PROGRAM = { parts: ["YQ==", "Yg=="], id: "abc", scripts: ["#!/bin/sh\n"] };
 

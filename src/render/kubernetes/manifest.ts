@@ -1,7 +1,6 @@
 import type { Service } from "kubernetes-types/core/v1.d.ts";
 import type { NetworkPolicy } from "kubernetes-types/networking/v1.d.ts";
 import type { PodDisruptionBudget } from "kubernetes-types/policy/v1.d.ts";
-import { stringify } from "yaml";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import { guide, guideRights, stewardRights, stewardSet } from "./steward.ts";
@@ -71,12 +70,6 @@ export function kubernetesObjects(
     guide(topology, count, id, file),
   ];
   return objects as KubernetesObject[];
-}
-
-export function manifest(objects: readonly KubernetesObject[]): string {
-  return objects
-    .map((each) => `---\n${stringify(each, { lineWidth: 0, aliasDuplicateObjects: false })}`)
-    .join("");
 }
 
 /** What clients ask for the master, what leads there and to replicas, and the one that StatefulSets have to have. */

@@ -13,12 +13,12 @@ import {
   metadata,
   passwordKeys,
   usersSecret,
+  FIGURES,
   type KubernetesObject,
 } from "./objects.ts";
 
 /** What a Prometheus and a Grafana that are there already need: neither is made. */
 
-export const FIGURES = "figures";
 export const EXPORTER = "exporter";
 const SECRET_DIR = EXPORTER_SECRET.file.slice(0, EXPORTER_SECRET.file.lastIndexOf("/"));
 
@@ -79,12 +79,6 @@ export function exporterVolumes(topology: Topology): Volume[] {
     items: [{ key, path }],
   };
   return [{ name: EXPORTER, secret }];
-}
-
-/** Of the steward's container, which tells what it sees of the whole cluster. */
-export function figuresPort({ monitoring }: Topology): Pick<Container, "ports"> {
-  if (monitoring === null) return {};
-  return { ports: [{ name: FIGURES, containerPort: monitoring.stewardPort, protocol: "TCP" }] };
 }
 
 /** The group in which Prometheus' operator has its objects: not every Kubernetes knows it. */

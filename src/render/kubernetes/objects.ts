@@ -7,7 +7,9 @@ import type {
   Service,
   ServicePort,
   ServiceSpec,
+  Container,
 } from "kubernetes-types/core/v1.d.ts";
+import { stringify } from "yaml";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import { secretFile } from "../../topology/security.ts";
@@ -119,4 +121,20 @@ export function passwordKeys({ security }: Pick<Topology, "security">): string[]
   if (auth === "off") return [];
   const own = basename(secretFile(password) ?? "password");
   return auth === "password" ? [own] : [own, ...USERS.filter((user) => user !== "application")];
+}
+
+/** The name of the port at which the steward tells its figures. */
+export const FIGURES = "figures";
+
+/** Of the steward's container, which tells what it sees of the whole cluster. */
+export function figuresPort({ monitoring }: Topology): Pick<Container, "ports"> {
+  if (monitoring === null) return {};
+  return { ports: [{ name: FIGURES, containerPort: monitoring.stewardPort, protocol: "TCP" }] };
+}
+
+/** As `kubectl apply` reads them. */
+export function manifest(objects: readonly KubernetesObject[]): string {
+  return objects
+    .map((each) => `---\n${stringify(each, { lineWidth: 0, aliasDuplicateObjects: false })}`)
+    .join("");
 }

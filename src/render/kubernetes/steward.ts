@@ -3,8 +3,7 @@ import type { EnvVar, ServiceAccount } from "kubernetes-types/core/v1.d.ts";
 import type { PolicyRule, Role, RoleBinding } from "kubernetes-types/rbac/v1.d.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { allNodes, type Topology } from "../../topology/model.ts";
-import { figuresPort } from "./monitoring.ts";
-import { claim, fingerprint, metadata, usersSecret, type Component } from "./objects.ts";
+import { figuresPort, claim, fingerprint, metadata, usersSecret, type Component } from "./objects.ts";
 import { POD_ALIVE, POD_PROGRAM, POD_SECRETS, POD_STATE, TOPOLOGY_FILE } from "./places.ts";
 import { apart, LINGERS, podsOf } from "./pod.ts";
 

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { OPERATOR } from "../../render/kubernetes/monitoring.ts";
-import { kubernetesObjects, manifest } from "../../render/kubernetes/manifest.ts";
-import { selector, type KubernetesObject } from "../../render/kubernetes/objects.ts";
+import { kubernetesObjects } from "../../render/kubernetes/manifest.ts";
+import { manifest, selector, type KubernetesObject } from "../../render/kubernetes/objects.ts";
 import { NEWBORN_FILE } from "../../render/kubernetes/places.ts";
 import { NOTES, STEWARD } from "../../render/kubernetes/steward.ts";
 import { APPLY, changesBetween, nameOf, Errand } from "./kubectl.ts";

@@ -5,8 +5,12 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { isDeepStrictEqual } from "node:util";
 import { errorCode, VedetteError } from "../../errors.ts";
-import { manifest } from "../../render/kubernetes/manifest.ts";
-import { selector, type KubernetesObject, type Component } from "../../render/kubernetes/objects.ts";
+import {
+  manifest,
+  selector,
+  type KubernetesObject,
+  type Component,
+} from "../../render/kubernetes/objects.ts";
 import type { KubernetesSettings } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 
