@@ -47,6 +47,14 @@ it.skipIf(!existsSync("/proc/net/tcp"))(
   },
 );
 
+it.skipIf(!existsSync("/proc/net/tcp"))(
+  "finds each of many that ask at once, on whatever page of the table it is",
+  async () => {
+    const users = await Promise.all(Array.from({ length: 200 }, () => userBehind(server.address)));
+    expect(new Set(users)).toEqual(new Set([uid]));
+  },
+);
+
 /** As the kernel writes them on most machines; the test's own machine may keep numbers the other way round. */
 const word = (text: string) =>
   endianness() === "LE" ? text : (text.match(/../g) ?? []).toReversed().join("");

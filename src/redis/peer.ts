@@ -39,7 +39,7 @@ const FIRST_BYTES = 128 * 1024;
 
 /**
  * A table costs the kernel a walk over all places that it has for connections, free or not: a millisecond or two, which was the dearest
- * part of a connection. So the second one is read for those whom the first does not have.
+ * part of a connection. So it is read as far as that connection, and the second one for those whom the first does not have.
  */
 async function userOf({
   localAddress,
@@ -51,28 +51,48 @@ async function userOf({
   if (!localAddress || !localPort || !remoteAddress || !remotePort) return null;
   const here = { address: localAddress, port: localPort };
   const there = { address: remoteAddress, port: remotePort };
-  const v4 = await ipv4();
-  return userAt(v4, here, there) ?? userAt(Buffer.concat([v4, await ipv6()]), here, there);
+  const isThere: IsEnough = (table, page) =>
+    page.includes(`:${hex(localPort)} `) && userAt(table, here, there) !== null;
+  const v4 = await ipv4(isThere);
+  return userAt(v4, here, there) ?? userAt(Buffer.concat([v4, await ipv6(isThere)]), here, there);
 }
 
-const ipv4 = readTogether("/proc/net/tcp");
-const ipv6 = readTogether("/proc/net/tcp6");
+/** One of the sockets that listen at a port of this machine, whatever their address; null for none. */
+export function listenerAt(port: number): Pick<Row, "uid" | "inode"> | null {
+  const listenerIn = (table: Buffer) =>
+    linesOf(table, hex(port), "0000")
+      .map(rowOf)
+      .find((row) => row?.listens === true);
+  const listenerOf = (file: string) => listenerIn(read(file, (_, page) => listenerIn(page) !== undefined));
+  return listenerOf(IPV4) ?? listenerOf(IPV6) ?? null;
+}
+
+/** Whether what is read of a table so far tells it; `page` is the part that came last. Listeners are on the first ones. */
+type IsEnough = (table: Buffer, page: Buffer) => boolean;
+
+const [IPV4, IPV6] = ["/proc/net/tcp", "/proc/net/tcp6"];
+const ipv4 = readTogether(IPV4);
+const ipv6 = readTogether(IPV6);
 
 /** Reads once for all who ask in the same moment, and never before they asked: the rows of their connections must be there. */
-function readTogether(file: string): () => Promise<Buffer> {
+function readTogether(file: string): (isEnough: IsEnough) => Promise<Buffer> {
   let next: Promise<Buffer> | null = null;
-  return () =>
-    (next ??= new Promise<void>((resolve) => setImmediate(resolve)).then(() => {
-      next = null;
-      return read(file);
+  let waiting: IsEnough[] = [];
+  return (isEnough) => {
+    waiting.push(isEnough);
+    return (next ??= new Promise<void>((resolve) => setImmediate(resolve)).then(() => {
+      let open = waiting;
+      [next, waiting] = [null, []];
+      return read(file, (table, page) => (open = open.filter((each) => !each(table, page))).length === 0);
     }));
+  };
 }
 
 /**
  * At once and into one buffer, since the kernel gives a page a time. Anybody can open and close tens of thousands of connections: then
  * `readFile`, which waits for each page or has a buffer for each, took longer than a node has to answer.
  */
-function read(file: string): Buffer {
+function read(file: string, isEnough: IsEnough): Buffer {
   let table = Buffer.allocUnsafe(FIRST_BYTES);
   let length = 0;
   try {
@@ -80,8 +100,9 @@ function read(file: string): Buffer {
     try {
       for (;;) {
         const got = readSync(fd, table, length, table.length - length, null);
-        if (got === 0) return table.subarray(0, length);
         length += got;
+        const soFar = table.subarray(0, length);
+        if (got === 0 || isEnough(soFar, soFar.subarray(length - got))) return soFar;
         if (length === table.length) table = Buffer.concat([table], 2 * length);
       }
     } finally {

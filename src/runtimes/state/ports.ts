@@ -6,6 +6,7 @@ import { errorCode, orNull } from "../../errors.ts";
 import { clusterOf, ofCluster, type OtherCluster } from "./other-clusters.ts";
 import { textOrNull } from "../file-reads.ts";
 import { openFiles } from "../process-progress.ts";
+import { listenerAt } from "../../redis/peer.ts";
 
 /** Listening processes and their ports. */
 export interface Listener {
@@ -98,34 +99,22 @@ export function portHolder(port: number): Holder | null {
 }
 
 function holderByProc(port: number): Holder | null {
-  const sockets = ["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => listening(table, port));
-  const inodes = new Set(sockets.map(({ inode }) => inode));
-  const [first] = sockets;
-  if (first === undefined) return null;
+  const socket = listenerAt(port);
+  if (socket === null) return null;
+  const { uid, inode } = socket;
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-    if (!openSockets(pid).some((inode) => inodes.has(inode))) continue;
-    const other =
-      first.uid === "0" || Number(first.uid) === process.getuid?.() ? "" : ` of ${anotherUser(first.uid)}`;
+    if (!openSockets(pid).includes(inode)) continue;
+    const other = uid === 0 || uid === process.getuid?.() ? "" : ` of ${anotherUser(uid)}`;
     const cluster = clusterOf(Number(pid));
     return { process: `${commandOf(pid)} (pid ${pid})${other}`, found: true, cluster };
   }
   // Of other users' processes the kernel tells no more.
-  const user = first.uid === "0" ? "root" : anotherUser(first.uid);
+  const user = uid === 0 ? "root" : anotherUser(uid);
   return { process: `a process of ${user}`, found: false, cluster: null };
 }
 
-function anotherUser(uid: string): string {
+function anotherUser(uid: number): string {
   return `another user (uid ${uid})`;
-}
-
-/** Rows of /proc/net/tcp in state 0A (LISTEN) whose local port matches; the eighth column is the user, the tenth the inode. */
-function listening(table: string, port: number): { uid: string; inode: string }[] {
-  const wanted = port.toString(16).toUpperCase().padStart(4, "0");
-  return read(table)
-    .split("\n")
-    .map((row) => row.trim().split(/\s+/))
-    .filter((row) => row[1]?.endsWith(`:${wanted}`) && row[3] === "0A")
-    .map((row) => ({ uid: row[7] ?? "", inode: row[9] ?? "" }));
 }
 
 function openSockets(pid: string): string[] {
