@@ -9,6 +9,7 @@ import { Prober } from "../kit/prober.ts";
 import { returnInFailover } from "../kit/return-in-failover.ts";
 import { sharedWhole } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
+import { forcePromotion } from "../../src/operations/actions/promotion/force-promotion.ts";
 
 /** With everysec a write may be in the memory of those that are killed, and nowhere else. */
 const KEEPS_EACH_WRITE = "redis: { port: BASE, replicas: 2, config: { appendfsync: always } }\n";
@@ -112,6 +113,17 @@ describe("a cluster that goes on, whoever is its master,", () => {
     await cluster.hurry();
     await cluster.settled();
     for (const node of cluster.redis()) expect(await cluster.call(node, "GET", "precious"), node).toBe("1");
+  });
+
+  it("a replica whose forced promotion is cut short does not stay the first choice", async () => {
+    const [replica = ""] = others(await cluster.master());
+    const report = () => {
+      throw new Error("cut short");
+    };
+    await expect(forcePromotion({ ...cluster.ctx, report }, replica)).rejects.toThrow("cut short");
+    // A promotion ends every connection.
+    const priority = () => cluster.call(replica, "CONFIG", "GET", "replica-priority");
+    await expect.poll(priority).toEqual(["replica-priority", "100"]);
   });
 });
 

@@ -18,8 +18,14 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   if (node.kind !== "redis") throw new VedetteError(`promoting ${id}: it is a Sentinel`);
   const patience = { deadlineMs: PROMOTION_DEADLINE_MS, everyMs: 250, clock: ctx.clock };
-  const isNamed = await until(() => ask(ctx, node), patience);
-  await askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
+  const givePriorityBack = () =>
+    askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
+  const isNamed = await until(() => ask(ctx, node), patience).catch(async (error: unknown) => {
+    // Else it would stay the first choice of every later failover, whatever it holds then.
+    await givePriorityBack().catch(() => {});
+    throw error;
+  });
+  await givePriorityBack();
   if (isNamed) return;
   throw new VedetteError(
     `promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`,
