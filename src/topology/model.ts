@@ -209,3 +209,10 @@ export function proxyTls({ security, proxiesBothWays }: Topology): SecuritySetti
 export function majorityOf(count: number): number {
   return Math.floor(count / 2) + 1;
 }
+
+/** Neither an append-only file nor a save point: without help such a node would lose everything at its end. */
+export function keepsNothing(node: RedisNode): boolean {
+  const saves = node.directives.filter((each) => each.name === "save");
+  // The last line counts: `save ""` takes back all save points before it.
+  return !node.appendOnly && saves.at(-1)?.args.join("") === "";
+}

@@ -1,5 +1,5 @@
 import { finding, type Finding } from "../finding.ts";
-import { majority, type RedisNode } from "../../topology/model.ts";
+import { majority, keepsNothing } from "../../topology/model.ts";
 import { pauseSentence } from "../pause.ts";
 import { listed, type View } from "../view.ts";
 import { evictionPolicy } from "./nodes.ts";
@@ -139,10 +139,4 @@ function persistenceOff({ topology }: View): Finding | null {
     message: `${listed(off)} keep${off.length > 1 ? "" : "s"} nothing on disk: data lives only as long as the processes do`,
     action: "right for a cache; else set appendonly yes in vedette.yaml, then vedette up",
   });
-}
-
-/** Without `save` lines Redis takes snapshots by default; `save ""` turns them off. */
-function keepsNothing({ appendOnly, directives }: RedisNode): boolean {
-  const saves = directives.filter(({ name }) => name === "save");
-  return !appendOnly && saves.length > 0 && saves.every(({ args }) => args.every((arg) => arg === ""));
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { cluster, companionSeen, seedCluster } from "../../../test/kit/cluster.ts";
-import { keepsNothing, keptBy, planDown } from "./plan-down.ts";
+import { keepsNothing } from "../../topology/model.ts";
+import { keptBy, planDown } from "./plan-down.ts";
 import type { RedisSeen } from "../../cluster/snapshot.ts";
 import type { Step } from "../steps.ts";
 

@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
+import { keepsNothing, type NodeId, type Topology } from "../../topology/model.ts";
 import type { CompanionChange } from "../../runtimes/companion-host.ts";
 import { companions } from "../../topology/companions.ts";
 import { PROXY } from "../../topology/proxy.ts";
@@ -71,13 +71,6 @@ export function startAnew(node: NodeId): Step[] {
     stopStep(node),
     { do: "start-companion", node },
   ];
-}
-
-/** Neither an append-only file nor a save point: without help such a node would lose everything at its end. */
-export function keepsNothing(node: RedisNode): boolean {
-  const saves = node.directives.filter((each) => each.name === "save");
-  // The last line counts: `save ""` takes back all save points before it.
-  return !node.appendOnly && saves.at(-1)?.args.join("") === "";
 }
 
 /** What is left on disk of the data that was in memory, as the end of a sentence. */

@@ -1,8 +1,13 @@
 import type { LetIn } from "../../runtimes/secrets.ts";
 import { formatLine } from "../../render/conf-syntax.ts";
 import type { ConfLine } from "../../topology/conf-lines.ts";
-import { allNodes, type ClusterNode, type Directive, type Topology } from "../../topology/model.ts";
-import { keepsNothing } from "../plans/plan-down.ts";
+import {
+  allNodes,
+  keepsNothing,
+  type ClusterNode,
+  type Directive,
+  type Topology,
+} from "../../topology/model.ts";
 import { questionsOfNeeds } from "./needs.ts";
 import { checkConf, standIns, TRIAL_NAME, trialConf } from "./trial-conf.ts";
 

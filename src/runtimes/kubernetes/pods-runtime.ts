@@ -37,7 +37,7 @@ import { KubernetesApi } from "./api.ts";
 import { ObjectStore } from "./object-store.ts";
 import { diskOf, PodData } from "./pod-data.ts";
 import { Pods, refuses } from "./pods.ts";
-import { PID_INSIDE } from "../../render/start-facts.ts";
+import { PID_INSIDE, holdLine } from "../../render/start-facts.ts";
 
 /** What a fault does to the server's process. */
 const SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "STOP", continue: "CONT" };
@@ -126,7 +126,7 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
     const { host, port } = this.node(id);
     if (await refuses(host, port)) return;
-    const line = shellQuote(`${Math.ceil(untilMs / 1000)} ${reason}`);
+    const line = shellQuote(holdLine(untilMs, reason).trimEnd());
     const doing = `holding ${id} back`;
     const over = new AbortController();
     const silence = this.clock.sleep(HOLD_WITHIN_MS, over.signal).then(() => {
