@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { Document } from "yaml";
+import { Document, parse, stringify } from "yaml";
 import { renderRules } from "../../src/render/prometheus.ts";
 import { lookUp } from "../../src/runtimes/state/binaries.ts";
 import type { AlertName } from "../../src/topology/alerts.ts";
-import { loadTopology, parseTopology } from "../../src/topology/load.ts";
+import { parseTopology } from "../../src/topology/load.ts";
 
 /** In CI a test that is skipped is one that nobody has run. */
 const skipped = lookUp("promtool", process.env) === null && process.env["CI"] === undefined;
@@ -15,28 +15,46 @@ const skipped = lookUp("promtool", process.env) === null && process.env["CI"] ==
 /** Of the cluster `c`: as Prometheus would have scraped it every 15 s. Values are in promtool's notation. */
 type Series = Record<string, string>;
 
+/** What is said of an alert, as promtool reads it. */
+interface Case {
+  alert: AlertName;
+  said: object;
+}
+
+interface Rule {
+  alert?: string;
+  record?: string;
+  expr: string;
+}
+
+/** Of the rendered rules these alerts and what they read: promtool works each rule out for every 15 s of every case, half a minute for all. */
+function rulesOf(yaml: string, alerts: readonly string[]): string {
+  const { topology } = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml");
+  if (topology.monitoring === null) throw new Error("monitoring is on by default");
+  const { groups } = parse(renderRules(topology, topology.monitoring)) as { groups: { rules: Rule[] }[] };
+  const all = groups.flatMap(({ rules }) => rules);
+  const needed = new Set(all.filter(({ alert }) => alert !== undefined && alerts.includes(alert)));
+  // A set's loop also meets what is added on the way.
+  for (const { expr } of needed)
+    for (const rule of all) if (rule.record !== undefined && expr.includes(rule.record)) needed.add(rule);
+  return stringify({
+    groups: groups.map((group) => ({ ...group, rules: group.rules.filter((rule) => needed.has(rule)) })),
+  });
+}
+
 /** Prometheus' own test of its rules: what fires at a time, of which node, given these series. */
 describe.skipIf(skipped)("by promtool, the rules of the defaults", () => {
   let dir: string;
-  beforeAll(() => {
-    dir = mkdtempSync(join(tmpdir(), "vedette-rules-"));
-    const { topology } = loadTopology(null, dir);
-    if (topology.monitoring === null) throw new Error("monitoring is on by default");
-    writeFileSync(join(dir, "rules.yml"), renderRules(topology, topology.monitoring));
-    const short = "monitoring: { alerts: { VedetteBackupOld: { threshold: 7200 } } }";
-    const store = parseTopology(`profile: store\n${short}\n`, join(dir, "vedette.yaml"), "a store").topology;
-    if (store.monitoring === null) throw new Error("monitoring is on by default");
-    writeFileSync(join(dir, "store.yml"), renderRules(store, store.monitoring));
-  });
+  beforeAll(() => void (dir = mkdtempSync(join(tmpdir(), "vedette-rules-"))));
   afterAll(() => rmSync(dir, { recursive: true }));
 
   /** What a test says of the rules; all of it is proved at its end, for each run of promtool takes a quarter of a second. */
-  const cases: unknown[] = [];
+  const cases: Case[] = [];
   afterEach(() => prove(cases.splice(0)));
 
   function test(series: Series, at: string, alert: AlertName, firing: Record<string, string>[]): void {
     const labels = (own: string) => own.replace("{", '{cluster="c", ').replace(", }", "}");
-    cases.push({
+    const said = {
       interval: "15s",
       input_series: Object.entries(series).map(([name, values]) => ({ series: labels(name), values })),
       // Labels of what fires, without its annotations: those are words.
@@ -52,13 +70,26 @@ describe.skipIf(skipped)("by promtool, the rules of the defaults", () => {
           })),
         },
       ],
-    });
+    };
+    cases.push({ alert, said });
   }
 
-  function prove(tests: readonly unknown[], rules = "rules.yml"): void {
-    expect(tests.length).toBeGreaterThan(0);
+  /** @param yaml the topology whose rules they are */
+  function prove(proved: readonly Case[], yaml = ""): void {
+    expect(proved.length).toBeGreaterThan(0);
+    writeFileSync(
+      join(dir, "rules.yml"),
+      rulesOf(
+        yaml,
+        proved.map(({ alert }) => alert),
+      ),
+    );
     const file = join(dir, "test.yml");
-    const content = { rule_files: [rules], evaluation_interval: "15s", tests };
+    const content = {
+      rule_files: ["rules.yml"],
+      evaluation_interval: "15s",
+      tests: proved.map(({ said }) => said),
+    };
     writeFileSync(file, new Document(content).toString({ lineWidth: 0 }));
     try {
       execFileSync("promtool", ["test", "rules", file], { encoding: "utf8", stdio: "pipe" });
@@ -302,7 +333,10 @@ describe.skipIf(skipped)("by promtool, the rules of the defaults", () => {
     test(steward, "130m", "VedetteBackupOld", [{}]);
     test({ ...steward, [last]: "0x1000" }, "130m", "VedetteBackupOld", [{}]);
     test({ ...steward, [last]: "3600x1000" }, "130m", "VedetteBackupOld", []);
-    prove(cases.splice(0), "store.yml");
+    prove(
+      cases.splice(0),
+      "profile: store\nmonitoring: { alerts: { VedetteBackupOld: { threshold: 7200 } } }\n",
+    );
     test({}, "1m", "VedetteBackupOld", []);
   });
 
