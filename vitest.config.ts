@@ -16,13 +16,20 @@ class InOrder extends BaseSequencer {
 // `isolate: false` has modules read once a worker and not once a file; so no test may replace a module.
 
 /**
+ * A worker runs much code a few times, and waits in between. V8 would optimize what never earns that back, and collect a small heap
+ * whenever it is idle: a tenth of the workers' time.
+ */
+const execArgv = ["--no-opt", "--no-memory-reducer", "--initial-old-space-size=512"];
+
+/**
  * Tests of real processes on a busy machine. What fails is tried again with nothing beside it (scripts/test.mjs).
  * They wait more than they work, so more of them run than there are processors. Every wait is on a condition, so
  * deadlines can be generous.
  */
 const live = {
   isolate: false,
-  maxWorkers: 4,
+  execArgv,
+  maxWorkers: 6,
   testTimeout: 240_000,
   hookTimeout: 240_000,
   sequence: { groupOrder: 1 },

@@ -61,6 +61,8 @@ async function runTests(args) {
   const directory = await mkdtemp(join(tmpdir(), "vedette-test-"));
   // What was tried in one test is known in the others, and nothing is left at home.
   delete process.env.VEDETTE_VIA; // commands in tests are typed by a user, whoever has started the tests
+  // These speak to nobody outside, and each of some 300 Nodes would read the whole file at its start.
+  if (leftOut.length > 0) delete process.env.NODE_EXTRA_CA_CERTS;
   process.env.XDG_CACHE_HOME = join(directory, "cache");
   const vitest = async (...wanted) => {
     const file = join(directory, "report.json");
@@ -86,9 +88,9 @@ async function runTests(args) {
 async function main() {
   const args = process.argv.slice(2).filter((argument) => argument !== "--lint");
   const lint = process.argv.includes("--lint");
-  // Beside the unit tests, which wait for half of their time.
+  // Lint has no deadlines: it gets what the tests leave of the processors while they wait.
   const [linted, summary] = await Promise.all([
-    lint ? run("npm", ["run", "--silent", "lint"]) : 0,
+    lint ? run("nice", ["-n", "19", "npm", "run", "--silent", "lint"]) : 0,
     runTests(args),
   ]);
   if (linted !== 0) {

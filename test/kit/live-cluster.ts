@@ -234,12 +234,9 @@ export class LiveCluster {
   }
 
   call(node: NodeId, command: string, ...args: string[]): Promise<unknown> {
-    return withNode(
-      this.ctx,
-      requireNode(this.topology, node),
-      (redis) => redis.call(command, ...args),
-      3_000,
-    );
+    // A test knows who listens there, and asking the kernel costs as much as all the rest.
+    const { owners: _, ...access } = this.ctx.access;
+    return withNode({ ...this.ctx, access }, node, (redis) => redis.call(command, ...args), 3_000);
   }
 
   /** SIGKILL, and waits until the processes are gone. */

@@ -97,6 +97,7 @@ it("shows what happened, what clients meet, how safe the data is, and the figure
     replica?.node ?? "",
     (redis) => redis.callAll([["SET", "a", "b"]]),
     async () => expect(await shows("/", /READONLY at/, /writes \(SET\) to/)).toBe(true),
+    50,
   );
   const story = [/Clients could not write for/, /is back as a replica/, /backup that was loaded/];
   expect(await shows("/", ...story)).toBe(true);

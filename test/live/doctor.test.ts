@@ -151,6 +151,7 @@ describe("what clients do", () => {
       "redis-slave-1",
       (redis) => redis.callAll([["SET", "a", "b"]]),
       () => patient.shows("WRITES_AT_REPLICA redis-slave-1"),
+      5,
     );
     await patient.isWell();
   });
