@@ -306,6 +306,12 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
   });
 
   it("tells as information alone that a master was stopped by name, and another one took over", async () => {
+    // A Prometheus that has just started is silent, too, and then tells again of the failover of a test before.
+    const api = await prometheusOf(cluster.ctx);
+    const { expr } = alertRules(cluster.topology, cluster.topology.monitoring!).find(
+      ({ alert }) => alert === "RedisFailoverHappened",
+    )!;
+    await expect.poll(() => api.query(expr), { timeout: 60_000, interval: 250 }).toEqual([]);
     await silent();
     const old = await cluster.master();
     expect(await vedetteInline(cluster.dir, "stop", old, "--yes")).toMatchObject({ code: 0 });
@@ -326,9 +332,6 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
       },
       { deadlineMs: 6_000, everyMs: 250 },
     );
-    // Without a steward every move counts, and on a busy machine it may be late for a scrape of half a second.
-    const missed = await (await prometheusOf(cluster.ctx)).query('min_over_time(up{job="vedette"}[8s]) == 0');
-    if (missed.length > 0) pages.delete("RedisFailoverHappened");
     await cluster.start(old); // before anything can fail: the other tests need it
     await cluster.settled();
     expect([...pages]).toEqual([]);
