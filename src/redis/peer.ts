@@ -36,6 +36,7 @@ export async function userBehind(server: { host: string; port: number }): Promis
 
 /** Of a table that is read: enough for some hundred connections. */
 const FIRST_BYTES = 128 * 1024;
+const NEWLINE = 0x0a;
 
 /**
  * A table costs the kernel a walk over all places that it has for connections, free or not: a millisecond or two, which was the dearest
@@ -57,17 +58,18 @@ async function userOf({
   return userAt(v4, here, there) ?? userAt(Buffer.concat([v4, await ipv6(isThere)]), here, there);
 }
 
-/** One of the sockets that listen at a port of this machine, whatever their address; null for none. */
-export function listenerAt(port: number): Pick<Row, "uid" | "inode"> | null {
-  const listenerIn = (table: Buffer) =>
+/** The sockets that listen at a port of this machine, whatever their address. */
+export function listenersAt(port: number): Pick<Row, "uid" | "inode">[] {
+  const listenersIn = (table: Buffer) =>
     linesOf(table, hex(port), "0000")
-      .map(rowOf)
-      .find((row) => row?.listens === true);
-  const listenerOf = (file: string) => listenerIn(read(file, (_, page) => listenerIn(page) !== undefined));
-  return listenerOf(IPV4) ?? listenerOf(IPV6) ?? null;
+      .flatMap((line) => rowOf(line) ?? [])
+      .filter(({ listens }) => listens);
+  // Linux has all listeners before the first connection.
+  const isBeyond: IsEnough = (table, page) => !page.includes(` ${LISTEN} `) && listenersIn(table).length > 0;
+  return [IPV4, IPV6].flatMap((file) => listenersIn(read(file, isBeyond)));
 }
 
-/** Whether what is read of a table so far tells it; `page` is the part that came last. Listeners are on the first ones. */
+/** Whether what is read of a table so far tells it; `page` is the part that came last. */
 type IsEnough = (table: Buffer, page: Buffer) => boolean;
 
 const [IPV4, IPV6] = ["/proc/net/tcp", "/proc/net/tcp6"];
@@ -102,7 +104,9 @@ function read(file: string, isEnough: IsEnough): Buffer {
         const got = readSync(fd, table, length, table.length - length, null);
         length += got;
         const soFar = table.subarray(0, length);
-        if (got === 0 || isEnough(soFar, soFar.subarray(length - got))) return soFar;
+        if (got === 0) return soFar;
+        // At the end of the buffer a row may be cut, and one without its inode is taken for a listener's.
+        if (soFar.at(-1) === NEWLINE && isEnough(soFar, soFar.subarray(length - got))) return soFar;
         if (length === table.length) table = Buffer.concat([table], 2 * length);
       }
     } finally {

@@ -6,7 +6,7 @@ import { errorCode, orNull } from "../../errors.ts";
 import { clusterOf, ofCluster, type OtherCluster } from "./other-clusters.ts";
 import { textOrNull } from "../file-reads.ts";
 import { openFiles } from "../process-progress.ts";
-import { listenerAt } from "../../redis/peer.ts";
+import { listenersAt } from "../../redis/peer.ts";
 
 /** Listening processes and their ports. */
 export interface Listener {
@@ -99,11 +99,12 @@ export function portHolder(port: number): Holder | null {
 }
 
 function holderByProc(port: number): Holder | null {
-  const socket = listenerAt(port);
-  if (socket === null) return null;
-  const { uid, inode } = socket;
+  const sockets = listenersAt(port);
+  const inodes = new Set(sockets.map(({ inode }) => inode));
+  const uid = sockets[0]?.uid;
+  if (uid === undefined) return null;
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-    if (!openSockets(pid).includes(inode)) continue;
+    if (!openSockets(pid).some((inode) => inodes.has(inode))) continue;
     const other = uid === 0 || uid === process.getuid?.() ? "" : ` of ${anotherUser(uid)}`;
     const cluster = clusterOf(Number(pid));
     return { process: `${commandOf(pid)} (pid ${pid})${other}`, found: true, cluster };
