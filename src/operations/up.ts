@@ -114,7 +114,7 @@ export async function assertComesBack(ctx: Context, rebuilt: readonly NodeId[] =
 export async function up(
   ctx: Context,
   options: UpOptions,
-  signal = new AbortController().signal,
+  signal: AbortSignal = new AbortController().signal,
 ): Promise<Step[]> {
   await assertRehearsed(ctx); // beside the steward, which may have something to repair meanwhile
   const moves = await planMoves(ctx, options);
