@@ -62,7 +62,8 @@ async function killSteward(): Promise<number> {
 }
 
 describe("a steward", () => {
-  sharedWhole({ steward: true }, (it) => (cluster = it));
+  // One node is killed a dozen times here, and would be one that keeps ending.
+  sharedWhole({ steward: true, yaml: "supervise: { window: 2s }\n" }, (it) => (cluster = it));
 
   it("brings back a replica and a Sentinel, and writes it down", async () => {
     const before = await pids();
