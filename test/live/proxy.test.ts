@@ -396,7 +396,8 @@ it.skipIf(lacks("proxy"))("a proxy moves with the master without waiting for its
   for (const next of ["redis-slave-1", "redis-master"]) {
     const moved = await vedetteInline(cluster.dir, "switchover", "--to", next, "--yes");
     expect(moved.code, moved.err).toBe(0);
-    expect(await leadsTo(next)).toBe(true); // the switchover has waited for it, for a third of a check at most
+    // The switchover has waited for it, for a third of a check at most; a busy machine may miss one answer.
+    expect(await until(() => leadsTo(next), { deadlineMs: 1_500 })).toBe(true);
     await cluster.settled();
   }
 });

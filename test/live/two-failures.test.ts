@@ -50,7 +50,10 @@ it("a master that dies while its promotion is being told is replaced, with one S
 
 it("a replica starts beside the master that it followed, though the Sentinels have forgotten every failover", async () => {
   const { ctx, topology } = cluster();
-  await cluster().failOver();
+  // The steward asks for the failover: beside one of ours there would be two.
+  const old = await cluster().master();
+  await cluster().runtime.fault(old, "kill");
+  await cluster().movedFrom(old);
   const { master, nodes } = await cluster().settled();
   const replica = nodes.find(({ role }) => role === "replica")?.node ?? "";
   for (const sentinel of cluster().sentinels()) {
