@@ -168,7 +168,7 @@ export class Steward {
       return;
     }
     const { promoted: to, epoch, askedAt, durationsMs } = reaction.promotion;
-    this.moves.tell(to);
+    this.moves.tell(to, epoch);
     this.remember({
       kind: "failover",
       from,
@@ -247,7 +247,7 @@ export class Steward {
       lastLook: () => this.snapshot,
       isAsking: () => this.masterWatch.isAsking,
       announced: () => this.lookSoon(),
-      spreading: (to) => this.moves.tell(to),
+      spreading: (to, epoch) => this.moves.tell(to, epoch),
       spread: (done) => this.rememberSpread(done),
       replaced: (node, epoch) => this.lostWrites.replaced(node, epoch),
       obeyed: (node, { master, epoch }) => {

@@ -43,15 +43,23 @@ describe("a move of the master", () => {
   });
 
   it("is not, once, when one of us tells of it", async () => {
-    moves.tell(B);
+    moves.tell(B, 1);
     expect(await moves.notice(A, seen(B))).toBeNull();
     expect(await moves.notice(A, seen(B))).toEqual(MOVE);
   });
 
   it("is a switchover's that has recorded it", async () => {
     switchover({ moved });
-    expect(await moves.notice(A, seen(B, "switchover"))).toBeNull();
+    expect(await moves.notice(A, { ...seen(B, "switchover"), epoch: moved.epoch })).toBeNull();
     expect(await moves.notice(B, seen(B))).toBeNull();
+  });
+
+  it.each([
+    ["a switchover", () => switchover({ moved, state: "done" })],
+    ["a failover", () => moves.tell(B, 1)],
+  ])("is to be told of though %s of before went the same way", async (_, before) => {
+    before();
+    expect(await moves.notice(A, { ...seen(B), epoch: 3 })).toEqual(MOVE);
   });
 
   it("is left open while a switchover is at work, and is its own once that has recorded it", async () => {

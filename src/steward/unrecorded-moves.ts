@@ -14,34 +14,42 @@ export function onRequest(
   return wishes(seen)?.get(from) === false ? { onRequest: true } : {};
 }
 
+/** A move that stands in the history, or is about to, with its config epoch. */
+interface Told {
+  promoted: NodeId;
+  epoch: number;
+}
+
 /** Finds the moves of the master that nobody else writes down, so that each stands in the history once. */
 export class UnrecordedMoves {
-  /** Master of a failover that we have told of already. */
-  private told: NodeId | null = null;
+  /** A failover that we have told of already. */
+  private told: Told | null = null;
   /** Whom the master has left, while a switchover is at work that may have moved it. */
   private left: NodeId | null = null;
 
   constructor(private readonly store: ClusterStore) {}
 
   /** The move to this node is told of by somebody else of us. */
-  tell(to: NodeId): void {
-    this.told = to;
+  tell(promoted: NodeId, epoch: number): void {
+    this.told = { promoted, epoch };
   }
 
   /** The move that a look shows and that is to be told of; null for none. `last` was master before. */
   async notice(
     last: NodeId | null,
-    { master, operation }: Snapshot,
+    { master, epoch, operation }: Snapshot,
   ): Promise<{ from: NodeId; to: NodeId } | null> {
     const from = this.left ?? last;
     const to = master?.node ?? null;
     if (from === null || to === null) return null;
     this.left = null;
     if (from === to) return null;
-    const whose = await this.whose(from, to, operation !== null);
+    // A later failover may go the same way as one that was told of, and is another one.
+    const isThis = (told: Told) => told.promoted === to && (epoch === null || epoch <= told.epoch);
+    const whose = await this.whose(from, isThis, operation !== null);
     if (whose === "open") this.left = from;
     if (whose !== "nobody's") return null;
-    if (to !== this.told) return { from, to };
+    if (this.told === null || !isThis(this.told)) return { from, to };
     this.told = null;
     return null;
   }
@@ -52,12 +60,12 @@ export class UnrecordedMoves {
    */
   private async whose(
     from: NodeId,
-    to: NodeId,
+    isThis: (told: Told) => boolean,
     atWork: boolean,
   ): Promise<"switchover's" | "open" | "nobody's"> {
     const record = await this.store.read(SWITCHOVER);
     if (record?.from !== from) return "nobody's";
-    if (record.moved !== null) return record.moved.promoted === to ? "switchover's" : "nobody's";
+    if (record.moved !== null) return isThis(record.moved) ? "switchover's" : "nobody's";
     return atWork && record.state === "running" && record.asked !== null ? "open" : "nobody's";
   }
 }
