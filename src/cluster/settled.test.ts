@@ -65,6 +65,14 @@ describe("a cluster is not whole", () => {
       ["redis-slave-1 is not a replica yet"],
     ],
     [
+      "while a replica has its data through another replica",
+      built()
+        .replica("redis-slave-1")
+        .replica("redis-slave-2", { follows: { host: "127.0.0.1", port: 6380 } })
+        .sentinels(1),
+      ["redis-slave-2 still follows redis-slave-1"],
+    ],
+    [
       "while a replica may not be promoted",
       built().replica("redis-slave-1", { priority: 0 }).sentinels(1),
       [

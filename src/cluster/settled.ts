@@ -1,5 +1,6 @@
 import { nodeAt, type NodeId, type Topology } from "../topology/model.ts";
 import type { RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
+import { nameAt, sameNode } from "./view.ts";
 
 /**
  * What still keeps the cluster from being whole: one sentence each, none when it is.
@@ -15,7 +16,7 @@ export function unsettled(topology: Topology, snapshot: Snapshot): string[] {
       "no majority of the Sentinels names a master yet",
     ];
   return [
-    ...snapshot.nodes.flatMap((node) => nodeSettled(topology, node, named.node)),
+    ...snapshot.nodes.flatMap((node) => nodeSettled(topology, node, named)),
     ...snapshot.sentinels.flatMap((sentinel) => sentinelSettled(topology, sentinel, snapshot)),
   ];
 }
@@ -30,7 +31,7 @@ export function settling(topology: Topology, snapshot: Snapshot): string | null 
   const isFine = ({ state, complaints }: RedisSeen) => state === "up" && complaints.link === undefined;
   const isWell = (seen: SentinelSeen) => seen.up && seen.quorumOk !== false && troubleOf(seen).length === 0;
   if (!nodes.every(isFine) || !sentinels.every(isWell)) return null;
-  const late = nodes.filter((node) => nodeSettled(topology, node, master.node).length > 0);
+  const late = nodes.filter((node) => nodeSettled(topology, node, master).length > 0);
   if (late.some(({ node }) => node === master.node))
     return `the Sentinels to confirm ${master.node} as master`;
   if (late.length > 0) return `${late.length} ${late.length === 1 ? "replica" : "replicas"} to sync`;
@@ -46,7 +47,7 @@ export function unsettledNode(
   const sentinel = sentinels.find(({ node }) => node === id);
   if (sentinel !== undefined) return sentinelAnswers(sentinel);
   const seen = nodes.find(({ node }) => node === id);
-  return seen === undefined ? [] : nodeSettled(topology, seen, master?.node ?? null);
+  return seen === undefined ? [] : nodeSettled(topology, seen, master);
 }
 
 /** Whether such a sentence is about one of these nodes. */
@@ -55,10 +56,10 @@ export function mentions(line: string, nodes: readonly NodeId[]): boolean {
   return nodes.some((node) => words.has(node));
 }
 
-function nodeSettled(topology: Topology, seen: RedisSeen, master: string | null): string[] {
+function nodeSettled(topology: Topology, seen: RedisSeen, master: Snapshot["master"]): string[] {
   if (seen.state !== "up")
     return [`${seen.node} is ${seen.state}${seen.reason === null ? "" : `: ${seen.reason}`}`];
-  if (seen.node === master) {
+  if (seen.node === master?.node) {
     if (seen.role !== "master") return [`${seen.node} is named master but still a replica`];
     return seen.fenced ? [`${seen.node} refuses writes until the Sentinels confirm it as master`] : [];
   }
@@ -67,6 +68,9 @@ function nodeSettled(topology: Topology, seen: RedisSeen, master: string | null)
     const why = seen.complaints.link === undefined ? "" : `: ${seen.complaints.link}`;
     return [`${seen.node} is not in sync with its master yet${why}`];
   }
+  // It has its data through another replica, and none once that one ends.
+  if (master !== null && seen.follows !== null && !sameNode(topology, seen.follows, master))
+    return [`${seen.node} still follows ${nameAt(topology, seen.follows)}`];
   const configured = topology.redis.nodes.find((node) => node.id === seen.node)?.priority ?? 0;
   return seen.priority === 0 && configured > 0 ? [`${seen.node} may not be promoted yet`] : [];
 }
