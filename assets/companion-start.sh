@@ -3,7 +3,8 @@
 #
 #   sh companion-start.sh PID_FILE PROGRAM ARG...
 #
-# Unlike node-start.sh it claims nothing: of two such processes one finds its port taken and ends, without harm.
+# Unlike node-start.sh it claims nothing: of two such processes one finds its port taken and ends, without harm. HAProxy would not,
+# so those who start it take turns (local-companions.ts).
 set -u
 pid_file=$1
 shift

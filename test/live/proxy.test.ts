@@ -12,7 +12,6 @@ import { explain } from "../../src/errors.ts";
 import { beforeSwitchover, switchover } from "../../src/operations/switchover.ts";
 import type { Access } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
-import { parseInfo, serverInfo } from "../../src/redis/info.ts";
 import { checkPatienceMs, PROXY } from "../../src/topology/proxy.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { FEW_CLIENTS, freePorts, LiveCluster } from "../kit/live-cluster.ts";
@@ -387,17 +386,27 @@ it.skipIf(lacks("proxy"))("a proxy moves with the master without waiting for its
     `${yaml}proxy: { writePort: ${port}, readPort: off, check: 10s }\n`,
   );
   onTestFinished(() => cluster.destroy());
-  const leadsTo = async (id: string) => {
-    const { runId } = serverInfo(parseInfo(String(await cluster.call(id, "INFO", "server"))));
-    return (await behindProxy(cluster.ctx))?.runId === runId;
-  };
+  const runIdOf = async (id: string) =>
+    (await cluster.settled()).nodes.find(({ node }) => node === id)?.runId ?? "";
   await cluster.settled();
-  expect(await until(() => leadsTo("redis-master"), DEADLINE)).toBe(true);
+  expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
   for (const next of ["redis-slave-1", "redis-master"]) {
     const moved = await vedetteInline(cluster.dir, "switchover", "--to", next, "--yes");
     expect(moved.code, moved.err).toBe(0);
-    // The switchover has waited for it, for a third of a check at most; a busy machine may miss one answer.
-    expect(await until(() => leadsTo(next), { deadlineMs: 1_500 })).toBe(true);
-    await cluster.settled();
+    // A Sentinel may end the connection of one who asks (sentinelSendSlaveOf), but the first answer is the new master's.
+    const first = await until(() => behindProxy(cluster.ctx), { deadlineMs: 1_500 });
+    expect(first?.runId).toBe(await runIdOf(next));
   }
 });
+
+it.skipIf(lacks("proxy"))(
+  "of two who start the proxy at once, one does: nobody would ever end the other",
+  async () => {
+    const cluster = await LiveCluster.create(`proxy: { writePort: ${await freePorts(1)}, readPort: off }\n`);
+    const { companions } = cluster.runtime;
+    onTestFinished(() => cluster.destroy());
+    await companions.prepare();
+    const started = await Promise.all([companions.start(PROXY), companions.start(PROXY)]);
+    expect(started.map(({ already }) => already)).toEqual([false, true]);
+  },
+);

@@ -35,6 +35,7 @@ import {
   grafanaPasswordFile,
   throughProxy,
 } from "../state/companion-files.ts";
+import { claimInTurn } from "../state/claims.ts";
 import type { Secrets } from "../secrets.ts";
 import { changeOf, markOf, noteMark, companionsSeen, type CompanionMark } from "../state/companion-marks.ts";
 import { CompanionPorts } from "../state/companion-ports.ts";
@@ -63,6 +64,9 @@ export function localCompanions(
 
 /** Alertmanager's web configuration, beside its other one. */
 const WEB = "web.yml";
+
+/** Longer than `spawnClaimed` waits: ms. */
+const STARTED_WITHIN_MS = 15_000;
 
 class LocalCompanions implements CompanionHost {
   private readonly ports: CompanionPorts;
@@ -115,6 +119,16 @@ class LocalCompanions implements CompanionHost {
   }
 
   async start(id: NodeId): Promise<{ pid: number; already: boolean }> {
+    if (id !== PROXY) return this.startUnlessRunning(id);
+    // HAProxy shares its ports (SO_REUSEPORT). Started by a command and by the steward at once, two would stay, and the one
+    // that the pid file does not name would lead clients by its first configuration for ever.
+    const turn = await claimInTurn(this.paths.claims("proxy"), `start ${id}`, STARTED_WITHIN_MS);
+    if (turn === null)
+      throw new VedetteError(`starting ${id}: somebody else is at it`, { next: "vedette up" });
+    return this.startUnlessRunning(id).finally(() => turn.release());
+  }
+
+  private async startUnlessRunning(id: NodeId): Promise<{ pid: number; already: boolean }> {
     const companion = requireCompanion(this.topology, id);
     const running = livingProcess(id, this.paths);
     if (running !== null) return { pid: running.pid, already: true };

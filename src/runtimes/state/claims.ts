@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
+import { systemClock, until } from "../../clock.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { createExclusive, makeDir, readJson, replaceJson } from "./files.ts";
 import { isAlive, ownIdentity, type ProcessIdentity } from "./identity.ts";
@@ -61,6 +62,20 @@ export function claim(dir: string, name: string, now: number, kind?: OperationKi
       release: () => rewrite(dir, { ...record, released: true }),
     };
   }
+}
+
+/** As `claim`, for what is held for a moment: waits its turn. Null when that has not come within `deadlineMs`. */
+export function claimInTurn(
+  dir: string,
+  name: string,
+  deadlineMs: number,
+  clock = systemClock,
+): Promise<Claim | null> {
+  const take = async () => {
+    const held = claim(dir, name, clock.now());
+    return isClaim(held) && held;
+  };
+  return until(take, { deadlineMs, everyMs: 10, clock });
 }
 
 /** Ends a claim whose holder has nothing to do with this directory. */

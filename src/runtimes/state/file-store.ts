@@ -6,8 +6,9 @@ import type { OperationKind, OperationSeen } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { ClusterStore, Exclusive, Lease, LeaseWait, Note, SideWork } from "../cluster-store.ts";
-import { claim, currentClaim, isClaim, type Claim, type ClaimRecord } from "./claims.ts";
-import { readJson, readText, replaceJson } from "./files.ts";
+import { jsonOrNull } from "../file-reads.ts";
+import { claim, claimInTurn, currentClaim, isClaim, type Claim, type ClaimRecord } from "./claims.ts";
+import { readText, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
 import { stewardClaim } from "./steward-process.ts";
 
@@ -87,11 +88,7 @@ export class FileStore implements ClusterStore {
   }
 
   async change<T>(note: Note<T>, change: (before: T | null) => T | null): Promise<void> {
-    const take = async () => {
-      const held = claim(this.paths.claims("notes"), note.name, this.clock.now());
-      return isClaim(held) && held;
-    };
-    const mine = await until(take, { deadlineMs: CHANGED_WITHIN_MS, everyMs: 10, clock: this.clock });
+    const mine = await claimInTurn(this.paths.claims("notes"), note.name, CHANGED_WITHIN_MS, this.clock);
     if (mine === null)
       throw new VedetteError(`writing to ${fileOf(this.paths.root, note.name)}: somebody else is at it`, {
         next: "type it again",
@@ -115,9 +112,9 @@ export class FileStore implements ClusterStore {
 /** @param root the state directory */
 export function readNote<T>(root: string, { name, shape, guards }: Note<T>): T | null {
   const file = fileOf(root, name);
-  if (guards === undefined) return shape.safeParse(readJson(file)).data ?? null;
   const text = readText(file);
   if (text === null) return null;
+  if (guards === undefined) return shape.safeParse(jsonOrNull(text)).data ?? null;
   try {
     return shape.parse(JSON.parse(text));
   } catch (cause) {

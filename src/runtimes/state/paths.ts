@@ -25,7 +25,8 @@ export function statePaths(topology: Topology) {
     wanted: join(run, "wanted.json"),
     supervision: join(run, "supervision.json"),
     marker: join(root, "cluster.json"),
-    claims: (what: "operation" | "repair" | "steward" | "notes" | SideWork) => join(run, "claims", what),
+    claims: (what: "operation" | "repair" | "steward" | "notes" | "proxy" | SideWork) =>
+      join(run, "claims", what),
     pid: (node: NodeId) => join(run, `${node}.pid`),
     wait: (node: NodeId) => join(run, `${node}.wait`),
     hold: (node: NodeId) => join(run, `${node}.hold`),
