@@ -125,6 +125,20 @@ describe("a cluster that goes on, whoever is its master,", () => {
     const priority = () => cluster.call(replica, "CONFIG", "GET", "replica-priority");
     await expect.poll(priority).toEqual(["replica-priority", "100"]);
   });
+
+  it("a forced promotion that cannot give the priority back says so", async () => {
+    const master = await cluster.master();
+    const said: string[] = [];
+    const rule = (word: string) =>
+      cluster.call(master, "ACL", "SETUSER", cluster.ctx.access.username ?? "default", word);
+    await rule("-config");
+    try {
+      await forcePromotion({ ...cluster.ctx, report: (line) => said.push(line) }, master);
+    } finally {
+      await rule("+config");
+    }
+    expect(said).toEqual([expect.stringMatching(/may keep replica-priority 1.*NOPERM.*vedette restart/)]);
+  });
 });
 
 describe("a master that is back before anybody has missed it", () => {

@@ -18,19 +18,28 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   if (node.kind !== "redis") throw new VedetteError(`promoting ${id}: it is a Sentinel`);
   const patience = { deadlineMs: PROMOTION_DEADLINE_MS, everyMs: 250, clock: ctx.clock };
-  const givePriorityBack = () =>
-    askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
-  const isNamed = await until(() => ask(ctx, node), patience).catch(async (error: unknown) => {
-    // Else it would stay the first choice of every later failover, whatever it holds then.
-    await givePriorityBack().catch(() => {});
-    throw error;
-  });
-  await givePriorityBack();
-  if (isNamed) return;
+  try {
+    if (await until(() => ask(ctx, node), patience)) return;
+  } finally {
+    await givePriorityBack(ctx, node);
+  }
   throw new VedetteError(
     `promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`,
     { next: "type `vedette sentinel-status` to see what each of them says" },
   );
+}
+
+/** Else it would stay the first choice of every later failover, whatever it holds then. Says when it cannot, and hides no other error. */
+async function givePriorityBack(ctx: Context, node: RedisNode): Promise<void> {
+  const set = () => askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
+  try {
+    await set().catch(set); // a promotion ends every connection
+  } catch (error) {
+    const means = "and be promoted first whatever it holds";
+    ctx.report(
+      `${node.id} may keep replica-priority ${FIRST_CHOICE}, ${means} (${explain(error)}): type vedette restart ${node.id}`,
+    );
+  }
 }
 
 /** One attempt; true once the Sentinels name the node. Replies such as NOGOODSLAVE and INPROG pass with time. */
