@@ -26,3 +26,18 @@ it("waits on while something comes further", async () => {
   const counts = () => clock.monotonic();
   expect(await until(whole, { deadlineMs: 100, everyMs: 30, clock, progress: counts })).toBe("whole");
 });
+
+it.each([
+  [5, 100],
+  [50, 200],
+  [1_000, 300],
+])("after an answer that took %i ms it rests for %i", async (tookMs, restMs) => {
+  const clock = quickClock();
+  const asked: number[] = [];
+  const slow = async () => {
+    await clock.sleep(tookMs);
+    return asked.push(clock.monotonic()) === 2;
+  };
+  await until(slow, { deadlineMs: 10_000, everyMs: 100, slowestMs: 300, clock });
+  expect(asked).toEqual([tookMs, tookMs + restMs + tookMs]);
+});

@@ -30,6 +30,11 @@ export interface Until {
   /** ms. */
   deadlineMs: number;
   everyMs?: number;
+  /**
+   * For a condition that is work: after an answer that took long it rests longer, up to this (ms). On a busy machine the asking
+   * would hold up what it waits for.
+   */
+  slowestMs?: number;
   clock?: Clock;
   signal?: AbortSignal;
   /**
@@ -41,6 +46,9 @@ export interface Until {
 /** How often progress is looked at within a deadline: it may cost more than the condition. */
 const PROGRESS_SHARE = 10;
 
+/** With `slowestMs`: how many times as long as an answer took it rests. */
+const REST_SHARE = 4;
+
 /**
  * Asks `condition` again and again until it gives something other than null, undefined or false.
  *
@@ -51,11 +59,12 @@ export async function until<T>(
   condition: () => Promise<T | null | undefined | false>,
   options: Until,
 ): Promise<T | null> {
-  const { deadlineMs, everyMs = 50, clock = systemClock, signal, progress } = options;
+  const { deadlineMs, everyMs = 50, slowestMs = everyMs, clock = systemClock, signal, progress } = options;
   let moved = clock.monotonic();
   let asked = moved;
   let reached = await progress?.();
   for (;;) {
+    const begun = clock.monotonic();
     const value = await condition();
     if (value !== null && value !== undefined && value !== false) return value;
     const now = clock.monotonic();
@@ -67,7 +76,8 @@ export async function until<T>(
     }
     const left = moved + deadlineMs - now;
     if (left <= 0 || signal?.aborted) return null;
-    await clock.sleep(Math.min(everyMs, left), signal);
+    const restMs = Math.max(everyMs, Math.min(slowestMs, REST_SHARE * (now - begun)));
+    await clock.sleep(Math.min(restMs, left), signal);
   }
 }
 

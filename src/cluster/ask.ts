@@ -63,6 +63,7 @@ async function askOver(
       return askOver(node, questions, options, left);
     throw error;
   } finally {
-    if (!pool) connection.close();
+    // Closed politely each would stay in the kernel's table for a minute, which `assertOurs` has to read.
+    if (!pool) connection.abandon();
   }
 }

@@ -129,16 +129,18 @@ export const RAN_BEFORE: Note<{ by: string; version: string | null }> = {
 /** Works that the steward does by a schedule. */
 export type Scheduled = "backup" | "prune" | "drill";
 
+const ScheduledShape = z.object({
+  handled: z.number(),
+  at: z.number(),
+  running: z.boolean(),
+  tries: z.number(),
+  failed: z.string().nullable(),
+});
+
 /** What the last one came to. */
 export const scheduled = (work: Scheduled): Note<ScheduledSeen> => ({
   name: `run/${work}`,
-  shape: z.object({
-    handled: z.number(),
-    at: z.number(),
-    running: z.boolean(),
-    tries: z.number(),
-    failed: z.string().nullable(),
-  }),
+  shape: ScheduledShape,
 });
 
 /**

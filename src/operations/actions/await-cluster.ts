@@ -41,6 +41,7 @@ export async function awaitCluster(
   const patience = {
     deadlineMs: patienceMs,
     everyMs: 100,
+    slowestMs: 300,
     clock,
     progress: () => pace.advances,
     ...(signal && { signal }),

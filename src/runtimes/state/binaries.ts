@@ -1,4 +1,4 @@
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { VedetteError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
@@ -37,6 +37,7 @@ export function lookUp(name: string, env: NodeJS.ProcessEnv): string | null {
 }
 
 function isExecutable(path: string): boolean {
+  if (!existsSync(path)) return false; // most are not there, and an exception costs more than a look
   try {
     accessSync(path, constants.X_OK);
     return true;
