@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
 import { parseTopology } from "../topology/load.ts";
+import type { Topology } from "../topology/model.ts";
 import { DOCTOR_CODES } from "./doctor/diagnosis.ts";
 import { FINDING_CODES, type Finding } from "./finding.ts";
 import { findings } from "./findings.ts";
@@ -469,6 +470,21 @@ describe("the cluster", () => {
         cluster().master("a", {}, { host: "10.0.0.1" }).replica("b", {}, { host: "10.0.0.2" }).sentinels(3),
       ),
     ).toEqual([]);
+  });
+
+  it("tells of a node whose last `save` takes back those before it", () => {
+    const built = cluster().master("a", {}, { appendOnly: false }).sentinels(1);
+    const { topology, snapshot } = built;
+    const codesWith = (...saves: string[][]) => {
+      const directives = saves.map((args) => ({ name: "save", args, origin: { from: "default" as const } }));
+      const redis = {
+        ...topology.redis,
+        nodes: [{ ...topology.redis.nodes[0], directives }] as Topology["redis"]["nodes"],
+      };
+      return findings({ ...topology, redis }, snapshot).map(({ code }) => code);
+    };
+    expect(codesWith(["3600", "1"], [""])).toContain("PERSISTENCE_OFF");
+    expect(codesWith([""], ["3600", "1"])).not.toContain("PERSISTENCE_OFF");
   });
 
   it("tells of Sentinels that would go with one machine", () => {

@@ -1,11 +1,12 @@
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
-import { endianness } from "node:os";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { endianness, tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
 import { FakeRedis } from "../../test/kit/fake-redis.ts";
 import { connect } from "./client.ts";
-import { userBehind, userAt, type End } from "./peer.ts";
+import { readTable, userBehind, userAt, type End } from "./peer.ts";
 import { readHistory } from "./replication-stream.ts";
 
 const uid = process.getuid?.() ?? 0;
@@ -116,4 +117,17 @@ it("is found among tens of thousands that somebody else has opened to the same p
   });
   const tables = Buffer.from([...others, row(`${V4}:18EB`, `${V4}:9C40`, "01", OURS, 5)].join("\n"));
   expect(userAt(tables, here("127.0.0.1"), there("127.0.0.1"))).toBe(OURS);
+});
+
+it("is never judged by half a row, which would lack its user", () => {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-table-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  // Rows of an odd length, so that no buffer ends with one.
+  const rows = `${row(`${V4}:18EB`, `${V4}:9C40`, "01", THEIRS, 5).padEnd(148)}\n`.repeat(2_000);
+  writeFileSync(join(dir, "tcp"), rows);
+  expect(
+    readTable(join(dir, "tcp"), () => true)
+      .toString()
+      .at(-1),
+  ).toBe("\n");
 });

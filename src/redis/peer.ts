@@ -66,7 +66,7 @@ export function listenersAt(port: number): Pick<Row, "uid" | "inode">[] {
       .filter(({ listens }) => listens);
   // Linux has all listeners before the first connection.
   const isBeyond: IsEnough = (table, page) => !page.includes(` ${LISTEN} `) && listenersIn(table).length > 0;
-  return [IPV4, IPV6].flatMap((file) => listenersIn(read(file, isBeyond)));
+  return [IPV4, IPV6].flatMap((file) => listenersIn(readTable(file, isBeyond)));
 }
 
 /** Whether what is read of a table so far tells it; `page` is the part that came last. */
@@ -85,7 +85,10 @@ function readTogether(file: string): (isEnough: IsEnough) => Promise<Buffer> {
     return (next ??= new Promise<void>((resolve) => setImmediate(resolve)).then(() => {
       let open = waiting;
       [next, waiting] = [null, []];
-      return read(file, (table, page) => (open = open.filter((each) => !each(table, page))).length === 0);
+      return readTable(
+        file,
+        (table, page) => (open = open.filter((each) => !each(table, page))).length === 0,
+      );
     }));
   };
 }
@@ -94,7 +97,7 @@ function readTogether(file: string): (isEnough: IsEnough) => Promise<Buffer> {
  * At once and into one buffer, since the kernel gives a page a time. Anybody can open and close tens of thousands of connections: then
  * `readFile`, which waits for each page or has a buffer for each, took longer than a node has to answer.
  */
-function read(file: string, isEnough: IsEnough): Buffer {
+export function readTable(file: string, isEnough: IsEnough): Buffer {
   let table = Buffer.allocUnsafe(FIRST_BYTES);
   let length = 0;
   try {

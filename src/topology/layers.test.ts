@@ -1,21 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { parseTopology } from "./load.ts";
-import { formatProblem, TopologyError } from "./problems.ts";
+import { load, problemsOf } from "../../test/kit/topology-text.ts";
 import { limitReplies, ownLayer } from "./layers.ts";
 import type { DirectiveSet } from "./profiles.ts";
-
-const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
-
-/** Every problem of `text` as it is printed. */
-function problemsOf(text: string): string[] {
-  try {
-    load(text);
-  } catch (error) {
-    if (error instanceof TopologyError) return error.problems.map(formatProblem);
-    throw error;
-  }
-  return [];
-}
 
 describe("directives", () => {
   const config = (line: string) =>

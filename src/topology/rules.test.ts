@@ -1,19 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseTopology } from "./load.ts";
-import { formatProblem, TopologyError } from "./problems.ts";
-
-const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
-
-/** Every problem of `text` as it is printed. */
-function problemsOf(text: string): string[] {
-  try {
-    load(text);
-  } catch (error) {
-    if (error instanceof TopologyError) return error.problems.map(formatProblem);
-    throw error;
-  }
-  return [];
-}
+import { load, problemsOf } from "../../test/kit/topology-text.ts";
 
 /** Text, and how each problem of it begins. */
 const BAD: [what: string, text: string, problems: string[]][] = [

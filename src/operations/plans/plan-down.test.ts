@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
 import { cluster, companionSeen, seedCluster } from "../../../test/kit/cluster.ts";
-import { keepsNothing } from "../../topology/model.ts";
 import { keptBy, planDown } from "./plan-down.ts";
 import type { RedisSeen } from "../../cluster/snapshot.ts";
 import type { Step } from "../steps.ts";
@@ -112,21 +111,5 @@ describe("what `down` says of the data", () => {
   it("is no loss where nothing ran", () => {
     const { topology, snapshot } = cluster().down("redis-master").sentinels(1);
     expect(keptBy(topology, planDown(topology, snapshot, [], true))).toBe("all data is kept");
-  });
-});
-
-describe("keepsNothing", () => {
-  const node = (appendOnly: boolean, ...saves: string[][]) => {
-    const [redis] = cluster().master("redis-master", {}, { appendOnly }).sentinels(1).topology.redis.nodes;
-    const directives = saves.map((args) => ({ name: "save", args, origin: { from: "default" as const } }));
-    return keepsNothing({ ...redis, directives });
-  };
-
-  it("is true only of a node without append-only file whose last word on save points is none", () => {
-    expect(node(false, [""])).toBe(true);
-    expect(node(false, ["3600", "1"], [""])).toBe(true);
-    expect(node(false, [""], ["3600", "1"])).toBe(false);
-    expect(node(false)).toBe(false); // Redis' own save points
-    expect(node(true, [""])).toBe(false);
   });
 });
