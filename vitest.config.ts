@@ -2,12 +2,15 @@ import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { FIRST } from "./test/order.ts";
 
-/** Unit tests first; then these, and then the others. */
+const isOfProcesses = (file: string) => /(?:^|\/)test\/(?:live|docker)\/[^/]+$/.test(file);
+
+/** Unit tests first, for they tell most soonest; of each kind those of `FIRST`, and then the others. */
 class InOrder extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const place = ({ moduleId }: TestSpecification) => {
       const at = FIRST.findIndex((name) => moduleId.endsWith(name));
-      return at === -1 ? FIRST.length : at;
+      if (at !== -1) return at;
+      return isOfProcesses(moduleId) ? FIRST.length : FIRST.findIndex(isOfProcesses) - 0.5;
     };
     return (await super.sort(files)).toSorted((a, b) => place(a) - place(b));
   }
@@ -15,11 +18,8 @@ class InOrder extends BaseSequencer {
 
 // `isolate: false` has modules read once a worker and not once a file; so no test may replace a module.
 
-/**
- * A worker runs much code a few times, and waits in between. V8 would optimize what never earns that back, and collect a small heap
- * whenever it is idle: a tenth of the workers' time.
- */
-const execArgv = ["--no-opt", "--no-memory-reducer", "--initial-old-space-size=512"];
+/** A worker waits often, and V8 would collect its small heap each time. */
+const execArgv = ["--no-memory-reducer", "--initial-old-space-size=512"];
 
 /**
  * Tests of real processes on a busy machine. What fails is tried again with nothing beside it (scripts/test.mjs).
@@ -44,23 +44,29 @@ const ATTACKS = [
   "test/docker/secured.test.ts",
 ];
 
+const UNIT = ["src/**/*.test.ts", "test/*.test.ts"];
+const LIVE = "test/live/**/*.test.ts";
+const DOCKER = "test/docker/**/*.test.ts";
+
 export default defineConfig({
   test: {
     sequence: { sequencer: InOrder },
     projects: [
+      // `make test`: the next three in one. Each project has the sources translated and read anew, by workers of its own.
+      { test: { ...live, name: "all", include: [...UNIT, LIVE, DOCKER] } },
       {
         test: {
           name: "unit",
-          include: ["src/**/*.test.ts", "test/*.test.ts"],
+          include: UNIT,
           isolate: false,
           maxWorkers: 2,
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
         },
       },
-      { test: { ...live, name: "live", include: ["test/live/**/*.test.ts"] } },
+      { test: { ...live, name: "live", include: [LIVE] } },
       // Each file has a Docker engine of its own.
-      { test: { ...live, name: "docker", include: ["test/docker/**/*.test.ts"] } },
+      { test: { ...live, name: "docker", include: [DOCKER] } },
       {
         // With `make test-kubernetes`, where kubectl reaches one.
         test: {

@@ -27,5 +27,6 @@ export const SELDOM = [
   "test/live/rotate.test.ts",
   "test/live/s3-store.test.ts",
   "test/live/securing.test.ts",
+  "test/live/soak.test.ts",
   "test/live/spreading.test.ts",
 ];

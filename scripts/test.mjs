@@ -3,12 +3,12 @@
 //
 // Usage: node scripts/test.mjs [--lint] [vitest arguments]
 //   --lint  runs `npm run lint` as well; a complaint counts as one failure.
-// Without a --project the unit, live and docker projects run; soak runs only when asked for. Of these three, what takes long
+// Without a --project the unit, live and docker tests run; soak runs only when asked for. Of these three, what takes long
 // and seldom changes (seldom.mjs) runs only with TEST_ALL=1, or by its name.
 // With TEST_SUMMARY_FILE the last lines are written there as well, and all that they are made of to the same name with
 // .json behind it.
 import { spawn } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync, statfsSync } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
@@ -49,6 +49,23 @@ const OF_PROCESSES = /^test\/(live|docker|attack)\//;
 /** So many files do not fail for want of a processor. */
 const MOST_TRIED_AGAIN = 8;
 
+/** On a disk a fifth of a cluster's start is syncing, of which no test sees anything. `ALL=1` and the soak stay there. */
+const IN_MEMORY = "/dev/shm";
+const ROOM_BYTES = 4 * 1024 ** 3;
+
+/** In containers it is small, and no program may lie in it. */
+function hasRoom(directory) {
+  try {
+    const mount = readFileSync("/proc/mounts", "utf8")
+      .split("\n")
+      .findLast((line) => line.includes(` ${directory} `));
+    const { bavail, bsize } = statfsSync(directory);
+    return /tmpfs rw/.test(mount) && !mount.includes("noexec") && bavail * bsize >= ROOM_BYTES;
+  } catch {
+    return false; // not Linux
+  }
+}
+
 /** `--project NAME` and `--project=NAME` among the arguments. */
 function projectsIn(args) {
   return args.filter((each, at) => each.startsWith("--project") || args[at - 1] === "--project");
@@ -56,13 +73,14 @@ function projectsIn(args) {
 
 async function runTests(args) {
   const given = projectsIn(args);
-  const projects = ["unit", "live", "docker"].flatMap((name) => ["--project", name]);
+  const projects = ["--project", "all"];
   const leftOut = args.length === 0 && process.env["TEST_ALL"] !== "1" ? SELDOM.map(excluded) : [];
   const directory = await mkdtemp(join(tmpdir(), "vedette-test-"));
   // What was tried in one test is known in the others, and nothing is left at home.
   delete process.env.VEDETTE_VIA; // commands in tests are typed by a user, whoever has started the tests
   // These speak to nobody outside, and each of some 300 Nodes would read the whole file at its start.
   if (leftOut.length > 0) delete process.env.NODE_EXTRA_CA_CERTS;
+  if (leftOut.length > 0 && hasRoom(IN_MEMORY)) process.env.TEST_CLUSTERS_IN ??= IN_MEMORY;
   process.env.XDG_CACHE_HOME = join(directory, "cache");
   const vitest = async (...wanted) => {
     const file = join(directory, "report.json");

@@ -60,9 +60,8 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
   });
 
   // With users there is no one password to change.
-  it.skipIf(process.env["TEST_SECURITY"] !== undefined)(
-    "have health checks that fail when the server is not there for clients",
-    async () => {
+  if (process.env["TEST_SECURITY"] === undefined)
+    seldom("have health checks that fail when the server is not there for clients", async () => {
       const health = (node: string) => state(node, "{{.State.Health.Status}}");
       const becomes = (node: string, status: string) =>
         until(async () => (await health(node)) === status, { deadlineMs: 60_000, everyMs: 200 });
@@ -85,8 +84,7 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
           "requirepass",
           "",
         );
-    },
-  );
+    });
 
   it("move their master on request without losing a write", async () => {
     const before = await cluster.master();

@@ -21,11 +21,14 @@ import { allNodes, type NodeId, type RuntimeKind, type Topology } from "../../sr
 /** `TEST_SECURITY="{ auth: acl, tls: on }"` has the live tests run with that, as `make soak` does. */
 const SECURITY = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
 
+/** `make test` keeps them in memory, where there is room (scripts/test.mjs). */
+const CLUSTERS_IN = process.env["TEST_CLUSTERS_IN"] ?? tmpdir();
+
 /** For tests of what has no meaning, or cannot happen, where nobody comes in without a name. */
 export const OPEN_DOORS = "security: { auth: off }\n";
 
-/** A look costs some 10 ms of a processor: ms. */
-const LOOK_EVERY_MS = 200;
+/** A look costs some 10 ms of a processor. */
+const LOOKS = { everyMs: 200, slowestMs: 300 };
 
 /** Sentinels that see and tell much sooner than the stock ones, so that a test waits for what it is about. */
 const QUICK_PERIODS = "periods: { info: 500ms, publish: 300ms, tilt: 5s }";
@@ -38,6 +41,9 @@ export const SHORT_DOWN_AFTER = `sentinel: { port: SENTINELS, downAfter: 1500ms,
 
 /** For tests that need more than two replicas; the others start none that they are not about. */
 export const THREE_REPLICAS = "redis: { port: BASE, replicas: 3 }\n";
+
+/** For tests in which no Sentinel has to agree with another: three are most of what a cluster and a look at it cost. */
+export const ONE_SENTINEL = `sentinel: { port: SENTINELS, count: 1, downAfter: 5s, failoverTimeout: 5s, ${QUICK_PERIODS} }\n`;
 
 /** For tests that take a node away for a moment, however long that is on a busy machine. */
 export const LONG_DOWN_AFTER = `sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, ${QUICK_PERIODS} }\n`;
@@ -64,7 +70,7 @@ export class LiveCluster {
     kind: RuntimeKind = "local",
     beside: (dir: string) => void = () => {},
   ): Promise<LiveCluster> {
-    const dir = mkdtempSync(join(tmpdir(), "vedette-live-"));
+    const dir = mkdtempSync(join(CLUSTERS_IN, "vedette-live-"));
     const base = await freePorts(nodes);
     const redis = yaml.includes("redis:") ? "" : "redis: { port: BASE, replicas: 2 }\n";
     const sentinel = yaml.includes("sentinel:")
@@ -208,7 +214,7 @@ export class LiveCluster {
         missing = unsettled(this.topology, snapshot);
         return missing.length === 0 ? snapshot : null;
       },
-      { deadlineMs, everyMs: LOOK_EVERY_MS },
+      { deadlineMs, ...LOOKS },
     );
     if (whole === null) throw new Error(`not settled:\n${missing.join("\n")}\n${this.logs()}`);
     return whole;
@@ -226,7 +232,7 @@ export class LiveCluster {
         last = await this.look();
         return condition(last) ? last : null;
       },
-      { deadlineMs, everyMs: LOOK_EVERY_MS },
+      { deadlineMs, ...LOOKS },
     );
     if (met === null)
       throw new Error(`${what} did not come true:\n${JSON.stringify(last, null, 1)}\n${this.logs()}`);

@@ -1,3 +1,4 @@
+import { until } from "../../src/clock.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { Prober } from "./prober.ts";
 import { Writer } from "./writer.ts";
@@ -22,7 +23,10 @@ async function oneRound(cluster: LiveCluster, writer: Writer, round: number): Pr
   const doing = `round ${round}`;
   await cluster.hurry();
   await cluster.settled();
-  await writer.wroteAgain();
+  // So many that a loss would show, however busy the machine is.
+  const enough = writer.confirmed.length + 11;
+  if (!(await until(async () => writer.confirmed.length >= enough, { deadlineMs: 30_000 })))
+    throw new Error(`${doing}: writes are not confirmed`);
   const old = await cluster.master();
   const prober = new Prober(cluster).start();
   try {

@@ -12,11 +12,11 @@ import { goBack } from "../../src/operations/adopt/go-back.ts";
 import { underLease } from "../../src/operations/context.ts";
 import { dismissSentinels } from "../../src/operations/adopt/old-sentinels.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { freePorts, LiveCluster, OPEN_DOORS, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { isAlone, Neighbour } from "../kit/neighbour.ts";
 import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
-import { seldom } from "../kit/seldom.ts";
+import { seldom, seldomCases } from "../kit/seldom.ts";
 import { Writer } from "../kit/writer.ts";
 
 let cluster: LiveCluster | null = null;
@@ -28,8 +28,10 @@ afterEach(async () => {
   cluster = old = null;
 });
 
-it.each([
-  ["without a password", OPEN_DOORS, null],
+type Case = [how: string, security: string, password: string | null];
+
+it.each<Case>([
+  ...seldomCases<Case>(["without a password", OPEN_DOORS, null]),
   ["with a password of its own", "security: { auth: acl }\n", "ancient"],
 ])("a server %s is taken over live, and back, and left", async (_, security, password) => {
   old = await OldServer.start(password);
@@ -194,7 +196,7 @@ it("an adoption that was killed goes on with the same command, and ends with the
 
 it("a server that lets nobody set anything is left as it was", async () => {
   old = await OldServer.start(null, ["--rename-command", "CONFIG", "hidden"]);
-  const running = (cluster = await LiveCluster.started("security: { auth: acl }\n"));
+  const running = (cluster = await LiveCluster.started(`${ONE_SENTINEL}security: { auth: acl }\n`));
   await running.settled();
   const refused = await vedetteInline(running.dir, "adopt", old.name, "--yes");
   expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("CONFIG") });

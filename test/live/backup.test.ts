@@ -21,11 +21,11 @@ import { historyFile, readHistory } from "../../src/runtimes/history.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import type { Program, RedisProgram, Runtime } from "../../src/runtimes/runtime.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
+import { freePorts, LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
 
-const shared = sharedCluster(() => LiveCluster.started());
+const shared = sharedCluster(() => LiveCluster.started(ONE_SENTINEL));
 let cluster: LiveCluster;
 let dir: string;
 
@@ -178,7 +178,7 @@ describe("a backup", () => {
 
   it("goes on without comparing values where no script may run, and names what it cannot do without", async () => {
     const user = cluster.ctx.accessOf("backup").username ?? "default";
-    const allow = (...rules: string[]) => onReplicas("ACL", "SETUSER", user, ...rules);
+    const allow = (...rules: string[]) => onAll("ACL", "SETUSER", user, ...rules);
     cluster.notes.length = 0;
     await allow("-eval");
     try {
@@ -213,25 +213,23 @@ describe("a backup", () => {
   });
 });
 
-/** All of them, also one that a look has missed on a busy machine: a backup may be taken from any. */
-async function onReplicas(...command: [string, ...string[]]): Promise<unknown[]> {
-  const master = await cluster.master();
-  const replicas = cluster.redis().filter((node) => node !== master);
-  return Promise.all(replicas.map((node) => cluster.call(node, ...command)));
+/** A backup may be taken from any. */
+function onAll(...command: [string, ...string[]]): Promise<unknown[]> {
+  return Promise.all(cluster.redis().map((node) => cluster.call(node, ...command)));
 }
 
 /** A save of some hundred keys is over in milliseconds; so slow a source is certainly in the middle of it. */
 const saveSlowly = (microsecondsPerKey: number) =>
-  onReplicas("CONFIG", "SET", "rdb-key-save-delay", String(microsecondsPerKey));
+  onAll("CONFIG", "SET", "rdb-key-save-delay", String(microsecondsPerKey));
 
 async function saving(): Promise<boolean> {
-  const infos = await onReplicas("INFO", "persistence");
+  const infos = await onAll("INFO", "persistence");
   return infos.some((info) => String(info).includes("rdb_bgsave_in_progress:1"));
 }
 
 async function nothingSaves(): Promise<void> {
   await saveSlowly(0);
-  expect(await until(async () => !(await saving()), { deadlineMs: 60_000 })).toBe(true);
+  expect(await until(async () => !(await saving()), { deadlineMs: 60_000, everyMs: 200 })).toBe(true);
 }
 
 const left = () => readdirSync(cluster.topology.stateDir).filter((name) => name === "work");
@@ -246,10 +244,16 @@ async function fill(count: number): Promise<void> {
 }
 
 describe("what fails leaves nothing behind", () => {
+  // In a second try nobody has written anything yet.
+  beforeEach(async () => {
+    const few = Array.from({ length: 100 }, (_, at) => [`text:${at}`, "x"]);
+    await cluster.call(await cluster.master(), "MSET", ...few.flat());
+    await cluster.write("text:0", "last");
+  });
+
   it("when it is interrupted in the middle", async () => {
     const end = new AbortController();
-    await fill(20); // in a second try nobody has written anything yet
-    await saveSlowly(20_000);
+    await saveSlowly(10_000);
     const running = backup(cluster.ctx, end.signal);
     const ended = expect(running).rejects.toThrow("enough");
     expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
@@ -273,7 +277,7 @@ describe("what fails leaves nothing behind", () => {
   it("when the source goes away in the middle", async () => {
     const master = await cluster.master();
     const replicas = cluster.redis().filter((node) => node !== master);
-    await saveSlowly(20_000);
+    await saveSlowly(10_000);
     const running = backup(cluster.ctx, never);
     const ended = expect(running).rejects.toThrow(/the connection was closed|ECONNREFUSED/);
     expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
@@ -299,13 +303,12 @@ describe("what fails leaves nothing behind", () => {
 
   const data = () => listing().filter((name) => name.startsWith("dump-") && !name.endsWith(".json"));
   it.each([
-    // Slow, and each look asks all replicas.
+    // Slow, and each look asks all nodes.
     ["saving", saving, 20],
     ["storing", async () => readdirSync(dir).some((name) => name.startsWith(".tmp-")), 1],
     ["verifying", async () => data().length > 0, 1],
   ] as const)("when it is killed at %s", async (phase, reached, everyMs) => {
-    await fill(40);
-    if (phase === "saving") await saveSlowly(20_000);
+    await (phase === "saving" ? saveSlowly(10_000) : fill(40));
     mkdirSync(dir, { recursive: true });
     const running = vedetteRunning(cluster.dir, "backup");
     const ended = once(running, "exit");
@@ -316,6 +319,7 @@ describe("what fails leaves nothing behind", () => {
     running.kill("SIGKILL");
     expect(await ended).toEqual([null, "SIGKILL"]);
     await nothingSaves();
+    await fill(0);
     const killed = data();
     expect(listing().filter((name) => name.endsWith(".json"))).toEqual([]);
     expect((await vedetteInline(cluster.dir, "backup", "list")).out).toContain("no backups");
@@ -324,12 +328,10 @@ describe("what fails leaves nothing behind", () => {
     const made = JSON.parse(done.out) as BackupManifest;
     expect(readdirSync(dir).toSorted()).toEqual([...killed, `${made.id}.json`, made.file].toSorted());
     expect(left()).toEqual([]);
-    await fill(0);
   });
 
   it("and a second backup is refused while one is under way", async () => {
-    await fill(20);
-    await saveSlowly(20_000);
+    await saveSlowly(10_000);
     const first = backup(cluster.ctx, never);
     expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
     await saveSlowly(0);
@@ -341,7 +343,7 @@ describe("what fails leaves nothing behind", () => {
   it("and it waits for a save that is under way already", async () => {
     await nothingSaves();
     await saveSlowly(3_000);
-    await onReplicas("BGSAVE");
+    await onAll("BGSAVE");
     expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
     await saveSlowly(0);
     expect((await backup(cluster.ctx, never)).verified?.ok).toBe(true);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { CLIENTS } from "../../src/render/clients/catalog.ts";
 import { clientCluster, standpointOf } from "../../src/render/clients/cluster.ts";
-import { vedette, vedetteInline } from "../kit/cli.ts";
+import { vedetteInline } from "../kit/cli.ts";
 import { Detour } from "../kit/detour.ts";
 import { Guest, redisPyVersion } from "../kit/guest.ts";
 import { codeFor, driver, guides, RUN, type Guide } from "../kit/guides.ts";
@@ -113,7 +113,7 @@ it("the code that connect-info prints gets into a cluster with users, TLS and cl
     await cluster.settled();
     const { stateDir, sentinel, redis } = cluster.topology;
     const password = readFileSync(join(stateDir, "secrets", "shop"), "utf8").trim();
-    const told = vedette(cluster.dir, "connect-info", "--json");
+    const told = await vedetteInline(cluster.dir, "connect-info", "--json");
     expect([told.code, told.err]).toEqual([0, ""]);
     expect(told.out).not.toContain(password);
     const { clients, answering } = JSON.parse(told.out) as Told;
@@ -146,7 +146,7 @@ it("the code that connect-info prints gets into a cluster with users, TLS and cl
     const listens = ["ACL", "DRYRUN", "shop", "PSUBSCRIBE", "[-+]sdown", "*"] as const;
     expect(await cluster.call(sentinel.nodes[0].id, ...listens)).toBe("OK");
     await cluster.killAll();
-    const down = vedette(cluster.dir, "connect-info", "--client", "ioredis");
+    const down = await vedetteInline(cluster.dir, "connect-info", "--client", "ioredis");
     expect([down.code, down.err]).toEqual([0, expect.stringContaining("no Sentinel of")]);
     expect(down.out).toContain(`{ host: "127.0.0.1", port: ${sentinel.nodes[0].port} }`);
   } finally {

@@ -9,7 +9,7 @@ import { until } from "../../src/clock.ts";
 import { restartNode } from "../../src/operations/one-node.ts";
 import { busily } from "../kit/busily.ts";
 import { vedetteInline } from "../kit/cli.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { Patient } from "../kit/patient.ts";
 
 // Faults that a topology may have itself: the fix as printed is a line of vedette.yaml, then `vedette up`.
@@ -24,6 +24,7 @@ beforeAll(async () => {
   if (mounted.status !== 0) throw new Error(`mounting a small disk: ${mounted.stderr.toString()}`);
   cluster = await LiveCluster.create(
     [
+      ONE_SENTINEL,
       "redis:",
       "  port: BASE",
       "  replicas: 1",

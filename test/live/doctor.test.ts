@@ -177,6 +177,7 @@ describe("what clients do", () => {
   });
 
   it("NODE_UNREACHABLE redis-slave-2, in a script without an end", async () => {
+    await cluster.call("redis-slave-2", "CONFIG", "SET", "lua-time-limit", "100"); // it says BUSY after 5 s otherwise
     const endless = cluster.call("redis-slave-2", "EVAL", "while true do end", "0").catch(() => null);
     const found = await patient.shows("NODE_UNREACHABLE redis-slave-2", /BUSY/);
     expect(found.action).toContain("vedette restart redis-slave-2");

@@ -6,8 +6,11 @@ import { vedetteInline } from "../kit/cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
+// Until a node says that it is busy its script has a processor for itself: 5 s by default.
+const SOON_BUSY = "redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n";
+
 const shared = sharedCluster(() =>
-  LiveCluster.started(`${SHORT_DOWN_AFTER}security: { auth: acl }\n`, { steward: true }),
+  LiveCluster.started(`${SOON_BUSY}${SHORT_DOWN_AFTER}security: { auth: acl }\n`, { steward: true }),
 );
 
 it("an application whose scripts never end loses them at every node, until a person gives them back", async () => {

@@ -25,7 +25,7 @@ import type { Finding } from "../../src/cluster/finding.ts";
 import { withNode } from "../../src/operations/context.ts";
 import { identify } from "../../src/runtimes/state/identity.ts";
 import { becomesHealthy, vedette, vedetteHolding, vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { LiveCluster, LONG_DOWN_AFTER, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { LiveCluster, LONG_DOWN_AFTER, OPEN_DOORS, ONE_SENTINEL } from "../kit/live-cluster.ts";
 
 /** Where it is not about who is master. */
 const FEW = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
@@ -168,7 +168,7 @@ describe("up and down", () => {
 
   it("a cache that keeps nothing on disk still keeps its data over down and up, whatever replicas may say without a master", async () => {
     const config = 'appendonly: no, save: "", replica-serve-stale-data: no';
-    cluster = await LiveCluster.create(`redis: { port: BASE, config: { ${config} } }`);
+    cluster = await LiveCluster.create(`${ONE_SENTINEL}redis: { port: BASE, config: { ${config} } }`);
     expect((await vedetteInline(cluster.dir, "up")).code).toBe(0);
     await cluster.call("redis-master", "SET", "kept", "yes");
     const down = await vedetteInline(cluster.dir, "down");

@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
 import { vedetteInline } from "../kit/cli.ts";
-import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
+import { freePorts, LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { PAUSE } from "../../src/runtimes/notes.ts";
 
@@ -108,7 +108,7 @@ describe("beside another directory's cluster at the same addresses", () => {
 });
 
 it("a copy of a directory is another one, though it has all records of the first, and can have ports of its own", async () => {
-  const cluster = await LiveCluster.started("", { steward: true });
+  const cluster = await LiveCluster.started(ONE_SENTINEL, { steward: true });
   const copy = `${cluster.dir}-copy`;
   try {
     await cluster.write("kept", "1");

@@ -8,7 +8,7 @@ import { exporterId, requireCompanion, urlOf } from "../../src/topology/companio
 import { requireNode } from "../../src/operations/context.ts";
 import { allNodes, dial } from "../../src/topology/model.ts";
 import { secretFile } from "../../src/topology/security.ts";
-import { vedette } from "../kit/cli.ts";
+import { vedette, vedetteInline } from "../kit/cli.ts";
 import { isAlone, Neighbour } from "../kit/neighbour.ts";
 import { FakeRedis } from "../kit/fake-redis.ts";
 import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
@@ -19,6 +19,7 @@ describe("a password that nobody has named", () => {
   let cluster: LiveCluster;
   let secret: string;
   const run = (...args: string[]) => vedette(cluster.dir, ...args);
+  const inline = (...args: string[]) => vedetteInline(cluster.dir, ...args);
 
   beforeAll(async () => {
     const port = await freePorts(7);
@@ -84,7 +85,7 @@ describe("a password that nobody has named", () => {
       const sentinel = cluster.sentinels().at(-1);
       if (another === undefined || node === undefined || sentinel === undefined)
         throw new Error("three of each");
-      for (const id of [sentinel, node]) expect(run("stop", id, "--yes").code).toBe(0);
+      for (const id of [sentinel, node]) expect((await inline("stop", id, "--yes")).code).toBe(0);
       const neighbours = await Promise.all(
         [sentinel, node].map((id) => Neighbour.at(requireNode(cluster.topology, id).port)),
       );
@@ -107,7 +108,7 @@ describe("a password that nobody has named", () => {
       // Sentinels cannot ask who listens: docs/security.md tells what that means.
       const ours = neighbours.flatMap((each) => each.heard()).filter((said) => !said.includes("sentinel-"));
       expect(ours.filter((said) => said.includes(secret))).toEqual([]);
-      for (const id of [sentinel, node]) expect(run("start", id).code).toBe(0);
+      for (const id of [sentinel, node]) expect((await inline("start", id)).code).toBe(0);
       await cluster.settled();
     },
   );

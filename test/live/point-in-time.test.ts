@@ -12,7 +12,7 @@ import { ownerOf } from "../../src/operations/backup/kept/owner.ts";
 import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
 import { heldDir } from "../../src/runtimes/node-data.ts";
 import { vedette, vedetteInline } from "../kit/cli.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { ARCHIVE } from "../../src/runtimes/notes.ts";
@@ -29,7 +29,9 @@ async function nextSecond(): Promise<number> {
 
 describe("a steward that archives", () => {
   const shared = sharedCluster(() =>
-    LiveCluster.started("backup: { pointInTime: true, archiveEvery: 1s }\n", { steward: true }),
+    LiveCluster.started(`${ONE_SENTINEL}backup: { pointInTime: true, archiveEvery: 1s }\n`, {
+      steward: true,
+    }),
   );
   let cluster: LiveCluster;
   beforeEach(async () => {
@@ -111,7 +113,7 @@ describe("an archive", () => {
     const identity = await generateIdentity();
     const recipient = await identityToRecipient(identity);
     const keys = `backup: { pointInTime: true, recipients: [${recipient}], identityFile: ./identity }\n`;
-    const made = await LiveCluster.started(keys);
+    const made = await LiveCluster.started(ONE_SENTINEL + keys);
     writeFileSync(join(made.dir, "identity"), identity);
     return made;
   });

@@ -21,6 +21,7 @@ import { until } from "../../src/clock.ts";
 import { VedetteError } from "../../src/errors.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
+import { seldomCases } from "../kit/seldom.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
 /** One cluster with a password; each test leaves it whole. */
@@ -128,8 +129,8 @@ describe("test-replication", () => {
 });
 
 describe("test-failover", () => {
-  // The drills stop it politely, too.
-  it.each<Failure>(["kill", "hang"])(
+  // The drills, which are the same engine, freeze it and stop it politely.
+  it.each<Failure>(["kill", ...seldomCases<Failure>("hang")])(
     "moves the master after a %s, loses nothing but what was on its way, and cleans up",
     async (fault) => {
       const { master, voters } = await beforeFailoverTest(cluster.ctx);

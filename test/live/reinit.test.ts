@@ -6,7 +6,7 @@ import type { Diagnosis } from "../../src/cluster/doctor/diagnosis.ts";
 import type { Context } from "../../src/operations/context.ts";
 import { reinit } from "../../src/operations/reinit.ts";
 import { vedette, vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -21,7 +21,7 @@ async function dataId() {
 
 /** A cluster in which one replica holds a key that its master does not: what only a full copy takes away. */
 async function diverged(steward = false) {
-  cluster = await LiveCluster.started("", { steward });
+  cluster = await LiveCluster.started(ONE_SENTINEL, { steward });
   await cluster.write("a", "1");
   await cluster.write("b", "2");
   await cluster.call(NODE, "CONFIG", "SET", "replica-read-only", "no");
@@ -49,7 +49,7 @@ describe("reinit", () => {
   });
 
   it("is refused on the master, by whatever name it goes", async () => {
-    cluster = await LiveCluster.started();
+    cluster = await LiveCluster.started(ONE_SENTINEL);
     const wish = { node: "redis-master", keep: true };
     await expect(reinit(cluster.ctx, wish)).rejects.toThrow(/redis-master is the master/);
     await cluster.call("redis-slave-2", "REPLICAOF", "NO", "ONE");
@@ -74,7 +74,7 @@ describe("reinit", () => {
   });
 
   it("gives all nodes files again whose directories were deleted while they run, and no key is lost", async () => {
-    cluster = await LiveCluster.started("redis: { port: BASE, replicas: 1 }\n");
+    cluster = await LiveCluster.started(`${ONE_SENTINEL}redis: { port: BASE, replicas: 1 }\n`);
     await cluster.write("a", "1");
     for (const { dataDir: dir } of cluster.topology.redis.nodes) rmSync(dir, { recursive: true });
     const refused = await vedetteInline(cluster.dir, "restart", "--all-at-once", "--yes");

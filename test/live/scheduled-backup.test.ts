@@ -5,7 +5,7 @@ import { until } from "../../src/clock.ts";
 import { parseManifest } from "../../src/operations/backup/manifest.ts";
 import { readText } from "../../src/runtimes/state/files.ts";
 import { vedetteInline } from "../kit/cli.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { scheduled } from "../../src/runtimes/notes.ts";
 
@@ -13,7 +13,7 @@ import { scheduled } from "../../src/runtimes/notes.ts";
 const YEARLY =
   'backup: { schedule: "0 0 1 1 *", jitter: 1ms, keep: { hourly: 1, daily: 0, weekly: 0, monthly: 0 } }\n';
 
-const shared = sharedCluster(() => LiveCluster.started(YEARLY, { steward: true }));
+const shared = sharedCluster(() => LiveCluster.started(ONE_SENTINEL + YEARLY, { steward: true }));
 let cluster: LiveCluster;
 beforeEach(async () => {
   cluster = shared();

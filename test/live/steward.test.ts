@@ -19,7 +19,7 @@ import { restartNode, startNode } from "../../src/operations/one-node.ts";
 import { look } from "../../src/operations/look.ts";
 import { ConnectionPool } from "../../src/redis/pool.ts";
 import { silentAtFirst } from "../kit/late-answers.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
 import { sharedWhole } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
@@ -222,7 +222,9 @@ describe("a steward on a cluster of its own", () => {
   });
 
   it("tells loudly of a node that keeps ending, and brings it back all the same", async () => {
-    cluster = await LiveCluster.started("supervise: { restarts: 2, window: 60s }", { steward: true });
+    cluster = await LiveCluster.started(`${ONE_SENTINEL}supervise: { restarts: 2, window: 60s }`, {
+      steward: true,
+    });
     for (let n = 0; n < 3; n++) {
       const { "redis-slave-1": pid } = await pids();
       await cluster.runtime.fault("redis-slave-1", "kill");
@@ -241,7 +243,7 @@ describe("a steward on a cluster of its own", () => {
   });
 
   it("whose cluster's state was deleted ends by itself", async () => {
-    cluster = await LiveCluster.started("", { steward: true });
+    cluster = await LiveCluster.started(ONE_SENTINEL, { steward: true });
     const { pid } = await cluster.runtime.steward();
     const { down } = await import("../../src/operations/down.ts");
     // Not wanted any more, or the steward would first react to the master's death.
@@ -269,7 +271,7 @@ describe("a steward on a cluster of its own", () => {
   });
 
   it("rotates logs and loses no line", async () => {
-    cluster = await LiveCluster.started("logs: { maxSize: 1kb, keep: 3 }", { steward: true });
+    cluster = await LiveCluster.started(`${ONE_SENTINEL}logs: { maxSize: 1kb, keep: 3 }`, { steward: true });
     const log = cluster.runtime.paths.log("redis-slave-1");
     await until(async () => existsSync(`${log}.1`), { deadlineMs: 20_000 });
     const before = readFileSync(`${log}.1`, "utf8");

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import { reinit } from "../../src/operations/reinit.ts";
 import { vedetteInline } from "../kit/cli.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -32,7 +32,7 @@ describe("an operation that only waits", () => {
   it("has others that die meanwhile restarted at once", async () => {
     const slow =
       "redis: { port: BASE, replicas: 2, nodes: { redis-slave-1: { config: { key-load-delay: 2000 } } } }\n";
-    cluster = await LiveCluster.started(slow, { steward: true });
+    cluster = await LiveCluster.started(ONE_SENTINEL + slow, { steward: true });
     await cluster.call("redis-master", "EVAL", "for i = 1, 2000 do redis.call('SET', i, i) end", "0");
     let over = false;
     const rebuilt = reinit(cluster.ctx, { node: "redis-slave-1", keep: true }).finally(() => (over = true));
@@ -54,7 +54,7 @@ describe("an operation that only waits", () => {
 });
 
 it("a master is not restarted without a word when it takes long to read its data", async () => {
-  cluster = await LiveCluster.started("redis: { port: BASE, replicas: 0 }\n");
+  cluster = await LiveCluster.started(`${ONE_SENTINEL}redis: { port: BASE, replicas: 0 }\n`);
   const [log = ""] = await cluster.runtime.logFiles("redis-master");
   appendFileSync(log, "1:M 01 Dec 2026 10:00:00.000 * DB loaded from append only file: 102.345 seconds\n");
   const pid = async () => (await cluster.runtime.inspect()).find(({ node }) => node === "redis-master")?.pid;
