@@ -189,6 +189,7 @@ describe("with append-only files", () => {
     expect(await Promise.all(written)).toEqual(["OK"]);
     client.close();
     expect(drilled.writes.lost).toBeGreaterThan(0);
+    expect(await kept(old)).toMatchObject({ commands: 1 });
     expect(drilled.checks.find(({ id }) => id === "dropped")?.measured).toMatch(/^1 write /);
     expect((await run("lost-writes", "--apply", "--yes")).out).toContain("1 writes are back");
   });
