@@ -24,6 +24,7 @@ describe("a whole cluster", () => {
 
 describe("a cluster is not whole", () => {
   const built = () => cluster().master("redis-master");
+  const UNREACHED = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 900 }];
 
   it.each<[string, ReturnType<typeof cluster>, string[]]>([
     [
@@ -102,6 +103,16 @@ describe("a cluster is not whole", () => {
       "while a Sentinel does not know all others",
       built().sentinels(4).sentinel("s", { otherSentinels: 2 }),
       ["s knows 2 of 4 other Sentinels yet"],
+    ],
+    [
+      "while a Sentinel has no link to one that answers",
+      built().sentinels(2).sentinel("s", { peers: UNREACHED }),
+      ["s has not reached redis-sentinel-1 yet"],
+    ],
+    [
+      "while a Sentinel is down, which is said once",
+      built().sentinelDown("a").sentinel("b").sentinel("s", { peers: UNREACHED }),
+      ["a does not answer"],
     ],
   ])("%s", (_, given, said) => {
     expect(missing(given)).toEqual(said);

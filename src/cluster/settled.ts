@@ -5,7 +5,7 @@ import { nameAt, sameNode } from "./view.ts";
 /**
  * What still keeps the cluster from being whole: one sentence each, none when it is.
  *
- * Whole means that it would survive the loss of its master this instant: every Sentinel answers, agrees, has
+ * Whole means that it would survive the loss of its master this instant: every Sentinel answers, agrees, reaches the others, has
  * polled every replica and would find it fit to be promoted (a Sentinel that has not polled answers NOGOODSLAVE).
  */
 export function unsettled(topology: Topology, snapshot: Snapshot): string[] {
@@ -87,7 +87,19 @@ function sentinelSettled(topology: Topology, seen: SentinelSeen, snapshot: Snaps
   if (seen.otherSentinels !== null && seen.otherSentinels < others) {
     return [`${seen.node} knows ${seen.otherSentinels} of ${others} other Sentinels yet`];
   }
-  return unknownReplicas(topology, seen, snapshot);
+  return [...unreachedPeers(topology, seen, snapshot), ...unknownReplicas(topology, seen, snapshot)];
+}
+
+/**
+ * A Sentinel that was restarted is reached by the others up to a ping period later (sentinelReconnectInstance). Until then nobody asks for
+ * its vote, so nothing keeps it from standing for election right after another one has won, and from promoting a second replica.
+ */
+function unreachedPeers(topology: Topology, seen: SentinelSeen, { sentinels }: Snapshot): string[] {
+  return sentinels.flatMap(({ node, up }) => {
+    const entries = seen.peers.filter(({ host, port }) => nodeAt(topology, host, port)?.id === node);
+    const isUnreached = up && entries.length > 0 && !entries.some((entry) => entry.up);
+    return isUnreached ? [`${seen.node} has not reached ${node} yet`] : [];
+  });
 }
 
 function troubleOf({ flags }: SentinelSeen): string[] {

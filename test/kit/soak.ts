@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { StickyClients } from "../../src/operations/drill/sticky-clients.ts";
@@ -64,8 +64,10 @@ export async function soak(options: SoakOptions): Promise<SoakResult> {
     while (Date.now() < end && soaking.faults.length < most) await soaking.round();
     return await soaking.result();
   } catch (error) {
+    const kept = mkdtempSync(join(tmpdir(), `vedette-soak-${options.seed}-`));
+    cpSync(cluster.runtime.paths.logs, kept, { recursive: true });
     throw new Error(
-      `replay with SOAK_SEED=${options.seed}; faults so far: ${soaking.faults.join("; ") || "none"}\n${cluster.logs()}`,
+      `replay with SOAK_SEED=${options.seed}; whole logs: ${kept}; faults so far: ${soaking.faults.join("; ") || "none"}\n${cluster.logs()}`,
       { cause: error },
     );
   } finally {
@@ -113,10 +115,10 @@ class Soak {
       writes === 0 ? "" : `${writes} writes by a second master within ${ms} ms`,
     ];
     this.options.say(`${this.faults.length}. ${[fault.what, ...story.filter(Boolean)].join(", ")}`);
-    if (moves !== 0 && !fault.what.includes(master)) throw new Error(`${fault.what} moved the master`);
-    if (ms > GIVES_WAY_MS) throw new Error(`a second master took ${writes} writes within ${ms} ms`);
     const lost = await writer.lost();
     if (lost.length > 0) throw new Error(`${lost.length} confirmed writes are lost, first ${lost[0]}`);
+    if (moves !== 0 && !fault.what.includes(master)) throw new Error(`${fault.what} moved the master`);
+    if (ms > GIVES_WAY_MS) throw new Error(`a second master took ${writes} writes within ${ms} ms`);
     this.second.writes += writes;
     this.second.ms = Math.max(this.second.ms, ms);
     this.longestGapMs = Math.max(this.longestGapMs, gapMs);
