@@ -126,18 +126,20 @@ describe("a cluster that goes on, whoever is its master,", () => {
     await expect.poll(priority).toEqual(["replica-priority", "100"]);
   });
 
-  it("a forced promotion that cannot give the priority back says so", async () => {
+  it("a forced promotion that cannot give the priority back fails, and says what to type", async () => {
     const master = await cluster.master();
-    const said: string[] = [];
     const rule = (word: string) =>
       cluster.call(master, "ACL", "SETUSER", cluster.ctx.access.username ?? "default", word);
     await rule("-config");
     try {
-      await forcePromotion({ ...cluster.ctx, report: (line) => said.push(line) }, master);
+      await expect(forcePromotion(cluster.ctx, master)).rejects.toMatchObject({
+        message: expect.stringContaining("may keep replica-priority 1"),
+        cause: { reply: "NOPERM" },
+        next: `type \`vedette restart ${master}\``,
+      });
     } finally {
       await rule("+config");
     }
-    expect(said).toEqual([expect.stringMatching(/may keep replica-priority 1.*NOPERM.*vedette restart/)]);
   });
 });
 

@@ -19,25 +19,31 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   if (node.kind !== "redis") throw new VedetteError(`promoting ${id}: it is a Sentinel`);
   const patience = { deadlineMs: PROMOTION_DEADLINE_MS, everyMs: 250, clock: ctx.clock };
   try {
-    if (await until(() => ask(ctx, node), patience)) return;
-  } finally {
-    await givePriorityBack(ctx, node);
+    if (!(await until(() => ask(ctx, node), patience)))
+      throw new VedetteError(
+        `promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`,
+        { next: "type `vedette sentinel-status` to see what each of them says" },
+      );
+  } catch (error) {
+    // Why it was not promoted is what the user has to read last.
+    const left = await givePriorityBack(ctx, node);
+    if (left !== null) ctx.report(`${explain(left)}; ${left.next}`);
+    throw error;
   }
-  throw new VedetteError(
-    `promoting ${id}: the Sentinels did not name it within ${PROMOTION_DEADLINE_MS / 1000} s`,
-    { next: "type `vedette sentinel-status` to see what each of them says" },
-  );
+  const left = await givePriorityBack(ctx, node);
+  if (left !== null) throw left;
 }
 
-/** Else it would stay the first choice of every later failover, whatever it holds then. Says when it cannot, and hides no other error. */
-async function givePriorityBack(ctx: Context, node: RedisNode): Promise<void> {
+/** Else it would stay the first choice of every later failover, whatever it holds then. Null when it is done. */
+async function givePriorityBack(ctx: Context, node: RedisNode): Promise<VedetteError | null> {
   const set = () => askNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
   try {
     await set().catch(set); // a promotion ends every connection
-  } catch (error) {
-    const means = "and be promoted first whatever it holds";
-    ctx.report(
-      `${node.id} may keep replica-priority ${FIRST_CHOICE}, ${means} (${explain(error)}): type vedette restart ${node.id}`,
+    return null;
+  } catch (cause) {
+    return new VedetteError(
+      `${node.id} may keep replica-priority ${FIRST_CHOICE}, and be promoted first whatever it holds`,
+      { cause, next: `type \`vedette restart ${node.id}\`` },
     );
   }
 }
