@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { until } from "../../src/clock.ts";
 import { requireNode } from "../../src/operations/context.ts";
 import { drill } from "../../src/operations/drill/drill.ts";
 import { Partition } from "../../src/operations/drill/partition.ts";
@@ -87,6 +88,22 @@ describe("a drill that is cut short", () => {
     await expect(replica.call("PSYNC", "?", -1)).rejects.toThrow(/NOAUTH/);
     await partition.end();
     await expect(replica.call("PING").finally(() => replica.close())).rejects.toThrow(/closed/);
+    await expectNothingLeft(cluster);
+  });
+
+  it("leaves no Sentinel on a connection that it made while it was locked out", async () => {
+    const master = requireNode(cluster.topology, await cluster.master()) as RedisNode;
+    const inside = await connect({ ...dial(master), ...cluster.ctx.access, deadlineMs: 3_000 });
+    onTestFinished(() => inside.close());
+    const clients = async () => String(await inside.call("CLIENT", "LIST"));
+    const admitted = async () => (await clients()).match(/ name=sentinel-\w+-cmd /g)?.length;
+    const partition = new Partition(cluster.ctx, master);
+    await partition.begin();
+    const knocks = async () => / name= .* cmd=(?:info|publish) /.test(await clients());
+    const hasKnocked = await until(knocks, { deadlineMs: 10_000, everyMs: 20 });
+    await partition.end();
+    expect(hasKnocked).toBe(true);
+    await expect.poll(admitted, { timeout: 10_000 }).toBe(3);
     await expectNothingLeft(cluster);
   });
 

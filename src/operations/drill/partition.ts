@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import type { Question } from "../../cluster/ask.ts";
 import type { Access } from "../../redis/access.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import type { RedisNode } from "../../topology/model.ts";
@@ -17,6 +18,8 @@ const LOCKED_OUT: readonly User[] = ["replication", "sentinel"];
  */
 export class Partition {
   private readonly secret = randomBytes(24).toString("hex");
+  /** The id of the last client that came before it began. */
+  private lastBefore = 0;
   active = false;
 
   constructor(
@@ -32,9 +35,9 @@ export class Partition {
   async begin(): Promise<void> {
     this.active = true;
     await this.use(this.ctx.access, async (redis) => {
+      this.lastBefore = Number(await redis.call("CLIENT", "ID"));
       await this.lock(redis);
-      const ids = peers(String(await redis.call("CLIENT", "LIST")));
-      await redis.callAll(ids.map((id) => ["CLIENT", "KILL", "ID", id] as const));
+      await disconnect(redis, peers(String(await redis.call("CLIENT", "LIST"))));
     });
   }
 
@@ -54,11 +57,16 @@ export class Partition {
 
   private async unlock(redis: RedisConnection): Promise<void> {
     const { username, password } = this.ctx.access;
-    if (username === null) await setPassword(redis, password ?? "");
-    else {
-      await redis.call("ACL", "SETUSER", username, "resetpass", `>${password}`);
-      for (const user of LOCKED_OUT) await redis.call("ACL", "SETUSER", user, "on");
-    }
+    const opening: Question[] =
+      username === null
+        ? [["CONFIG", "SET", "requirepass", password ?? ""]]
+        : [
+            ["ACL", "SETUSER", username, "resetpass", `>${password}`],
+            ...LOCKED_OUT.map((user): Question => ["ACL", "SETUSER", user, "on"]),
+          ];
+    const replies = await redis.callAll([...opening, ["CLIENT", "LIST"]]);
+    assertObeyed(replies);
+    await disconnect(redis, turnedAway(String(replies.at(-1)), this.lastBefore));
   }
 
   private changed(): Access {
@@ -71,17 +79,20 @@ export class Partition {
 }
 
 /**
- * Replicas knock all the time, and without a password one is let in half way through its handshake. It would go on by SYNC (syncWithMaster), after
- * which it acknowledges nothing, for good, and Sentinels know it at port 0. So these begin anew.
+ * The ids in a CLIENT LIST of those who came after `lastBefore` and were not let in: they have no name and no user of their own. Neither kind
+ * tries its password again while its connection lasts:
+ * - A Sentinel keeps a link on which any answer comes, NOAUTH too (sentinelCheckSubjectivelyDown), and takes the master for down for good.
+ * - A replica that needs no password goes on half way through its handshake, by SYNC (syncWithMaster). It acknowledges nothing then, and
+ *   Sentinels know it at port 0.
  */
-async function setPassword(redis: RedisConnection, password: string): Promise<void> {
-  const replies = await redis.callAll([
-    ["CONFIG", "SET", "requirepass", password],
-    ["CLIENT", "LIST"],
-  ]);
-  assertObeyed(replies);
-  const halfWay = [...String(replies[1]).matchAll(/^id=(\d+) .* cmd=(?:replconf|psync|sync) /gm)];
-  await redis.callAll(halfWay.map(([, id = ""]) => ["CLIENT", "KILL", "ID", id] as const));
+function turnedAway(clients: string, lastBefore: number): string[] {
+  return clientsIn(clients).flatMap(({ id = "", name, user }) =>
+    Number(id) > lastBefore && name === "" && user === "default" ? [id] : [],
+  );
+}
+
+async function disconnect(redis: RedisConnection, ids: readonly string[]): Promise<void> {
+  await redis.callAll(ids.map((id) => ["CLIENT", "KILL", "ID", id, "SKIPME", "yes"] as const));
 }
 
 /** The ids of whoever carries decisions or data in a CLIENT LIST. Sentinel names its connections (sentinelSetClientName). */
