@@ -25,7 +25,9 @@ import { isOk, verdict } from "./verdict.ts";
 import { diskDelayMs } from "./workload.ts";
 import { lostAmount } from "../../cluster/judge/lost-writes.ts";
 import { readLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
-import { collectLostWrites } from "../lost-writes/collect.ts";
+import { NO_DATA } from "../../runtimes/node-data.ts";
+import type { NodeId } from "../../topology/model.ts";
+import { collectLostWrites, hasHeldWrites } from "../lost-writes/collect.ts";
 
 export interface DrillWish {
   scenario: Scenario;
@@ -112,7 +114,7 @@ async function judged(
   const seen = { ...audited, alert: (await practised.alert?.outcome(observer, signal)) ?? null };
   const checks = [
     ...verdict(scenario, ctx.topology.slo, { ...seen, completed }),
-    ...(await droppedOfOthers(ctx, doing, startedAt)),
+    ...(await droppedOfOthers(ctx, master.id, doing, startedAt)),
   ];
   return {
     scenario: scenario.id,
@@ -232,13 +234,18 @@ async function caughtUp(ctx: Context, key: string): Promise<Snapshot> {
 const COLLECTED_WITHIN_MS = 10_000;
 
 /** What a drill has cost others: writes of theirs that its failover dropped, and that are kept. None is told when there are none. */
-async function droppedOfOthers(ctx: Context, doing: string, since: number): Promise<Check[]> {
-  const collected = async () =>
-    collectLostWrites(ctx, doing).then(
-      () => true,
-      () => null,
-    );
-  await until(collected, { deadlineMs: COLLECTED_WITHIN_MS, everyMs: 200, clock: ctx.clock });
+async function droppedOfOthers(ctx: Context, old: NodeId, doing: string, since: number): Promise<Check[]> {
+  if (ctx.runtime.data === NO_DATA) return [];
+  const collected = async () => {
+    await collectLostWrites(ctx, doing);
+    // It passes over a node that its look has missed, and one of which it is not known yet where its successor left it.
+    return !(await hasHeldWrites(ctx, old));
+  };
+  await until(() => collected().catch(() => false), {
+    deadlineMs: COLLECTED_WITHIN_MS,
+    everyMs: 200,
+    clock: ctx.clock,
+  });
   return readLostWrites(ctx.topology)
     .filter(({ at }) => at >= since)
     .map(asCheck);

@@ -19,7 +19,7 @@ import {
   type Parting,
 } from "../../runtimes/lost-writes.ts";
 import { heldDir } from "../../runtimes/node-data.ts";
-import type { RedisNode } from "../../topology/model.ts";
+import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { parseAofManifest, AofScan, nameOf } from "../backup/archive/aof-format.ts";
 import { withNode, exclusively, tellHistory, type Context } from "../context.ts";
 import { look } from "../look.ts";
@@ -62,6 +62,11 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
     }
   });
   prune(ctx);
+}
+
+/** Whether files of a node are set aside that `collectLostWrites` has not come to yet. */
+export async function hasHeldWrites({ runtime }: Context, node: NodeId): Promise<boolean> {
+  return (await runtime.data.list(node, heldDir(WORK))).length > 0;
 }
 
 async function remember(ctx: Context, lost: LostWrites, by: string): Promise<void> {
