@@ -96,7 +96,7 @@ export function isForeign(process: NodeProcess, heard: NodeReply, own: ReadonlyS
   if (process.serves === undefined) return false;
   if ("error" in heard) return process.serves === null && ANSWERS.has(heard.error.kind);
   const [info] = heard.replies;
-  // Its first section alone: to read all of it twice was a twentieth of a look.
+  // Its first section alone: all of it is read later, and once is enough.
   const [server = ""] = typeof info === "string" ? info.split("\r\n\r\n", 1) : [];
   const { pid } = serverInfo(parseInfo(server));
   return pid !== null && !own.has(pid);
