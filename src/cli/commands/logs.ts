@@ -17,9 +17,11 @@ export async function run({ io, args, options }: Invocation): Promise<number> {
   const show = (lines: readonly LogLine[]) => {
     if (lines.length > 0) io.out(lines.map((line) => print(line)).join("\n"));
   };
+  // Before the first line: whoever has read enough with it may interrupt at once.
+  const interrupted = options.follow ? untilInterrupted() : null;
   const lines = await lastOf(readers, count);
   show(lines);
-  if (options.follow) await follow(ctx, readers, untilInterrupted(), show);
+  if (interrupted !== null) await follow(ctx, readers, interrupted, show);
   else if (lines.length === 0 && count > 0)
     io.note(`nothing has been logged yet in ${ctx.topology.stateDir}/log`);
   return 0;
