@@ -9,6 +9,7 @@ import { Partition } from "../../src/operations/drill/partition.ts";
 import { SCENARIOS } from "../../src/operations/drill/scenarios.ts";
 import type { ScenarioId } from "../../src/operations/drill/scenario.ts";
 import { runDrills } from "../../src/operations/drill/suite.ts";
+import { clientsIn } from "../../src/operations/examine/replies.ts";
 import { connect } from "../../src/redis/client.ts";
 import { historyFile, readHistory } from "../../src/runtimes/history.ts";
 import { dial, type RedisNode } from "../../src/topology/model.ts";
@@ -95,15 +96,20 @@ describe("a drill that is cut short", () => {
     const master = requireNode(cluster.topology, await cluster.master()) as RedisNode;
     const inside = await connect({ ...dial(master), ...cluster.ctx.access, deadlineMs: 3_000 });
     onTestFinished(() => inside.close());
-    const clients = async () => String(await inside.call("CLIENT", "LIST"));
-    const admitted = async () => (await clients()).match(/ name=sentinel-\w+-cmd /g)?.length;
+    const last = Number(await inside.call("CLIENT", "ID"));
+    const lockedOut = async () =>
+      clientsIn(await inside.call("CLIENT", "LIST")).filter(
+        ({ id, name, cmd = "" }) => Number(id) > last && name === "" && /^(?:ping|info|publish)$/.test(cmd),
+      );
     const partition = new Partition(cluster.ctx, master);
     await partition.begin();
-    const knocks = async () => / name= .* cmd=(?:info|publish) /.test(await clients());
-    const hasKnocked = await until(knocks, { deadlineMs: 10_000, everyMs: 20 });
+    const hasKnocked = await until(async () => (await lockedOut()).length > 0, {
+      deadlineMs: 10_000,
+      everyMs: 20,
+    });
     await partition.end();
     expect(hasKnocked).toBe(true);
-    await expect.poll(admitted, { timeout: 10_000 }).toBe(3);
+    expect(await lockedOut()).toEqual([]);
     await expectNothingLeft(cluster);
   });
 

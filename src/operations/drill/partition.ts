@@ -79,8 +79,8 @@ export class Partition {
 }
 
 /**
- * The ids in a CLIENT LIST of those who came after `lastBefore` and were not let in: they have no name and no user of their own. Neither kind
- * tries its password again while its connection lasts:
+ * The ids in a CLIENT LIST of those who came after `lastBefore` and may not have been let in: they have no name and no user of their own. Two
+ * kinds do not begin anew by themselves:
  * - A Sentinel keeps a link on which any answer comes, NOAUTH too (sentinelCheckSubjectivelyDown), and takes the master for down for good.
  * - A replica that needs no password goes on half way through its handshake, by SYNC (syncWithMaster). It acknowledges nothing then, and
  *   Sentinels know it at port 0.
