@@ -27,9 +27,10 @@ describe.skipIf(lacks("proxy"))("the proxy of a cluster with users and TLS", () 
 
   beforeAll(async () => {
     port = await freePorts(2);
+    // Each check is a TLS handshake with every node and Sentinel, which were most of what this file cost.
     cluster = await LiveCluster.started(
       `${FEW_CLIENTS}security: { auth: acl, tls: on, clientCertificates: required }
-proxy: { writePort: ${port}, readPort: ${port + 1} }
+proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
 `,
       { steward: true },
     );
