@@ -114,7 +114,7 @@ async function judged(
   const seen = { ...audited, alert: (await practised.alert?.outcome(observer, signal)) ?? null };
   const checks = [
     ...verdict(scenario, ctx.topology.slo, { ...seen, completed }),
-    ...(await droppedOfOthers(ctx, master.id, doing, startedAt)),
+    ...(await droppedOfOthers(ctx, audited.promoted.length > 0 ? master.id : null, doing, startedAt)),
   ];
   return {
     scenario: scenario.id,
@@ -230,16 +230,25 @@ async function caughtUp(ctx: Context, key: string): Promise<Snapshot> {
   return look(ctx);
 }
 
-/** The steward may be at it, too, and one has to wait for the other: ms. */
-const COLLECTED_WITHIN_MS = 10_000;
+/** Longer than the steward seeks where they begin (`isSought`). It may be collecting, too, and one has to wait for the other: ms. */
+const COLLECTED_WITHIN_MS = 20_000;
 
-/** What a drill has cost others: writes of theirs that its failover dropped, and that are kept. None is told when there are none. */
-async function droppedOfOthers(ctx: Context, old: NodeId, doing: string, since: number): Promise<Check[]> {
+/**
+ * What a drill has cost others: writes of theirs that its failover dropped, and that are kept. None is told when there are none.
+ *
+ * @param old the master that was replaced; null when none was
+ */
+async function droppedOfOthers(
+  ctx: Context,
+  old: NodeId | null,
+  doing: string,
+  since: number,
+): Promise<Check[]> {
   if (ctx.runtime.data === NO_DATA) return [];
   const collected = async () => {
     await collectLostWrites(ctx, doing);
     // It passes over a node that its look has missed, and one of which it is not known yet where its successor left it.
-    return !(await hasHeldWrites(ctx, old));
+    return old === null || !(await hasHeldWrites(ctx, old));
   };
   await until(() => collected().catch(() => false), {
     deadlineMs: COLLECTED_WITHIN_MS,
