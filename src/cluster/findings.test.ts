@@ -362,6 +362,11 @@ describe("Sentinels", () => {
       ["SENTINEL_SEES_DOWN redis-sentinel-3"],
     ],
     ["that knows no replica", { replicas: [] }, ["SENTINEL_MISSES_REPLICA redis-sentinel-3"]],
+    [
+      "that has no link to a peer",
+      { peers: [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 60_000 }] },
+      ["SENTINEL_MISSES_PEER redis-sentinel-3"],
+    ],
     ["that knows one peer", { otherSentinels: 1 }, ["SENTINEL_MISSES_PEER redis-sentinel-3"]],
     ["that knows three peers", { otherSentinels: 3 }, ["SENTINEL_STALE_ENTRY redis-sentinel-3"]],
     [

@@ -1,16 +1,24 @@
 import { describe, expect, it } from "vitest";
 import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
-import { settling, unsettled } from "./settled.ts";
+import { settling, unsettled, unsettledNode } from "./settled.ts";
 
 function missing(built: ReturnType<typeof cluster>): string[] {
   return unsettled(built.topology, built.snapshot);
 }
+
+const UNREACHED = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 900 }];
 
 describe("a whole cluster", () => {
   it("misses nothing, whatever its size", () => {
     expect(missing(seedCluster())).toEqual([]);
     expect(missing(cluster().master("redis-master").sentinels(1))).toEqual([]);
     expect(missing(seedCluster().sentinels(2))).toEqual([]);
+  });
+
+  it("may have a Sentinel that another one never reaches: to wait for that would hold up every operation", () => {
+    expect(
+      missing(cluster().master("redis-master").sentinels(2).sentinel("s", { peers: UNREACHED })),
+    ).toEqual([]);
   });
 
   it("may have a replica that shall never be promoted", () => {
@@ -24,7 +32,6 @@ describe("a whole cluster", () => {
 
 describe("a cluster is not whole", () => {
   const built = () => cluster().master("redis-master");
-  const UNREACHED = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 900 }];
 
   it.each<[string, ReturnType<typeof cluster>, string[]]>([
     [
@@ -105,13 +112,13 @@ describe("a cluster is not whole", () => {
       ["s knows 2 of 4 other Sentinels yet"],
     ],
     [
-      "while a Sentinel has no link to one that answers",
-      built().sentinels(2).sentinel("s", { peers: UNREACHED }),
+      "while a Sentinel has no link to one that has just started",
+      built().sentinels(2, { uptimeSeconds: 1 }).sentinel("s", { peers: UNREACHED }),
       ["s has not reached redis-sentinel-1 yet"],
     ],
     [
       "while a Sentinel is down, which is said once",
-      built().sentinelDown("a").sentinel("b").sentinel("s", { peers: UNREACHED }),
+      built().sentinelDown("a", { uptimeSeconds: 1 }).sentinel("b").sentinel("s", { peers: UNREACHED }),
       ["a does not answer"],
     ],
   ])("%s", (_, given, said) => {
@@ -141,6 +148,14 @@ describe("a cluster is not whole", () => {
       .sentinels(1, { replicas: [{ ...seen, ...entry }] });
     expect(missing(other)).toEqual(["redis-sentinel-1 has not found redis-slave-1 fit to be promoted yet"]);
   });
+});
+
+it("a Sentinel that was restarted does its part once the others have reached it", () => {
+  const fresh = () => cluster().master("redis-master").sentinels(2, { uptimeSeconds: 1 });
+  const of = ({ topology, snapshot }: ReturnType<typeof cluster>) =>
+    unsettledNode(topology, snapshot, "redis-sentinel-1");
+  expect(of(fresh().sentinel("s", { peers: UNREACHED }))).toEqual(["s has not reached redis-sentinel-1 yet"]);
+  expect(of(fresh().sentinel("s"))).toEqual([]);
 });
 
 describe("a cluster that settles is waited for", () => {

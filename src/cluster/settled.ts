@@ -5,7 +5,7 @@ import { nameAt, sameNode } from "./view.ts";
 /**
  * What still keeps the cluster from being whole: one sentence each, none when it is.
  *
- * Whole means that it would survive the loss of its master this instant: every Sentinel answers, agrees, reaches the others, has
+ * Whole means that it would survive the loss of its master this instant: every Sentinel answers, agrees, has
  * polled every replica and would find it fit to be promoted (a Sentinel that has not polled answers NOGOODSLAVE).
  */
 export function unsettled(topology: Topology, snapshot: Snapshot): string[] {
@@ -45,7 +45,8 @@ export function unsettledNode(
   id: NodeId,
 ): string[] {
   const sentinel = sentinels.find(({ node }) => node === id);
-  if (sentinel !== undefined) return sentinelAnswers(sentinel);
+  if (sentinel !== undefined)
+    return [...sentinelAnswers(sentinel), ...notReachedYet(topology, sentinel, sentinels)];
   const seen = nodes.find(({ node }) => node === id);
   return seen === undefined ? [] : nodeSettled(topology, seen, master);
 }
@@ -87,19 +88,32 @@ function sentinelSettled(topology: Topology, seen: SentinelSeen, snapshot: Snaps
   if (seen.otherSentinels !== null && seen.otherSentinels < others) {
     return [`${seen.node} knows ${seen.otherSentinels} of ${others} other Sentinels yet`];
   }
-  return [...unreachedPeers(topology, seen, snapshot), ...unknownReplicas(topology, seen, snapshot)];
+  return [...notReachedYet(topology, seen, snapshot.sentinels), ...unknownReplicas(topology, seen, snapshot)];
+}
+
+/** So long after its start a Sentinel is waited for to be reached. After that it will not pass by itself, and is a finding. */
+const NEW_SECONDS = 10;
+
+/** Whether a Sentinel has only just started. */
+export function isNew({ uptimeSeconds }: SentinelSeen): boolean {
+  return uptimeSeconds !== null && uptimeSeconds < NEW_SECONDS;
+}
+
+/** Whether a Sentinel knows another one that answers us, and has no link to it. */
+export function cannotReach(topology: Topology, from: SentinelSeen, to: SentinelSeen): boolean {
+  const entries = from.peers.filter(({ host, port }) => nodeAt(topology, host, port)?.id === to.node);
+  return to.up && entries.length > 0 && !entries.some(({ up }) => up);
 }
 
 /**
  * A Sentinel that was restarted is reached by the others up to a ping period later (sentinelReconnectInstance). Until then nobody asks for
  * its vote, so nothing keeps it from standing for election right after another one has won, and from promoting a second replica.
  */
-function unreachedPeers(topology: Topology, seen: SentinelSeen, { sentinels }: Snapshot): string[] {
-  return sentinels.flatMap(({ node, up }) => {
-    const entries = seen.peers.filter(({ host, port }) => nodeAt(topology, host, port)?.id === node);
-    const isUnreached = up && entries.length > 0 && !entries.some((entry) => entry.up);
-    return isUnreached ? [`${seen.node} has not reached ${node} yet`] : [];
-  });
+function notReachedYet(topology: Topology, seen: SentinelSeen, others: readonly SentinelSeen[]): string[] {
+  if (!isNew(seen)) return [];
+  return others
+    .filter((other) => cannotReach(topology, other, seen))
+    .map(({ node }) => `${node} has not reached ${seen.node} yet`);
 }
 
 function troubleOf({ flags }: SentinelSeen): string[] {

@@ -1,10 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
 import { FEW_CLIENTS, LiveCluster, THREE_REPLICAS } from "../kit/live-cluster.ts";
+import { Prober } from "../kit/prober.ts";
 import { isOnly } from "../kit/soak-mode.ts";
 import { fullSentinels } from "../kit/soak-surroundings.ts";
 import { Writer } from "../kit/writer.ts";
 
-/** Every other one has two leaders: it depends on who finds the master down first. */
+/** Some two in five have two leaders: it depends on who finds the master down first. */
 const MOST_FAILOVERS = 25;
 const UNREACHED = "redis-sentinel-3";
 
@@ -16,22 +17,24 @@ it.skipIf(isOnly)("two leaders of one failover leave one master, with every conf
     await writer.stop();
     await cluster.destroy();
   });
-  const choices = async () => (await cluster.logged(" +selected-slave ")).reduce((sum, each) => sum + each);
 
-  let leaders = 0;
-  for (let failovers = 0; leaders < 2 && failovers < MOST_FAILOVERS; failovers++) {
+  let promoted = 0;
+  for (let failovers = 0; promoted < 2 && failovers < MOST_FAILOVERS; failovers++) {
     await writer.wroteAgain();
-    const [master, before] = [await cluster.master(), await choices()];
+    const master = await cluster.master();
     // It is full before the others have connected to it again, and so is never asked for its vote.
     await cluster.runtime.fault(UNREACHED, "kill");
     await cluster.eventually("it has ended", ({ sentinels }) => sentinels.some(({ up }) => !up));
     await cluster.eventually("it is back", ({ sentinels }) => sentinels.every(({ up }) => up));
+    const prober = new Prober(cluster).start(cluster.redis().filter((node) => node !== master));
+    onTestFinished(() => prober.stop());
     await fullSentinels(cluster, master, () => 0.8).strike();
     await cluster.movedFrom(master);
     await cluster.settled();
-    leaders = (await choices()) - before;
+    await prober.stop();
+    promoted = new Set(prober.taken.map(({ node }) => node)).size;
     expect(await writer.lost()).toEqual([]);
   }
-  expect(leaders).toBeGreaterThan(1);
+  expect(promoted).toBe(2);
   expect(writer.confirmed.length).toBeGreaterThan(0);
 });

@@ -1,3 +1,4 @@
+import { cannotReach, isNew } from "../settled.ts";
 import { isHiddenNode } from "../../topology/model.ts";
 import { finding, type Finding } from "../finding.ts";
 import { isGuest } from "../guest.ts";
@@ -125,7 +126,14 @@ function missesReplica({ snapshot, topology }: View, sentinel: SentinelSeen): Fi
   });
 }
 
-function missesPeer({ reachable }: View, { node, otherSentinels }: SentinelSeen): Finding | null {
+function missesPeer({ topology, reachable }: View, sentinel: SentinelSeen): Finding | null {
+  const { node, otherSentinels } = sentinel;
+  const unreached = reachable.filter((other) => !isNew(other) && cannotReach(topology, sentinel, other));
+  if (unreached.length > 0)
+    return finding("SENTINEL_MISSES_PEER", "warning", node, {
+      message: `${node} does not reach ${listed(unreached.map((other) => other.node))}, though Vedette does: a failover may have two leaders`,
+      action: `vedette status --watch; if it stays, vedette logs ${node}`,
+    });
   const expected = reachable.length - 1;
   if (otherSentinels === null || otherSentinels >= expected) return null;
   return finding("SENTINEL_MISSES_PEER", "warning", node, {
