@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { Question } from "../../cluster/ask.ts";
 import type { Access } from "../../redis/access.ts";
 import type { RedisConnection } from "../../redis/client.ts";
+import { RedisError } from "../../redis/redis-error.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import type { User } from "../../topology/users.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
@@ -66,7 +67,12 @@ export class Partition {
           ];
     const replies = await redis.callAll([...opening, ["CLIENT", "LIST"]]);
     assertObeyed(replies);
-    await disconnect(redis, turnedAway(String(replies.at(-1)), this.lastBefore));
+    try {
+      await disconnect(redis, turnedAway(String(replies.at(-1)), this.lastBefore));
+    } catch (error) {
+      // The steward is let in by now, and demotes a master that was replaced: that ends every client, those and us.
+      if (!(error instanceof RedisError && error.kind === "closed")) throw error;
+    }
   }
 
   private changed(): Access {
