@@ -128,6 +128,22 @@ describe("a master whose process has ended", () => {
     expect(decision).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
   });
 
+  it.each([
+    ["has not connected to", { flags: ["slave", "disconnected"] }],
+    ["has no answer of", { runId: null }],
+  ])("is not failed over by a Sentinel that %s any replica yet", (_, entry) => {
+    const ignorant = (count: number) => (now: Seen) =>
+      now.sentinels
+        .slice(-count)
+        .forEach(({ replicas }) => replicas.forEach((each) => Object.assign(each, entry)));
+    expect(decide({}, ignorant(1))).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
+    expect(decide({}, ignorant(3))).toMatchObject({ do: "wait" });
+    expect(decide({}, (now) => Object.assign(now.sentinels[2]!.replicas[0]!, entry))).toEqual({
+      do: "ask",
+      sentinel: "redis-sentinel-3",
+    });
+  });
+
   it("is failed over when more Sentinels can act than the quorum in force asks for", () => {
     const few = (quorum: number) => (now: Seen) => {
       Object.assign(now.sentinels[0]!, { up: false });

@@ -50,10 +50,12 @@ export function decideFastFailover(topology: Topology, death: MasterDeath, now: 
   const busy = now.sentinels.find((each) => hasJustPromoted(topology, death.master, each));
   if (busy !== undefined && mayPoint(topology, busy))
     return { do: "wait", why: `${busy.node} still has the replicas follow ${death.master}` };
+  const free = now.sentinels.filter((each) => canAct(each) && each !== busy);
+  if (free.length === 0) return { do: "skip", why: "no Sentinel is free to lead" };
   // Clients ask the Sentinels in order: the one that is busy with the failover should be the last they meet.
-  const asked = now.sentinels.findLast((each) => canAct(each) && each !== busy);
+  const asked = free.findLast(hasPolledReplica);
   return asked === undefined
-    ? { do: "skip", why: "no Sentinel is free to lead" }
+    ? { do: "wait", why: "no Sentinel that is free to lead has polled a replica" }
     : { do: "ask", sentinel: asked.node };
 }
 
@@ -90,6 +92,14 @@ function whatTheSentinelsSay(topology: Topology, death: MasterDeath, now: Snapsh
 /** In TILT one neither leads a failover nor goes on with one. */
 function canAct({ up, tilt }: SentinelSeen): boolean {
   return up && !tilt;
+}
+
+/**
+ * One that has just heard of another master knows the replicas by their addresses alone (sentinelResetMasterAndChangeAddress), and answers
+ * NOGOODSLAVE until it has connected to them and has their INFO.
+ */
+function hasPolledReplica({ replicas }: SentinelSeen): boolean {
+  return replicas.some(({ runId, flags }) => runId !== null && !flags.includes("disconnected"));
 }
 
 /**

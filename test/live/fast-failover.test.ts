@@ -54,6 +54,19 @@ describe("a master that ends", () => {
     expect(failover?.durationsMs?.["promoted"]).toBeGreaterThan(0);
   });
 
+  it("is failed over as fast while the last Sentinel has polled no replica, as right after a failover", async () => {
+    const master = await cluster.master();
+    const tell = (...words: string[]) => cluster.call("redis-sentinel-3", "SENTINEL", ...words);
+    const pollBy = (command: string) => tell("SET", cluster.topology.name, "rename-command", "INFO", command);
+    await pollBy("UNKNOWN");
+    await tell("RESET", cluster.topology.name);
+    const begun = performance.now();
+    await cluster.runtime.fault(master, "kill");
+    await cluster.movedFrom(master);
+    await pollBy("INFO");
+    expect(performance.now() - begun, cluster.logs()).toBeLessThan(cluster.topology.sentinel.downAfterMs);
+  });
+
   it("is failed over as fast by a steward that has just come", async () => {
     await cluster.runtime.stopSteward(10_000);
     const master = await cluster.master();
@@ -83,7 +96,7 @@ describe("a crashed master", () => {
     const begun = performance.now();
     await cluster.runtime.fault(second, "kill");
     await cluster.movedFrom(second);
-    expect(performance.now() - begun).toBeLessThan(cluster.topology.sentinel.downAfterMs);
+    expect(performance.now() - begun, cluster.logs()).toBeLessThan(cluster.topology.sentinel.downAfterMs);
     await writer.wroteAgain();
     await cluster.settled();
     await prober.stop();
