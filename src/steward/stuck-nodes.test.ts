@@ -40,11 +40,16 @@ it("ends a node that computes and hears nobody, after the Sentinels had their ti
   expect(await killed({}, busy)).toEqual(["redis-master"]);
 });
 
+it("ends it all the same while a few of its pages go every second", async () => {
+  const dwindling = (second: number) => ({ computes: true, memoryBytes: 20e6 - second * 40_000 });
+  expect(await killed({}, dwindling)).toEqual(["redis-master"]);
+});
+
 it("leaves alone who answers, reads or saves data, is frozen, waits for a disk or gives memory back", async () => {
   expect(await killed({ state: "up" }, busy)).toEqual([]);
   expect(await killed({ progress: { work: "save", done: 1, total: null, unit: "bytes" } }, busy)).toEqual([]);
   expect(await killed({}, (second) => ({ computes: second % 20 !== 0, memoryBytes: 100 }))).toEqual([]);
-  expect(await killed({}, (second) => ({ computes: true, memoryBytes: 100 - second }))).toEqual([]);
+  expect(await killed({}, (second) => ({ computes: true, memoryBytes: 1e9 - second * 1e6 }))).toEqual([]);
   expect(await killed({}, () => null)).toEqual([]);
 });
 

@@ -7,6 +7,9 @@ import type { NodeId } from "../topology/model.ts";
 /** Beyond what Sentinels may take to move the master: ms. */
 const PATIENCE_MS = 10_000;
 
+/** Less than this goes all the time, as the allocator returns pages and the kernel takes some back (4 kB to 4 MB were seen): bytes. */
+const GIVEN_BACK_BYTES = 16 * 1024 * 1024;
+
 interface Silence {
   pid: number;
   /** Monotonic ms. */
@@ -53,7 +56,7 @@ export class StuckNodes {
       return false;
     }
     // Memory is given back by one that empties its data for those of a master: that ends.
-    if (known?.pid !== pid || usage.memoryBytes < known.memoryBytes) {
+    if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > GIVEN_BACK_BYTES) {
       this.silent.set(node, { pid, since: now, memoryBytes: usage.memoryBytes });
       return false;
     }
