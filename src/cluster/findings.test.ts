@@ -394,6 +394,20 @@ describe("Sentinels", () => {
     expect(bad(withSentinel(seen))).toEqual(expected);
   });
 
+  it("that has only just started is not missed by one that has no link to it yet", () => {
+    const peers = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 60_000 }];
+    const after = (uptimeSeconds: number) =>
+      bad(
+        cluster()
+          .master("redis-master")
+          .replica("redis-slave-1")
+          .sentinels(2, { uptimeSeconds })
+          .sentinel("redis-sentinel-3", { peers }),
+      );
+    expect(after(9)).toEqual([]);
+    expect(after(10)).toEqual(["SENTINEL_MISSES_PEER redis-sentinel-3"]);
+  });
+
   it("of older news than the others", () => {
     const built = cluster()
       .master("redis-master")

@@ -141,6 +141,19 @@ describe("a cluster that goes on, whoever is its master,", () => {
       await rule("+config");
     }
   });
+
+  it("one that fails before that fails for its own reason, and tells of the priority beside it", async () => {
+    const [replica = ""] = others((await cluster.settled()).master?.node ?? "");
+    const rule = (word: string) =>
+      cluster.call(replica, "ACL", "SETUSER", cluster.ctx.access.username ?? "default", word);
+    await rule("-config");
+    try {
+      await expect(forcePromotion(cluster.ctx, replica)).rejects.toMatchObject({ reply: "NOPERM" });
+      expect(cluster.notes.at(-1)).toContain(`${replica} may keep replica-priority 1`);
+    } finally {
+      await rule("+config");
+    }
+  });
 });
 
 describe("a master that is back before anybody has missed it", () => {
