@@ -4,8 +4,10 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { requireNode, withNode } from "../../src/operations/context.ts";
+import { droppedOfOthers } from "../../src/operations/drill/drill.ts";
 import { connect } from "../../src/redis/client.ts";
 import { readLostWrites } from "../../src/runtimes/lost-writes.ts";
+import type { NodeData } from "../../src/runtimes/node-data.ts";
 import { dial, type NodeId } from "../../src/topology/model.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { practise } from "../kit/drills.ts";
@@ -192,6 +194,29 @@ describe("with append-only files", () => {
     expect(await kept(old)).toMatchObject({ commands: 1 });
     expect(drilled.checks.find(({ id }) => id === "dropped")?.measured).toMatch(/^1 write /);
     expect((await run("lost-writes", "--apply", "--yes")).out).toContain("1 writes are back");
+  });
+
+  it("a drill that cannot find out what it has dropped says so", async () => {
+    const { ctx, runtime } = cluster();
+    const told = async (list: NodeData["list"]) => {
+      let waited = false;
+      const clock = {
+        ...ctx.clock,
+        monotonic: () => (waited ? 60_000 : 0),
+        sleep: async () => void (waited = true),
+      };
+      const data: unknown = Object.create(runtime.data, { list: { value: list } });
+      const hindered = { ...ctx, clock, runtime: Object.create(runtime, { data: { value: data } }) };
+      const checks = await droppedOfOthers(hindered, "redis-master", "a drill", Infinity);
+      return checks.map(({ measured }) => measured);
+    };
+    expect(await told(async () => [])).toEqual([]);
+    expect(await told(() => Promise.reject(new Error("input/output error")))).toEqual([
+      "not known: input/output error",
+    ]);
+    expect(await told(async () => [{ name: "0.appendonly.aof.1.incr.aof", bytes: 9, changedMs: 0 }])).toEqual(
+      ["not known: the files of redis-master are not read yet"],
+    );
   });
 });
 

@@ -1,7 +1,7 @@
-import { until } from "../../clock.ts";
+import { readUntil, until } from "../../clock.ts";
 import { pauseSentence } from "../../cluster/pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../errors.ts";
+import { explain, VedetteError } from "../../errors.ts";
 import { assertCan, withoutOwnOperation, namedMaster } from "../preconditions.ts";
 import { underLease, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
@@ -24,7 +24,7 @@ import { proveHealth } from "./trial.ts";
 import { isOk, verdict } from "./verdict.ts";
 import { diskDelayMs } from "./workload.ts";
 import { lostAmount } from "../../cluster/judge/lost-writes.ts";
-import { readLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
+import { readLostWrites } from "../../runtimes/lost-writes.ts";
 import { NO_DATA } from "../../runtimes/node-data.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { collectLostWrites, hasHeldWrites } from "../lost-writes/collect.ts";
@@ -238,34 +238,35 @@ const COLLECTED_WITHIN_MS = 20_000;
  *
  * @param old the master that was replaced; null when none was
  */
-async function droppedOfOthers(
+export async function droppedOfOthers(
   ctx: Context,
   old: NodeId | null,
   doing: string,
   since: number,
 ): Promise<Check[]> {
   if (ctx.runtime.data === NO_DATA) return [];
-  const collected = async () => {
+  const collect = async () => {
     await collectLostWrites(ctx, doing);
     // It passes over a node that its look has missed, and one of which it is not known yet where its successor left it.
-    return old === null || !(await hasHeldWrites(ctx, old));
+    return old !== null && (await hasHeldWrites(ctx, old)) ? `the files of ${old} are not read yet` : null;
   };
-  await until(() => collected().catch(() => false), {
-    deadlineMs: COLLECTED_WITHIN_MS,
-    everyMs: 200,
-    clock: ctx.clock,
-  });
-  return readLostWrites(ctx.topology)
+  const obstacle = await readUntil(
+    () => collect().catch(explain),
+    (last) => last === null,
+    { deadlineMs: COLLECTED_WITHIN_MS, everyMs: 200, clock: ctx.clock },
+  );
+  const kept = readLostWrites(ctx.topology)
     .filter(({ at }) => at >= since)
-    .map(asCheck);
+    .map(({ id, node, ...lost }) =>
+      dropped(
+        `${lostAmount(lost)} of ${node}`,
+        `vedette lost-writes ${id} shows them, and --apply puts them back`,
+      ),
+    );
+  if (obstacle === null) return kept;
+  return [...kept, dropped(`not known: ${obstacle}`, "vedette lost-writes tells once they are read")];
 }
 
-function asCheck({ id, node, ...lost }: LostWrites): Check {
-  return {
-    id: "dropped",
-    what: "writes of others that the failover dropped",
-    expected: `vedette lost-writes ${id} shows them, and --apply puts them back`,
-    measured: `${lostAmount(lost)} of ${node}`,
-    ok: null,
-  };
+function dropped(measured: string, expected: string): Check {
+  return { id: "dropped", what: "writes of others that the failover dropped", expected, measured, ok: null };
 }
