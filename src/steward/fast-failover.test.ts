@@ -144,6 +144,24 @@ describe("a master whose process has ended", () => {
     });
   });
 
+  it("is not failed over by one that has polled none but a replica that may not be promoted", () => {
+    const decision = decide({}, (now) => {
+      Object.assign(now.nodes[1]!, { priority: 0 });
+      now.sentinels[2]!.replicas.slice(1).forEach((each) => Object.assign(each, { runId: null }));
+    });
+    expect(decision).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
+  });
+
+  it("is failed over by the Sentinel that was prepared for it, or by none", () => {
+    const { topology, snapshot } = seedCluster();
+    Object.assign(snapshot.nodes[0]!, { state: "down", role: null });
+    const prepared = () =>
+      decideFastFailover(topology, { ...DEATH, epoch: snapshot.epoch }, snapshot, "redis-sentinel-2");
+    expect(prepared()).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
+    Object.assign(snapshot.sentinels[1]!, { up: false });
+    expect(prepared()).toMatchObject({ do: "skip" });
+  });
+
   it("is failed over when more Sentinels can act than the quorum in force asks for", () => {
     const few = (quorum: number) => (now: Seen) => {
       Object.assign(now.sentinels[0]!, { up: false });

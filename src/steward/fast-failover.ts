@@ -1,8 +1,9 @@
 import { neededReplicas } from "../topology/durability.ts";
 import { pauseSentence } from "../cluster/pause.ts";
 import { votesNeeded } from "../cluster/replaceable.ts";
-import type { SentinelSeen, Snapshot } from "../cluster/snapshot.ts";
-import { rivals } from "../cluster/stale.ts";
+import type { RedisSeen, SentinelSeen, Snapshot } from "../cluster/snapshot.ts";
+import { isAway, rivals } from "../cluster/stale.ts";
+import { sameNode } from "../cluster/view.ts";
 import { nodeAt, type NodeId, type Topology } from "../topology/model.ts";
 
 /**
@@ -38,8 +39,17 @@ const AHEAD_OF_SENTINEL_MS = 400;
 /** `wait`: it may be asked within a few of Sentinel's ticks. */
 export type FastDecision = { do: "ask"; sentinel: NodeId } | { do: "wait" | "skip"; why: string };
 
-/** Judges a death by a look that was taken after it. */
-export function decideFastFailover(topology: Topology, death: MasterDeath, now: Snapshot): FastDecision {
+/**
+ * Judges a death by a look that was taken after it.
+ *
+ * @param prepared the Sentinel that was made to poll the replicas: another one might promote one that has less
+ */
+export function decideFastFailover(
+  topology: Topology,
+  death: MasterDeath,
+  now: Snapshot,
+  prepared?: NodeId,
+): FastDecision {
   const why =
     ourOwnState(topology, death) ??
     held(now) ??
@@ -50,12 +60,14 @@ export function decideFastFailover(topology: Topology, death: MasterDeath, now: 
   const busy = now.sentinels.find((each) => hasJustPromoted(topology, death.master, each));
   if (busy !== undefined && mayPoint(topology, busy))
     return { do: "wait", why: `${busy.node} still has the replicas follow ${death.master}` };
-  const free = now.sentinels.filter((each) => canAct(each) && each !== busy);
+  const free = now.sentinels.filter(
+    (each) => canAct(each) && each !== busy && each.node === (prepared ?? each.node),
+  );
   if (free.length === 0) return { do: "skip", why: "no Sentinel is free to lead" };
   // Clients ask the Sentinels in order: the one that is busy with the failover should be the last they meet.
-  const asked = free.findLast(hasPolledReplica);
+  const asked = free.findLast((each) => hasPolledSuccessor(topology, each, now));
   return asked === undefined
-    ? { do: "wait", why: "no Sentinel that is free to lead has polled a replica" }
+    ? { do: "wait", why: "no Sentinel that is free to lead has polled a replica that may be promoted" }
     : { do: "ask", sentinel: asked.node };
 }
 
@@ -98,8 +110,15 @@ function canAct({ up, tilt }: SentinelSeen): boolean {
  * One that has just heard of another master knows the replicas by their addresses alone (sentinelResetMasterAndChangeAddress), and answers
  * NOGOODSLAVE until it has connected to them and has their INFO.
  */
-function hasPolledReplica({ replicas }: SentinelSeen): boolean {
-  return replicas.some(({ runId, flags }) => runId !== null && !flags.includes("disconnected"));
+function hasPolledSuccessor(topology: Topology, { replicas }: SentinelSeen, now: Snapshot): boolean {
+  const polled = replicas.filter(({ runId, flags }) => runId !== null && !isAway(flags));
+  return now.nodes
+    .filter(mayTakeOver)
+    .some((node) => polled.some((entry) => sameNode(topology, entry, node)));
+}
+
+function mayTakeOver({ state, role, priority }: RedisSeen): boolean {
+  return state === "up" && role === "replica" && (priority ?? 0) > 0;
 }
 
 /**
@@ -137,10 +156,7 @@ function mayPoint(
 function whyNobodyCanTakeOver(now: Snapshot, master: NodeId): string | null {
   const seen = now.nodes.find((each) => each.node === master);
   if (seen?.state === "up" || seen?.state === "loading") return "the master answers";
-  const fit = now.nodes.some(
-    (each) => each.state === "up" && each.role === "replica" && (each.priority ?? 0) > 0,
-  );
-  return fit ? null : "no replica may be promoted";
+  return now.nodes.some(mayTakeOver) ? null : "no replica may be promoted";
 }
 
 /**

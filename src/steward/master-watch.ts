@@ -150,7 +150,7 @@ export class MasterWatch {
     if (judged === null && topology.durability === "confirmed")
       return { left: "durability is confirmed, and the Sentinel does not know who has the most data" };
     const later = await glance(this.ctx);
-    const again = decideFastFailover(topology, death, later);
+    const again = decideFastFailover(topology, death, later, sentinel);
     return again.do === "ask" ? { sentinel: again.sentinel, now: later } : { left: again.why };
   }
 

@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistory } from "../../src/runtimes/history.ts";
@@ -59,11 +59,11 @@ describe("a master that ends", () => {
     const tell = (...words: string[]) => cluster.call("redis-sentinel-3", "SENTINEL", ...words);
     const pollBy = (command: string) => tell("SET", cluster.topology.name, "rename-command", "INFO", command);
     await pollBy("UNKNOWN");
+    onTestFinished(async () => void (await pollBy("INFO")));
     await tell("RESET", cluster.topology.name);
     const begun = performance.now();
     await cluster.runtime.fault(master, "kill");
     await cluster.movedFrom(master);
-    await pollBy("INFO");
     expect(performance.now() - begun, cluster.logs()).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   });
 
