@@ -198,7 +198,7 @@ describe("with append-only files", () => {
 
   it("a drill that cannot find out what it has dropped says so", async () => {
     const { ctx, runtime } = cluster();
-    const told = async (list: NodeData["list"]) => {
+    const told = async (list: NodeData["list"], old: NodeId | null = "redis-master") => {
       let waited = false;
       const clock = {
         ...ctx.clock,
@@ -207,13 +207,13 @@ describe("with append-only files", () => {
       };
       const data: unknown = Object.create(runtime.data, { list: { value: list } });
       const hindered = { ...ctx, clock, runtime: Object.create(runtime, { data: { value: data } }) };
-      const checks = await droppedOfOthers(hindered, "redis-master", "a drill", Infinity);
+      const checks = await droppedOfOthers(hindered, old, "a drill", Infinity);
       return checks.map(({ measured }) => measured);
     };
     expect(await told(async () => [])).toEqual([]);
-    expect(await told(() => Promise.reject(new Error("input/output error")))).toEqual([
-      "not known: input/output error",
-    ]);
+    const fails = () => Promise.reject(new Error("input/output error"));
+    expect(await told(fails)).toEqual(["not known: input/output error"]);
+    expect(await told(fails, null), "without a failover it has dropped none").toEqual([]);
     expect(await told(async () => [{ name: "0.appendonly.aof.1.incr.aof", bytes: 9, changedMs: 0 }])).toEqual(
       ["not known: the files of redis-master are not read yet"],
     );

@@ -263,7 +263,7 @@ export async function droppedOfOthers(
         `vedette lost-writes ${id} shows them, and --apply puts them back`,
       ),
     );
-  if (obstacle === null) return kept;
+  if (obstacle === null || old === null) return kept;
   return [...kept, dropped(`not known: ${obstacle}`, "vedette lost-writes tells once they are read")];
 }
 
