@@ -12,3 +12,10 @@ export async function openBackups(io: Io, options: Options): Promise<Shelf & { c
   const store = await openStore(ctx.topology, options.to ?? null, process.cwd());
   return { ctx, store, owner: await ownerOf(ctx) };
 }
+
+/** The same for a command that packs or proves, and so lets the nodes and everybody else on the machine go first from now on. */
+export async function openBackupsGivingWay(io: Io, options: Options): ReturnType<typeof openBackups> {
+  io.lowerPriority();
+  const opened = await openBackups(io, options);
+  return { ...opened, ctx: { ...opened.ctx, givesWay: true } };
+}

@@ -41,6 +41,8 @@ export interface Context {
   lines?: ConnectionPool;
   /** What the topology file has otherwise, where `topology` is as the cluster runs. */
   unapplied?: string;
+  /** This process lets all others on the machine go first. */
+  givesWay?: boolean;
 }
 
 /** How long one question to one node may take before the node counts as not answering: ms. */
@@ -58,9 +60,12 @@ export function context(
   return { topology, runtime, access: of("operator"), accessOf: of, secrets, clock: systemClock, report };
 }
 
-/** The steward keeps its connections; a command begins with as many TLS handshakes as there are nodes, all at once: ms. */
-export function askWithinMs({ access, pool }: Context): number {
-  return access.tls === null || pool !== undefined ? ASK_DEADLINE_MS : PATIENT_MS;
+/**
+ * The steward keeps its connections; a command begins with as many TLS handshakes as there are nodes, all at once. One that gives way on a
+ * busy machine is late itself, and took all nodes for silent: ms.
+ */
+export function askWithinMs({ access, pool, givesWay = false }: Context): number {
+  return givesWay || (access.tls !== null && pool === undefined) ? PATIENT_MS : ASK_DEADLINE_MS;
 }
 
 /** A connection to a node that the caller keeps, and has to close. */

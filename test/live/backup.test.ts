@@ -107,6 +107,12 @@ describe("a backup", () => {
     expect(await loaded(join(dir, manifest.file))).toEqual({});
   });
 
+  it("is not refused for answers that come late, as all do for one that gives way on a busy machine", async () => {
+    await onAll("CLIENT", "PAUSE", "1500", "ALL");
+    const { code, err } = await vedetteInline(cluster.dir, "backup");
+    expect(code, err).toBe(0);
+  });
+
   it("holds every key of every type and database, and says so", async () => {
     await onMaster(async (redis) => {
       for (let n = 0; n < 300; n += 1) await redis.call("SET", `text:${n}`, "x".repeat(n));
@@ -315,7 +321,8 @@ describe("what fails leaves nothing behind", () => {
     let said = "";
     running.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
     // It lets everybody else on the machine go first.
-    expect(await until(reached, { deadlineMs: 150_000, everyMs }), said).toBe(true);
+    const isThere = async () => (running.exitCode === null ? reached() : "it has ended");
+    expect(await until<boolean | string>(isThere, { deadlineMs: 150_000, everyMs }), said).toBe(true);
     running.kill("SIGKILL");
     expect(await ended).toEqual([null, "SIGKILL"]);
     await nothingSaves();

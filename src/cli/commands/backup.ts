@@ -8,7 +8,7 @@ import { verifyBackups } from "../../operations/backup/verify-backups.ts";
 import { packageFile } from "../../runtimes/state/package-root.ts";
 import type { Invocation } from "../command.ts";
 import { interruptible, json } from "../io.ts";
-import { openBackups } from "../open-backups.ts";
+import { openBackupsGivingWay } from "../open-backups.ts";
 import { open, openTopology } from "../open.ts";
 import { printBackup, shortPath, printBackups } from "../print/backup.ts";
 import { printSchedules } from "../print/schedules.ts";
@@ -37,8 +37,7 @@ export async function make(invocation: Invocation): Promise<number> {
     return 0;
   }
   if (options.scheduled === true) return asScheduled(invocation);
-  io.lowerPriority();
-  const { ctx, store } = await openBackups(io, options);
+  const { ctx, store } = await openBackupsGivingWay(io, options);
   const line = new ProgressLine(io);
   const report = (text: string) => {
     line.end();
@@ -66,8 +65,7 @@ export async function verify({ io, args, options }: Invocation): Promise<number>
     throw new UsageError("verifying backups: which?", {
       next: "name some (vedette backup list), latest, or --all",
     });
-  io.lowerPriority();
-  const { ctx, store, owner } = await openBackups(io, options);
+  const { ctx, store, owner } = await openBackupsGivingWay(io, options);
   const { topology } = ctx;
   const backups: BackupManifest[] = [];
   const found = options.all === true ? await catalogOf(store, owner) : null;
