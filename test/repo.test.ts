@@ -17,6 +17,7 @@ import {
   noReplacedModule,
   packagesAtStart,
   parse,
+  operationsAnswer,
   purity,
   roomDirections,
   type Source,
@@ -86,6 +87,13 @@ describe("the rules see what they forbid", () => {
       verbsAsk,
       "src/cli/commands/a.ts",
       "if (!(await agreed(io, yes, question, name))) return 1;",
+    ],
+    ["an answer of a printer's own", operationsAnswer, "src/cli/print/a.ts", "export function aJson() {}"],
+    [
+      "an answer that a command shapes",
+      operationsAnswer,
+      "src/cli/commands/a.ts",
+      "json(io, { names: all.map(({ id }) => id) });",
     ],
     ["the console", noOtherWayOut, "src/steward/a.ts", "console.log(theirs);"],
     ["a replaced module", noReplacedModule, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
@@ -162,6 +170,7 @@ describe("sources", () => {
   test("wait on conditions", () => expect(sources.flatMap(noFixedSleep)).toEqual([]));
   test("say nothing past what cleans it", () => expect(product.flatMap(noOtherWayOut)).toEqual([]));
   test("ask what a verb proposes", () => expect(product.flatMap(verbsAsk)).toEqual([]));
+  test("answer programs as any face could", () => expect(product.flatMap(operationsAnswer)).toEqual([]));
   test("are tested as they are", () => expect(sources.flatMap(noReplacedModule)).toEqual([]));
 });
 

@@ -366,6 +366,23 @@ export function verbsAsk(source: Source): string[] {
   return complaints;
 }
 
+/**
+ * An answer for programs is shaped beside the operation whose result it is, where any face finds it. A command may put such results side by
+ * side under `schema` and `cluster`, and no more.
+ */
+export function operationsAnswer(source: Source): string[] {
+  if (!source.path.startsWith("src/cli/")) return [];
+  const complaints: string[] = [];
+  const complain = (node: ts.Node) =>
+    complaints.push(`${source.path}:${lineOf(source, node)}: shape the answer beside its operation`);
+  walk(source.tree, (node) => {
+    if (ts.isFunctionDeclaration(node) && node.name?.text.endsWith("Json")) complain(node);
+    if (ts.isCallExpression(node) && node.expression.getText(source.tree) === "json")
+      walk(node, (inner) => void (ts.isArrowFunction(inner) && complain(inner)));
+  });
+  return complaints;
+}
+
 /** Test files of one worker share their modules: one that `vi.mock` replaces stays so for the files that come after. */
 export function noReplacedModule(source: Source): string[] {
   const complaints: string[] = [];

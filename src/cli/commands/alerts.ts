@@ -1,10 +1,11 @@
-import { clusterAlerts } from "../../operations/monitoring/prometheus.ts";
+import { alertsJson, clusterAlerts } from "../../operations/monitoring/prometheus.ts";
 import { testAlert } from "../../operations/monitoring/test-alert.ts";
 import { alertmanagerPassword } from "../../runtimes/state/companion-files.ts";
+import { deliveriesJson } from "../../operations/monitoring/deliveries.ts";
 import type { Invocation } from "../command.ts";
 import { interruptible, json } from "../io.ts";
 import { openAnyway } from "../open.ts";
-import { alertsJson, deliveriesJson, printAlerts, printDeliveries } from "../print/alerts.ts";
+import { printAlerts, printDeliveries } from "../print/alerts.ts";
 
 /** Fails while an alert that is more than information fires; with `--test`, when one does not reach everybody. */
 export async function run({ io, options }: Invocation): Promise<number> {

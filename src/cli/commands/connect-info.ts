@@ -1,10 +1,10 @@
 import { UsageError } from "../../errors.ts";
-import { connectInfo, type ConnectInfo } from "../../operations/inspect/connect-info.ts";
+import { connectInfoJson, connectInfo, type ConnectInfo } from "../../operations/inspect/connect-info.ts";
 import { CLIENTS } from "../../render/clients/catalog.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
 import { openAnyway } from "../open.ts";
-import { clientNotes, connectInfoJson, printConnectInfo } from "../print/connect-info.ts";
+import { clientNotes, printConnectInfo } from "../print/connect-info.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
   const wanted = options.client === undefined ? null : clientNamed(options.client);

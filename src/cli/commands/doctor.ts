@@ -1,4 +1,4 @@
-import { productionChecklist } from "../../cluster/doctor/production.ts";
+import { checklistJson, isReady, productionChecklist } from "../../cluster/doctor/production.ts";
 import { UsageError } from "../../errors.ts";
 import type { Context } from "../../operations/context.ts";
 import { diagnosesJson, examined, isWell, mendVerb } from "../../operations/doctor.ts";
@@ -8,7 +8,7 @@ import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json, type Io } from "../io.ts";
 import { open, openToLook } from "../open.ts";
-import { checklistJson, isReady, printChecklist, printDiagnoses, printRemedies } from "../print/doctor.ts";
+import { printChecklist, printDiagnoses, printRemedies } from "../print/doctor.ts";
 
 /** Fails while something above `info` is left; with --production while an item of the checklist fails. */
 export async function run(invocation: Invocation): Promise<number> {

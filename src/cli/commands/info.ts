@@ -1,12 +1,12 @@
 import { VedetteError } from "../../errors.ts";
 import { requireNode } from "../../operations/context.ts";
-import { nodeInfo, type NodeInfo } from "../../operations/inspect/node-infos.ts";
+import { infoJson, nodeInfo, type NodeInfo } from "../../operations/inspect/node-infos.ts";
 import { allNodes } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
 import { noteForeign } from "../foreign-note.ts";
 import { open } from "../open.ts";
-import { infoJson, printInfos } from "../print/info.ts";
+import { printInfos } from "../print/info.ts";
 
 export async function run({ io, args, options }: Invocation): Promise<number> {
   const ctx = open(io, options);

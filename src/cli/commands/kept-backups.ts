@@ -6,11 +6,12 @@ import { releaseVerb } from "../../operations/backup/kept/falls.ts";
 import { leftBy, othersJson } from "../../operations/backup/kept/owner.ts";
 import { goingOf, judgeRetention, pruneVerb, retentionJson } from "../../operations/backup/kept/retention.ts";
 import { backupsJson } from "../../operations/backup/manifest.ts";
+import { archiveJson } from "../../operations/backup/archive/chain.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
 import { openBackups } from "../open-backups.ts";
-import { archiveJson, printArchive } from "../print/archive.ts";
+import { printArchive } from "../print/archive.ts";
 import { printBackups, printManifest, printRetention, printOthers, printLeft } from "../print/backup.ts";
 
 export async function list({ io, options }: Invocation): Promise<number> {

@@ -1,9 +1,9 @@
 import { UsageError } from "../../errors.ts";
-import { chooseLogs, follow, lastOf, openLogs } from "../../operations/logs/logs.ts";
+import { logJson, chooseLogs, follow, lastOf, openLogs } from "../../operations/logs/logs.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 import type { Invocation } from "../command.ts";
 import { openAnyway } from "../open.ts";
-import { logJson, logPrinter } from "../print/logs.ts";
+import { logPrinter } from "../print/logs.ts";
 import { untilInterrupted } from "../io.ts";
 
 const DEFAULT_LINES = 50;

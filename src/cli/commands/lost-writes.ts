@@ -6,7 +6,7 @@ import { nameOf } from "../../operations/backup/archive/aof-format.ts";
 import { withNode, type Context } from "../../operations/context.ts";
 import { requireMaster } from "../../operations/look.ts";
 import { collectLostWrites } from "../../operations/lost-writes/collect.ts";
-import { keptCommands } from "../../operations/lost-writes/kept-commands.ts";
+import { lostWritesJson, keptCommands, type ShownEntry } from "../../operations/lost-writes/kept-commands.ts";
 import { backIn, forgetVerb, putBackVerb } from "../../operations/lost-writes/put-back.ts";
 import { keyPlaces, keysOf, type KeyPlaces } from "../../operations/lost-writes/written-keys.ts";
 import { commandsFile, readLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
@@ -14,7 +14,7 @@ import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json, type Io } from "../io.ts";
 import { open, openAnyway } from "../open.ts";
-import { lostWritesJson, printLostWrites, printPutBack, type ShownEntry } from "../print/lost-writes.ts";
+import { printLostWrites, printPutBack } from "../print/lost-writes.ts";
 
 /** Unless one failover is asked for, so many writes of each are shown. */
 const SHORT = 20;

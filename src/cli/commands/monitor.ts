@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { UsageError } from "../../errors.ts";
 import { requireNode, type Context } from "../../operations/context.ts";
-import { watchSlow, type SlowEvent } from "../../operations/inspect/slow-watch.ts";
+import { commandJson, slowJson, watchSlow, type SlowEvent } from "../../operations/inspect/slow-watch.ts";
 import type { Access } from "../../redis/access.ts";
 import { parseMonitorLine } from "../../redis/slow.ts";
 import type { Program } from "../../runtimes/runtime.ts";
@@ -11,7 +11,7 @@ import type { Invocation } from "../command.ts";
 import { noteForeign } from "../foreign-note.ts";
 import { untilInterrupted, type Io } from "../io.ts";
 import { openAnyway } from "../open.ts";
-import { commandJson, slowJson, slowPrinter } from "../print/slow.ts";
+import { slowPrinter } from "../print/slow.ts";
 import { redisCli } from "../redis-cli.ts";
 import { withConnection } from "../../redis/client.ts";
 

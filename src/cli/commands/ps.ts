@@ -1,8 +1,9 @@
 import { usageOf } from "../../runtimes/local/usage.ts";
+import { processesJson, processRows } from "../../operations/inspect/processes.ts";
 import type { Invocation } from "../command.ts";
 import { json } from "../io.ts";
 import { openAnyway } from "../open.ts";
-import { printProcesses, processesJson, processRows } from "../print/processes.ts";
+import { printProcesses } from "../print/processes.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
   const { topology, runtime, clock } = openAnyway(io, options);

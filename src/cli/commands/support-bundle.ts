@@ -1,13 +1,13 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { UsageError } from "../../errors.ts";
-import { supportBundle } from "../../operations/support/bundle.ts";
+import { bundleJson, supportBundle } from "../../operations/support/bundle.ts";
 import { parseDuration } from "../../topology/units.ts";
 import type { Invocation } from "../command.ts";
 import { interruptible, json } from "../io.ts";
 import { chooseRuntime } from "../open-runtime.ts";
 import { openAnyway } from "../open.ts";
-import { bundleJson, printBundle } from "../print/support.ts";
+import { printBundle } from "../print/support.ts";
 import { VERSION } from "../version.ts";
 
 /** Succeeds whenever there is a bundle: what is missing in it is an observation. */

@@ -43,28 +43,3 @@ export function printDeliveries(deliveries: readonly Delivery[], colours: Colour
 }
 
 const LATE = "no answer in time; vedette logs redis-alertmanager may tell more";
-
-export function deliveriesJson(cluster: string, deliveries: readonly Delivery[]) {
-  return {
-    schema: 1,
-    cluster,
-    ways: deliveries.map(({ id, name, state, why }) => ({ id, name, delivered: state === "delivered", why })),
-  };
-}
-
-export function alertsJson(cluster: string, alerts: readonly FiringAlert[], now: number) {
-  return {
-    schema: 1,
-    cluster,
-    observedAt: new Date(now).toISOString(),
-    alerts: alerts.map(({ name, state, labels, annotations, activeAt }) => ({
-      name,
-      state,
-      severity: labels["severity"] ?? null,
-      labels,
-      summary: annotations["summary"] ?? "",
-      runbook: annotations["runbook_url"] ?? null,
-      activeAt: new Date(activeAt).toISOString(),
-    })),
-  };
-}

@@ -17,13 +17,3 @@ export function printArchive(chains: readonly Chain[]): string {
   const bytes = chains.reduce((sum, chain) => sum + bytesOf(chain), 0);
   return ["", `restore --to-time reaches (${showBytes(bytes)} in the archive):`, ...spans].join("\n");
 }
-
-export function archiveJson(chains: readonly Chain[]) {
-  return {
-    bytes: chains.reduce((sum, chain) => sum + bytesOf(chain), 0),
-    spans: spansOf(chains).map(({ from, until }) => ({
-      from: new Date(from).toISOString(),
-      until: new Date(until).toISOString(),
-    })),
-  };
-}

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import type { ConnectInfo } from "../../operations/inspect/connect-info.ts";
+import { connectInfoJson, type ConnectInfo } from "../../operations/inspect/connect-info.ts";
 import { CLIENTS } from "../../render/clients/catalog.ts";
 import { clientCluster, standpointOf } from "../../render/clients/cluster.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { clientNotes, connectInfoJson, printConnectInfo } from "./connect-info.ts";
+import { clientNotes, printConnectInfo } from "./connect-info.ts";
 import { PLAIN } from "./colours.ts";
 
 const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;

@@ -62,27 +62,3 @@ export function clientNotes({ answering, unreached, cluster }: ConnectInfo): str
       : [`not reached from here: ${unreached.join(", ")}; \`vedette addresses\` tells more`]),
   ];
 }
-
-/** `vedette connect-info --json`, as docs/json-output.md has it. */
-export function connectInfoJson(info: ConnectInfo, wanted: (typeof CLIENTS)[number] | null) {
-  const { name, sentinels, master, nat, auth, tls, patience } = info.cluster;
-  return {
-    schema: 1,
-    cluster: name,
-    answering: info.answering,
-    unreached: info.unreached,
-    sentinels,
-    master,
-    nat,
-    auth,
-    tls,
-    patience,
-    proxy: info.proxy,
-    clients: (wanted === null ? CLIENTS : [wanted]).map((client) => ({
-      name: client.name,
-      what: client.what,
-      language: client.language,
-      code: client.render(info.cluster),
-    })),
-  };
-}

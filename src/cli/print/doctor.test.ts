@@ -3,9 +3,9 @@ import { describe, expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import { examination, GOOD_HOST } from "../../../test/kit/examination.ts";
 import { diagnose } from "../../cluster/doctor/diagnose.ts";
-import { productionChecklist } from "../../cluster/doctor/production.ts";
+import { checklistJson, productionChecklist } from "../../cluster/doctor/production.ts";
 import { diagnosesJson } from "../../operations/doctor.ts";
-import { checklistJson, printChecklist, printDiagnoses, printRemedies } from "./doctor.ts";
+import { printChecklist, printDiagnoses, printRemedies } from "./doctor.ts";
 import { PLAIN } from "./colours.ts";
 
 const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;

@@ -89,14 +89,6 @@ export function printRemedies(remedies: readonly Remedy[], colours: Colours): st
   return [colours.bold("Vedette would now do this:"), ...lines, ""].join("\n");
 }
 
-export function isReady(items: readonly ChecklistItem[]): boolean {
-  return items.every(({ result }) => result !== "fail");
-}
-
-export function checklistJson(cluster: string, items: readonly ChecklistItem[]) {
-  return { schema: 1, cluster, ready: isReady(items), items };
-}
-
 const MARKS = { pass: "pass", fail: "FAIL", unseen: "?   " } as const;
 
 /** `vedette doctor --production`. */

@@ -22,23 +22,3 @@ function sections(info: NonNullable<NodeInfo["info"]>, paint: (text: string) => 
     ...[...fields].map(([name, value]) => `${name}:${harmless(value)}`),
   ]);
 }
-
-/** For `--json`: values as the server writes them. */
-export function infoJson(cluster: string, infos: readonly NodeInfo[]) {
-  return {
-    schema: 1,
-    cluster,
-    nodes: infos.map(({ node, role, info, error }) => ({
-      node: node.id,
-      host: node.host,
-      port: node.port,
-      kind: node.kind,
-      role,
-      error,
-      info:
-        info === null
-          ? null
-          : Object.fromEntries([...info].map(([name, fields]) => [name, Object.fromEntries(fields)])),
-    })),
-  };
-}

@@ -20,9 +20,3 @@ export function logPrinter(names: readonly string[], colours: Colours): (line: L
     return `${column(node)}  ${colours.dim(stamp)}  ${letter} ${sign} ${text}`;
   };
 }
-
-/** One object a line, for log shippers. */
-export function logJson({ node, time, pid, role, level, message }: LogLine): string {
-  const at = time === null ? null : new Date(time).toISOString();
-  return JSON.stringify({ time: at, node, pid, role, level, message });
-}

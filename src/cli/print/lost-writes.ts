@@ -4,12 +4,7 @@ import type { LostWrites } from "../../runtimes/lost-writes.ts";
 import { table } from "./table.ts";
 import type { Colours } from "./colours.ts";
 import { partsOf } from "../../operations/lost-writes/key-states.ts";
-
-/** One failover, and its writes as far as they are shown. */
-export interface ShownEntry {
-  entry: LostWrites;
-  commands: { time: number | null; db: number; command: string; keys: string[]; words: string[] }[];
-}
+import type { ShownEntry } from "../../operations/lost-writes/kept-commands.ts";
 
 /** A column that is wider makes the others hard to read. */
 const WIDEST = 60;
@@ -83,19 +78,4 @@ function clock(time: number | null): string {
 function short(text: string): string {
   const plain = text.replaceAll(/\p{C}/gu, "?");
   return plain.length > WIDEST ? `${plain.slice(0, WIDEST - 1)}…` : plain;
-}
-
-/** `vedette lost-writes --json`. */
-export function lostWritesJson(cluster: string, shown: readonly ShownEntry[], values: boolean) {
-  return {
-    schema: 1,
-    cluster,
-    lostWrites: shown.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
-      ...entry,
-      writes: commands.map(({ words, ...command }) => ({
-        ...command,
-        ...(values && { arguments: words.slice(1) }),
-      })),
-    })),
-  };
 }

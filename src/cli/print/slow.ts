@@ -1,6 +1,5 @@
 import prettyMs from "pretty-ms";
 import type { SlowEvent } from "../../operations/inspect/slow-watch.ts";
-import type { MonitoredCommand } from "../../redis/slow.ts";
 import { harmless, localStamp, nodeColumn } from "./text.ts";
 import type { Colours } from "./colours.ts";
 
@@ -73,37 +72,4 @@ function commandText(command: readonly string[]): string {
 function duration(micros: number): string {
   if (micros < 1000) return `${micros} µs`;
   return prettyMs(micros / 1000, { millisecondsDecimalDigits: 1, unitCount: 2 }).replace(".0ms", "ms");
-}
-
-export function slowJson(event: SlowEvent, now: number): string {
-  const line = (time: number, fields: object) => jsonLine(time, event.node, event.kind, fields);
-  switch (event.kind) {
-    case "slow": {
-      const { id, time, micros, command, client, clientName } = event.entry;
-      return line(time, { id, milliseconds: micros / 1000, command, client, clientName });
-    }
-    case "latency":
-      return line(event.sample.time, { event: event.sample.event, milliseconds: event.sample.ms });
-    case "missed":
-      return line(now, { count: event.count });
-    case "lost":
-      return line(now, { reason: event.reason });
-    case "back":
-      return line(now, { restarted: event.restarted });
-    case "thresholds":
-      return line(now, {
-        slowlogLogSlowerThanMicroseconds: event.slowlogMicros,
-        latencyMonitorThresholdMilliseconds: event.latencyMs,
-      });
-  }
-}
-
-/** One command of `vedette monitor --raw --json`. */
-export function commandJson(node: string, { time, database, client, command }: MonitoredCommand): string {
-  return jsonLine(time, node, "command", { database, client, command });
-}
-
-/** One object a line. */
-function jsonLine(time: number, node: string, kind: string, fields: object): string {
-  return JSON.stringify({ time: new Date(time).toISOString(), node, kind, ...fields });
 }

@@ -2,7 +2,8 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { bundledPart, bundleManifest, readmePart } from "../../operations/support/manifest.ts";
 import { bundleName } from "../../operations/support/part.ts";
-import { bundleJson, printBundle } from "./support.ts";
+import { bundleJson } from "../../operations/support/bundle.ts";
+import { printBundle } from "./support.ts";
 import { PLAIN } from "./colours.ts";
 
 const NOW = Date.UTC(2026, 10, 23, 9, 2, 5);

@@ -22,11 +22,6 @@ export function printBundle({ path, bytes, manifest }: Bundle, colours: Colours)
   ].join("\n");
 }
 
-export function bundleJson({ path, bytes, manifest }: Bundle) {
-  const { schema, cluster, ...rest } = manifest;
-  return { schema, cluster, file: path, bytes, ...rest };
-}
-
 function block(title: string, lines: readonly string[]): string[] {
   return lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  ${line}`)];
 }

@@ -231,3 +231,11 @@ function memory({ examination }: Given): Judged {
     ? pass(seen)
     : fail(seen, "profile: store in vedette.yaml, then vedette up; right as it is for a cache");
 }
+
+export function isReady(items: readonly ChecklistItem[]): boolean {
+  return items.every(({ result }) => result !== "fail");
+}
+
+export function checklistJson(cluster: string, items: readonly ChecklistItem[]) {
+  return { schema: 1, cluster, ready: isReady(items), items };
+}

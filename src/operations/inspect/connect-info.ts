@@ -7,6 +7,7 @@ import {
 } from "../../render/clients/cluster.ts";
 import { nodeAt, type Topology } from "../../topology/model.ts";
 import { proxyHost } from "../../topology/proxy.ts";
+import { CLIENTS } from "../../render/clients/catalog.ts";
 import { askAddresses, natMapFor, type AddressBook } from "./addresses.ts";
 import type { Context } from "../context.ts";
 
@@ -56,5 +57,29 @@ export function standpointIn(topology: Topology, book: AddressBook): Standpoint 
     sentinels: assumed.sentinels,
     master: (translated ? node?.reach : reached) ?? null,
     nat: translated ? assumed.nat : [],
+  };
+}
+
+/** `vedette connect-info --json`, as docs/json-output.md has it. */
+export function connectInfoJson(info: ConnectInfo, wanted: (typeof CLIENTS)[number] | null) {
+  const { name, sentinels, master, nat, auth, tls, patience } = info.cluster;
+  return {
+    schema: 1,
+    cluster: name,
+    answering: info.answering,
+    unreached: info.unreached,
+    sentinels,
+    master,
+    nat,
+    auth,
+    tls,
+    patience,
+    proxy: info.proxy,
+    clients: (wanted === null ? CLIENTS : [wanted]).map((client) => ({
+      name: client.name,
+      what: client.what,
+      language: client.language,
+      code: client.render(info.cluster),
+    })),
   };
 }

@@ -36,3 +36,23 @@ function parseWithEmpty(text: string): Info {
 function roleOf(info: Info): NodeInfo["role"] {
   return serverInfo(info).mode === "sentinel" ? "sentinel" : replicationInfo(info).role;
 }
+
+/** For `--json`: values as the server writes them. */
+export function infoJson(cluster: string, infos: readonly NodeInfo[]) {
+  return {
+    schema: 1,
+    cluster,
+    nodes: infos.map(({ node, role, info, error }) => ({
+      node: node.id,
+      host: node.host,
+      port: node.port,
+      kind: node.kind,
+      role,
+      error,
+      info:
+        info === null
+          ? null
+          : Object.fromEntries([...info].map(([name, fields]) => [name, Object.fromEntries(fields)])),
+    })),
+  };
+}

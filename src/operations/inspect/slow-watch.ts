@@ -7,6 +7,7 @@ import {
   parseSlowlog,
   type LatencySample,
   type SlowEntry,
+  type MonitoredCommand,
 } from "../../redis/slow.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
@@ -127,4 +128,37 @@ async function lookForLatency(redis: RedisConnection, memory: Memory): Promise<L
     memory.latencies.set(latest.event, fresh.at(-1) ?? latest);
   }
   return found;
+}
+
+export function slowJson(event: SlowEvent, now: number): string {
+  const line = (time: number, fields: object) => jsonLine(time, event.node, event.kind, fields);
+  switch (event.kind) {
+    case "slow": {
+      const { id, time, micros, command, client, clientName } = event.entry;
+      return line(time, { id, milliseconds: micros / 1000, command, client, clientName });
+    }
+    case "latency":
+      return line(event.sample.time, { event: event.sample.event, milliseconds: event.sample.ms });
+    case "missed":
+      return line(now, { count: event.count });
+    case "lost":
+      return line(now, { reason: event.reason });
+    case "back":
+      return line(now, { restarted: event.restarted });
+    case "thresholds":
+      return line(now, {
+        slowlogLogSlowerThanMicroseconds: event.slowlogMicros,
+        latencyMonitorThresholdMilliseconds: event.latencyMs,
+      });
+  }
+}
+
+/** One command of `vedette monitor --raw --json`. */
+export function commandJson(node: string, { time, database, client, command }: MonitoredCommand): string {
+  return jsonLine(time, node, "command", { database, client, command });
+}
+
+/** One object a line. */
+function jsonLine(time: number, node: string, kind: string, fields: object): string {
+  return JSON.stringify({ time: new Date(time).toISOString(), node, kind, ...fields });
 }

@@ -116,3 +116,9 @@ export function clockShift(lastLine: number | null, writtenAt: number): number {
   const exact = Math.abs(writtenAt - lastLine - shift) <= WRITTEN_MS;
   return exact && Math.abs(shift) <= MOST_APART_MS ? shift : 0;
 }
+
+/** One object a line, for log shippers. */
+export function logJson({ node, time, pid, role, level, message }: LogLine): string {
+  const at = time === null ? null : new Date(time).toISOString();
+  return JSON.stringify({ time: at, node, pid, role, level, message });
+}

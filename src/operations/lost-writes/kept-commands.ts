@@ -109,3 +109,24 @@ export class Rest {
       });
   }
 }
+
+/** One failover, and its writes as far as they are shown. */
+export interface ShownEntry {
+  entry: LostWrites;
+  commands: { time: number | null; db: number; command: string; keys: string[]; words: string[] }[];
+}
+
+/** `vedette lost-writes --json`. */
+export function lostWritesJson(cluster: string, shown: readonly ShownEntry[], values: boolean) {
+  return {
+    schema: 1,
+    cluster,
+    lostWrites: shown.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
+      ...entry,
+      writes: commands.map(({ words, ...command }) => ({
+        ...command,
+        ...(values && { arguments: words.slice(1) }),
+      })),
+    })),
+  };
+}

@@ -57,3 +57,11 @@ export function deliveriesOf(
     return { ...way, state: failure?.final === true ? "failed" : "open", why: failure?.why ?? null };
   });
 }
+
+export function deliveriesJson(cluster: string, deliveries: readonly Delivery[]) {
+  return {
+    schema: 1,
+    cluster,
+    ways: deliveries.map(({ id, name, state, why }) => ({ id, name, delivered: state === "delivered", why })),
+  };
+}

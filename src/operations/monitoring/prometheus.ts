@@ -174,3 +174,20 @@ function weight({ labels }: FiringAlert): number {
   const at = SEVERITIES.findIndex((each) => each === labels["severity"]);
   return at === -1 ? SEVERITIES.length : at;
 }
+
+export function alertsJson(cluster: string, alerts: readonly FiringAlert[], now: number) {
+  return {
+    schema: 1,
+    cluster,
+    observedAt: new Date(now).toISOString(),
+    alerts: alerts.map(({ name, state, labels, annotations, activeAt }) => ({
+      name,
+      state,
+      severity: labels["severity"] ?? null,
+      labels,
+      summary: annotations["summary"] ?? "",
+      runbook: annotations["runbook_url"] ?? null,
+      activeAt: new Date(activeAt).toISOString(),
+    })),
+  };
+}

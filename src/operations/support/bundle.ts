@@ -185,3 +185,8 @@ function sections(ctx: Context, request: BundleRequest, snapshot: Snapshot): Sec
     ),
   ];
 }
+
+export function bundleJson({ path, bytes, manifest }: Bundle) {
+  const { schema, cluster, ...rest } = manifest;
+  return { schema, cluster, file: path, bytes, ...rest };
+}

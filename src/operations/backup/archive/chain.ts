@@ -168,3 +168,13 @@ export function outlived(chains: readonly Chain[], keepMs: number, now: number):
     return isMadeUpFor && ended !== null && until < now - keepMs;
   });
 }
+
+export function archiveJson(chains: readonly Chain[]) {
+  return {
+    bytes: chains.reduce((sum, chain) => sum + bytesOf(chain), 0),
+    spans: spansOf(chains).map(({ from, until }) => ({
+      from: new Date(from).toISOString(),
+      until: new Date(until).toISOString(),
+    })),
+  };
+}
