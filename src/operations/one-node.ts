@@ -1,5 +1,6 @@
 import { writesWithout } from "../cluster/replaceable.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
+import { untouched } from "../errors.ts";
 import { isRefused, firstMaster } from "./plans/first-master.ts";
 import {
   assertKept,
@@ -55,23 +56,33 @@ export const startVerb: Verb<OneNode, object, { node: NodeId; state: "started" }
 };
 
 /** `force`: kills it. */
-export const stopVerb: Verb<OneNode, object, { node: NodeId; state: "stopped" }> = {
+export const stopVerb: Verb<OneNode, { isMaster: boolean }, { node: NodeId; state: "stopped" }> = {
   propose: async (ctx, { node }) => {
     const snapshot = await look(await asItRuns(ctx));
     const text = `${node} is the master: ${writesWithout(ctx.topology, snapshot, node)}. Stop it?`;
-    return { plan: {}, question: snapshot.master?.node === node ? { text, answer: "yes" } : null };
+    const isMaster = snapshot.master?.node === node;
+    return { plan: { isMaster }, question: isMaster ? { text, answer: "yes" } : null };
   },
-  run: async (ctx, { node, force }) => {
-    await stopNode(ctx, node, force);
+  run: async (ctx, { node, force }, { isMaster }) => {
+    await stopNode(ctx, node, force, isMaster);
     return { node, state: "stopped" };
   },
 };
 
-/** Stops one node, which nobody brings back until it is started again. */
-export async function stopNode(ctx: Context, id: NodeId, force: boolean): Promise<void> {
+/**
+ * Stops one node, which nobody brings back until it is started again.
+ *
+ * @param mayBeMaster false: it is refused if the node is the master by now, as after a failover whose lease was waited for
+ */
+export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMaster = true): Promise<void> {
   await underLease(ctx, `stop ${id}`, "stop", async (lease) => {
     const snapshot = await lookToStop(ctx);
     assertOursToStop(ctx, snapshot, id);
+    if (!mayBeMaster && snapshot.master?.node === id)
+      throw untouched(
+        `stopping ${id}: it has become the master meanwhile`,
+        `vedette stop ${id} again tells what that costs`,
+      );
     const steps = await planStop(ctx, snapshot, id, force);
     await run(ctx, `stop ${id}`, lease, steps);
   });

@@ -28,18 +28,28 @@ export const reinitVerb: Verb<
     plan: await plan(ctx, request, await look(ctx)),
     question: { text: `Rebuild ${request.node}?`, answer: "yes" },
   }),
-  run: async (ctx, request) => {
+  run: async (ctx, request, { costs }) => {
     const begun = ctx.clock.monotonic();
-    await reinit(ctx, request);
+    await reinit(ctx, request, costs);
     return { node: request.node, state: "in-sync", seconds: (ctx.clock.monotonic() - begun) / 1000 };
   },
 };
 
-/** Rebuilds a replica from its master's data. */
-export async function reinit(ctx: Context, request: ReinitRequest): Promise<void> {
+/**
+ * Rebuilds a replica from its master's data.
+ *
+ * @param shown the costs that a person has agreed to: it is refused if it has another one by now
+ */
+export async function reinit(ctx: Context, request: ReinitRequest, shown?: readonly string[]): Promise<void> {
   await assertRehearsed(ctx); // it comes back with what the topology says now
   await underLease(ctx, `reinit ${request.node}`, "change", async (lease) => {
-    const { steps } = await plan(ctx, request, withoutOwnOperation(await look(ctx)));
+    const { steps, costs } = await plan(ctx, request, withoutOwnOperation(await look(ctx)));
+    const unshown = costs.find((cost) => shown?.includes(cost) === false);
+    if (unshown !== undefined)
+      throw untouched(
+        `rebuilding ${request.node} costs more than was shown: ${unshown}`,
+        `vedette status, then vedette reinit ${request.node} again`,
+      );
     try {
       await run(ctx, `reinit ${request.node}`, lease, steps);
     } catch (error) {

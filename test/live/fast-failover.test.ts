@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vit
 import { until } from "../../src/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistory } from "../../src/runtimes/history.ts";
-import { restartNode } from "../../src/operations/one-node.ts";
+import { restartNode, stopVerb } from "../../src/operations/one-node.ts";
 import { LiveCluster, LONG_DOWN_AFTER, SHORT_DOWN_AFTER, THREE_REPLICAS } from "../kit/live-cluster.ts";
 import { Prober } from "../kit/prober.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
@@ -65,6 +65,22 @@ describe("a master that ends", () => {
     await cluster.runtime.fault(master, "kill");
     await cluster.movedFrom(master);
     expect(performance.now() - begun, cluster.logs()).toBeLessThan(cluster.topology.sentinel.downAfterMs);
+  });
+
+  it("has a successor that is not stopped by a plan from when it was a replica", async () => {
+    const master = await cluster.master();
+    const propose = (node: string) => stopVerb.propose(cluster.ctx, { node, force: true }, true);
+    const plans = new Map(
+      await Promise.all(cluster.redis().map(async (node) => [node, await propose(node)] as const)),
+    );
+    await cluster.runtime.fault(master, "kill");
+    const node = (await cluster.movedFrom(master)).master?.node ?? "";
+    const { plan, question } = plans.get(node)!;
+    expect(question).toBeNull();
+    await expect(
+      stopVerb.run(cluster.ctx, { node, force: true }, plan, new AbortController().signal),
+    ).rejects.toThrow(`stopping ${node}: it has become the master meanwhile`);
+    expect(await cluster.call(node, "PING")).toBe("PONG");
   });
 
   it("is failed over as fast by a steward that has just come", async () => {

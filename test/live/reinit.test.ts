@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { Diagnosis } from "../../src/cluster/doctor/diagnosis.ts";
 import type { Context } from "../../src/operations/context.ts";
-import { reinit } from "../../src/operations/reinit.ts";
+import { reinit, reinitVerb } from "../../src/operations/reinit.ts";
 import { vedette, vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 
@@ -57,6 +57,19 @@ describe("reinit", () => {
       /answers as a master|both masters/,
     );
     expect(existsSync(join(cluster.topology.stateDir, "redis", "redis-slave-2", "data"))).toBe(true);
+  });
+
+  it("is refused when the last other replica has gone since its plan was shown", async () => {
+    cluster = await LiveCluster.started(ONE_SENTINEL);
+    const request = { node: NODE, keep: true };
+    const { plan } = await reinitVerb.propose(cluster.ctx, request, true);
+    expect(plan.costs).toEqual([]);
+    const before = await dataId();
+    await cluster.kill("redis-slave-2");
+    await expect(reinitVerb.run(cluster.ctx, request, plan, new AbortController().signal)).rejects.toThrow(
+      /costs more than was shown: no other replica could be promoted/,
+    );
+    expect(await dataId()).toBe(before);
   });
 
   it("keeps the old data when it fails, says where, and deletes it when it succeeds the next time", async () => {
