@@ -24,7 +24,7 @@ function keepBusy() {
   work();
 }
 
-/** What the run says of itself; null when it was ended before it could. */
+/** The run's own summary; null when it was ended before it could. */
 function runOnce(args, directory) {
   const file = join(directory, "summary");
   rmSync(`${file}.json`, { force: true });
@@ -35,7 +35,7 @@ function runOnce(args, directory) {
   return existsSync(`${file}.json`) ? JSON.parse(readFileSync(`${file}.json`, "utf8")) : null;
 }
 
-/** What failed, the most frequent first: `{times, forGood, first}`. */
+/** The tests that failed, the most frequent first: `{times, forGood, first}`. */
 function rank(summaries) {
   const found = new Map();
   for (const { failures, secondTries } of summaries) {

@@ -69,7 +69,7 @@ async function freePorts(count) {
   throw new Error(`no ${count} consecutive free ports`);
 }
 
-/** What `vedette ARGS` printed; throws with its output when it failed. */
+/** The stdout of `vedette ARGS`; throws with its output when it failed. */
 function vedette(program, cwd, ...args) {
   const result = spawnSync(program, [join(root, "dist", "vedette.js"), ...args], { cwd, encoding: "utf8" });
   if (result.status === 0) return result.stdout;

@@ -1,4 +1,4 @@
-// What a test run has to say at its end, made of vitest's JSON report.
+// The summary at the end of a test run, made of vitest's JSON report.
 import { relative } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 

@@ -76,7 +76,7 @@ async function runTests(args) {
   const projects = ["--project", "all"];
   const leftOut = args.length === 0 && process.env["TEST_ALL"] !== "1" ? SELDOM.map(excluded) : [];
   const directory = await mkdtemp(join(tmpdir(), "vedette-test-"));
-  // What was tried in one test is known in the others, and nothing is left at home.
+  // The cache of what was tried in one test is shared with the others, and nothing is left at home.
   delete process.env.VEDETTE_VIA; // commands in tests are typed by a user, whoever has started the tests
   // These speak to nobody outside, and each of some 300 Nodes would read the whole file at its start.
   if (leftOut.length > 0) delete process.env.NODE_EXTRA_CA_CERTS;

@@ -6,7 +6,7 @@
  */
 export class VedetteError extends Error {
   override readonly name: string = "VedetteError";
-  /** What the user can do about it: one sentence, usually with the command to type. */
+  /** The user's next step: one sentence, usually with the command to type. */
   readonly next: string | null;
 
   constructor(message: string, options: { cause?: unknown; next?: string | null | undefined } = {}) {

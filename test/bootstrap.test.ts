@@ -121,7 +121,7 @@ for binary in ${redisBinaries.join(" ")}; do
 done`;
 }
 
-/** What apt-get does: dpkg asks the policy before it starts a service. */
+/** The behaviour of apt-get: dpkg asks the policy before it starts a service. */
 function aptInstalls(box: Machine): string {
   return `
 case "$*" in *" -y install "*) ;; *) exit 0 ;; esac

@@ -30,7 +30,7 @@ afterAll(() => [today, old].forEach((each) => each.stop()));
 
 type Found = KubernetesObject & { data?: Record<string, string> };
 
-/** What a Secret holds, and with it a release: bytes. */
+/** The size limit of a Secret, and with it of a release: bytes. */
 const MOST = 1024 * 1024;
 
 async function install(values: object, on = today): Promise<Found[]> {

@@ -1,7 +1,7 @@
 import { parse } from "shell-quote";
 import type { Code } from "./markdown.ts";
 
-/** What is typed at a shell; the rest is configuration, programs, output. */
+/** The languages of blocks that are typed at a shell; the rest is configuration, programs, output. */
 const SHELL = new Set(["sh", "bash", "shell", "console"]);
 
 /** The words of every `PROGRAM …` in shell blocks, behind the prompt of other blocks, and in code within sentences. */
@@ -38,7 +38,7 @@ function simpleCommands(line: string): string[][] {
   return commands.filter((words) => words.length > 0);
 }
 
-/** What may stand before a program: settings of its environment, and programs that run another. */
+/** The words that may stand before a program: settings of its environment, and programs that run another. */
 function isBefore(word: string): boolean {
   return /^[A-Z_][A-Z0-9_]*=/.test(word) || ["npx", "sudo", "do", "then", "time"].includes(word);
 }

@@ -22,7 +22,7 @@ const page = (path: string): Page => {
 
 const isExternal = (link: string) => /^[a-z][a-z+.-]*:/i.test(link);
 
-/** What is wrong with a link of a document to the repository; null when nothing is. */
+/** The problem with a link of a document to the repository; null when there is none. */
 function broken(from: string, link: string): string | null {
   const [path = "", anchor] = decodeURI(link).split("#");
   const target = path === "" ? from : posix.join(posix.dirname(from), path).replace(/\/$/, "");
@@ -32,7 +32,7 @@ function broken(from: string, link: string): string | null {
   return `${link}: ${target} has no such heading`;
 }
 
-/** What is wrong with a link to elsewhere, by its form alone: a test asks no other machine. */
+/** The problem with a link to elsewhere, by its form alone: a test asks no other machine. */
 function malformed(link: string): string | null {
   if (!URL.canParse(link)) return `${link}: is no URL`;
   const { protocol, hostname } = new URL(link);
@@ -40,7 +40,7 @@ function malformed(link: string): string | null {
   return protocol === "https:" || (protocol === "http:" && here) ? null : `${link}: is not https`;
 }
 
-/** What the command line says to these words, whose command is not run; null when it takes them. */
+/** The command line's refusal of these words, whose command is not run; null when it takes them. */
 async function refusedByVedette(words: readonly string[]): Promise<string | null> {
   let said = "";
   const io = {
@@ -62,7 +62,7 @@ async function wrongCommands(code: Page["code"]): Promise<string[]> {
   return found(await Promise.all(calls.filter((words) => words.length > 0).map(refusedByVedette)));
 }
 
-/** What make says to these words, whose commands it only prints; null when it and Vedette take them. */
+/** The refusal by make of these words, whose commands it only prints; null when it and Vedette take them. */
 async function refusedByMake(words: readonly string[]): Promise<string | null> {
   const said = `make ${words.join(" ")}`;
   const variables = words.flatMap((word) => /^([A-Z][A-Z0-9_]*)=/.exec(word)?.[1] ?? []);

@@ -3,7 +3,7 @@ import { marked, type Token, type Tokens } from "marked";
 import { format } from "oxfmt";
 import STYLE from "../.oxfmtrc.json" with { type: "json" };
 
-/** What the tests ask of a Markdown document. */
+/** The parts of a Markdown document that the tests ask for. */
 export interface Page {
   /** Where links and images lead to, as they are written. */
   links: string[];

@@ -150,7 +150,7 @@ function keep(id: string, file: string, text: string): void {
   writeFileSync(join(paths.redis(id), file), text);
 }
 
-/** What the Sentinels say, in their order; null does not answer. */
+/** The Sentinels' answers, in their order; null does not answer. */
 function sentinels(...opinions: (Opinion | null)[]): void {
   topology.sentinel.nodes.forEach(({ port }, at) => {
     const file = join(fake, `${port}.sentinel`);
@@ -616,7 +616,7 @@ describe("two failures in a row", () => {
     | "all replicas";
   type Outcome = "master" | "replica" | "waits";
 
-  // What the old master and its successor are started as, and whether the Sentinels can replace them should they stay down.
+  // The roles that the old master and its successor are started in, and whether the Sentinels can replace them should they stay down.
   it.each<[keyof typeof PHASES, Second, old: [Outcome, boolean], next: [Outcome, boolean]]>([
     // Sentinel gives up after its timeout, and chooses another one.
     ["chosen", "successor", ["waits", true], ["replica", false]],

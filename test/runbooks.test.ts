@@ -21,7 +21,7 @@ const INCIDENTS = [
   "rotate-secrets",
   "replace-a-machine",
 ];
-/** What the pages of a person at 3 a.m. are made of, in the order in which they are needed. */
+/** The sections of the pages for a person at 3 a.m., in the order in which they are needed. */
 const SECTIONS = ["Symptoms", "Look", "Decide", "Do", "Over"];
 
 const names = files

@@ -143,7 +143,7 @@ function roomOf(path: string): { room: string; height: number } | null {
   return known === undefined ? null : { room: first, height: known };
 }
 
-/** What a file of operations may not import from there. */
+/** The imports from within operations that a file of operations may not have. */
 export function roomDirections(source: Source): string[] {
   if (partOf(source.path) !== "operations") return [];
   const own = roomOf(source.path);
@@ -189,7 +189,7 @@ export function lazyImportsAreOurs(source: Source): string[] {
 
 // --- Purity --------------------------------------------------------------------------------------------------
 
-// What meets the world, or reads its replies, in folders that are pure otherwise.
+// The files that meet the world, or read its replies, in folders that are pure otherwise.
 const impureFiles = /^src\/(topology\/load|cluster\/(observe[^/]*|ask|[^/]*-seen))\.ts$/;
 
 export function isPure(path: string): boolean {
@@ -337,7 +337,7 @@ export function noFixedSleep(source: Source): string[] {
 const waysOut = /^src\/cli\/(io|bin|prompts|progress|steward-main|console-main|pod-main|guide-main)\.ts$/;
 const harmlessUses = new Set(["isTTY", "columns", "once"]);
 
-/** What a command says goes through its `io`. */
+/** A command's output goes through its `io`. */
 export function noOtherWayOut(source: Source): string[] {
   if (waysOut.test(source.path)) return [];
   const complaints: string[] = [];
@@ -352,7 +352,7 @@ export function noOtherWayOut(source: Source): string[] {
   return complaints;
 }
 
-/** What to ask belongs to the verb (operations/verb.ts), where any face finds it. */
+/** The choice of question belongs to the verb (operations/verb.ts), where any face finds it. */
 export function verbsAsk(source: Source): string[] {
   // From outside a Kubernetes no verb can look at the nodes, and what is deleted there are its objects.
   if (!source.path.startsWith("src/cli/") || /\/(carry-out|io|from-outside)\.ts$/.test(source.path))

@@ -15,7 +15,7 @@ export interface Fault {
 const ANOTHER = "have one made by your authority, and name the three files that belong together";
 
 /**
- * What is wrong with what a node would show, and with the authorities by which it judges others; null when nodes get on with one
+ * The problem with the certificate that a node would show, or with the authorities by which it judges others; null when nodes get on with one
  * another.
  *
  * @param ca one certificate or more
@@ -133,7 +133,7 @@ function certificatesIn(text: string): X509Certificate[] {
   return found.map((each) => new X509Certificate(each));
 }
 
-/** What each end thinks of the other's certificate: null, or why not, as OpenSSL calls it (`CERT_HAS_EXPIRED`). */
+/** Each end's verdict on the other's certificate: null, or why not, as OpenSSL calls it (`CERT_HAS_EXPIRED`). */
 interface Opinions {
   ofServer: string | null;
   /** Null, too, where nobody asks a client for one. */

@@ -7,7 +7,7 @@ export interface Pem {
   key: string;
 }
 
-/** What a certificate says of itself. */
+/** The facts that a certificate states about itself. */
 export interface CertificateFacts {
   name: string;
   hosts: string[];

@@ -4,7 +4,7 @@ const TO = ["--to <place>", "another place than the topology's: a directory, or 
 const IDENTITY = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
 const FULL = ["--full", "read every key for the digest, instead of some"] as const;
 
-/** What keeps data, and gets it back. */
+/** The commands that keep data, and get it back. */
 export const BACKUPS = inGroup("Data", [
   {
     usage: "backup",

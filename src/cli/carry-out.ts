@@ -4,7 +4,7 @@ import type { Invocation } from "./command.ts";
 import { agreed, json } from "./io.ts";
 import { PLAIN, type Colours } from "./print/colours.ts";
 
-/** What a verb looks like in a terminal. */
+/** The presentation of a verb in a terminal. */
 export interface Screens<Plan, Result> {
   /** Empty where there is nothing to do; left out where the question, or the command itself, says all of it. */
   plan?: (plan: Plan, colours: Colours) => string;
@@ -15,7 +15,7 @@ export interface Screens<Plan, Result> {
   signal?: AbortSignal;
   /** True for what was done and has not led where it should: exit code 1. */
   failed?: (result: Result) => boolean;
-  /** What remains to be done once the result is out: files to write, or an error to end with. */
+  /** The work that remains to be done once the result is out: files to write, or an error to end with. */
   afterwards?: (result: Result) => void | Promise<void>;
 }
 

@@ -2,7 +2,7 @@ import type { Topology } from "../topology/model.ts";
 import type { Io } from "./io.ts";
 import type { Options } from "./options.ts";
 
-/** What a command gets: its arguments, its options, and what stood behind `--`. */
+/** The input of a command: its arguments, its options, and what stood behind `--`. */
 export interface Invocation {
   io: Io;
   args: string[];

@@ -9,7 +9,7 @@ const known = {
 
 afterEach(() => vi.restoreAllMocks());
 
-/** What is offered in place of the last word. */
+/** The completions offered in place of the last word. */
 function offered(...words: string[]): string[] {
   const lines: string[] = [];
   vi.spyOn(console, "log").mockImplementation((line: string) => void lines.push(line));
@@ -50,7 +50,7 @@ describe("completion offers", () => {
     [["config", ""], ["show"]],
     [["config", "show", "--js"], ["--json"]],
     [["service", "install", "--pr"], ["--print"]],
-    // Whoever may make a file where somebody presses Tab may call it `$(…).yaml`, and bash would carry that out.
+    // An attacker who may make a file where somebody presses Tab may call it `$(…).yaml`, and bash would carry that out.
     [
       ["-f", ""],
       ["vedette.yaml", "größer.yaml"],

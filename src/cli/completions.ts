@@ -8,7 +8,7 @@ import { COMMANDS } from "./commands.ts";
 import { orNull } from "../errors.ts";
 import { namesIn } from "../runtimes/file-reads.ts";
 
-/** What can stand in place of a word that only the topology, or the directory, knows. */
+/** The names that can stand in place of a word that only the topology, or the directory, knows. */
 export interface Known {
   redis: readonly string[];
   sentinels: readonly string[];

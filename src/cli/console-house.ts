@@ -17,7 +17,7 @@ import { tlsFilesOf } from "../topology/security.ts";
 import { askVedette, commandLine } from "./steward-child.ts";
 import { namesIn } from "../runtimes/file-reads.ts";
 
-/** What a console of this cluster works with, wherever it listens. */
+/** The surroundings that a console of this cluster works with, wherever it listens. */
 export function houseOf(topology: Topology, place: ConsoleSettings): House {
   return {
     place,

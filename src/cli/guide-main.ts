@@ -35,7 +35,7 @@ async function main(namespace: string): Promise<void> {
       const ctx = { ...context(topology, new WatchingRuntime(topology, secrets), secrets, say), pool };
       const seen = await glance(ctx);
       const roles = JSON.stringify(rolesOf(seen));
-      // Who sees no master may be cut off himself.
+      // A guide that sees no master may be cut off itself.
       if (seen.master !== null && roles === before) await pods.lead(seen);
       (standIn ??= new StandIn(ctx)).note(ctx, seen, await pods.besideSteward());
       [before, told] = [roles, ""];

@@ -6,7 +6,7 @@ import type { Io } from "./io.ts";
 import { open } from "./open.ts";
 import type { Options } from "./options.ts";
 
-/** What a command about backups needs: the cluster that they are of, and where they are. */
+/** The context that a command about backups needs: the cluster that they are of, and where they are. */
 export async function openBackups(io: Io, options: Options): Promise<Shelf & { ctx: Context }> {
   const ctx = open(io, options);
   const store = await openStore(ctx.topology, options.to ?? null, process.cwd());

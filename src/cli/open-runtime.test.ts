@@ -18,7 +18,7 @@ function says(runtime: string | null): void {
   writeFileSync(file, runtime === null ? "" : `runtime: ${runtime}\n`);
 }
 
-/** What `up` leaves behind. */
+/** Writes the `cluster.json` that `up` leaves behind. */
 function startedWith(runtime: string): void {
   mkdirSync(join(dir, ".vedette/mymaster"), { recursive: true });
   writeFileSync(

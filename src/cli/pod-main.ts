@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { explain } from "../errors.ts";
 import { preparePod } from "../runtimes/kubernetes/prepare-pod.ts";
 
-/** What runs in each pod on Kubernetes before its server does. */
+/** The program that runs in each pod on Kubernetes before its server does. */
 try {
   preparePod(process.env["HOSTNAME"] ?? hostname());
 } catch (error) {

@@ -9,7 +9,7 @@ export async function askYes(question: string): Promise<boolean> {
   return !isCancel(answer) && answer;
 }
 
-/** What was typed, or null when the person cancels. */
+/** The typed answer, or null when the person cancels. */
 export async function askWord(question: string): Promise<string | null> {
   const answer = await text({ message: leaving(question), output: process.stderr });
   return isCancel(answer) ? null : answer;

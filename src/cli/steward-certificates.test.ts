@@ -8,7 +8,7 @@ const DAY_MS = 86_400_000;
 const made = { clients: "optional", own: null, dir: "/tls" } as const;
 const own = { ...made, own: { ca: "ca", cert: "cert", key: "key" } };
 
-/** What is run when the files end after so many days, and a node shows one that ends after so many. */
+/** The commands that are run when the files end after so many days, and a node shows one that ends after so many. */
 function runs(
   files: number,
   shown: number,

@@ -44,7 +44,7 @@ export class StewardCertificates {
   }
 
   /**
-   * What a node shows may be older than its file; clients and the proxy have files alone. The authority's own end is no matter of
+   * The certificate that a node shows may be older than its file; clients and the proxy have files alone. The authority's own end is no matter of
    * renewal: everybody who trusts it would need the new one.
    */
   private endOfFiles({ observedAt }: Snapshot): number {

@@ -54,13 +54,13 @@ export async function askVedette(topology: Whose, ...command: string[]): Promise
   }
 }
 
-/** What runs this command for the topology, behind the path of Node. */
+/** The arguments that run this command for the topology, behind the path of Node. */
 export function commandLine({ file, runtime }: Whose, command: readonly string[]): string[] {
   const where = file === null ? [] : ["-f", file];
   return [packageFile("dist/vedette.js"), ...where, "--runtime", runtime, ...command];
 }
 
-/** What the command has said of its failure. */
+/** The command's own words about its failure. */
 function ownWords(log: string): string | null {
   try {
     const lines = readFileSync(log, "utf8").split("\n");

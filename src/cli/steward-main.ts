@@ -69,7 +69,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
     if (watchOnly || runtime instanceof PodsRuntime) process.stdout.write(`${stamped(line)}\n`);
     if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/steward.log`, `${stamped(line)}\n`);
   };
-  // Whatever it cannot read or reach, the cluster needs it: another user's command may have left files that are closed to us.
+  // The cluster needs the steward, whatever the steward cannot read or reach: another user's command may have left files that are closed to us.
   const trouble = new Trouble((why) => log(`something failed: ${why}`));
   process
     .removeAllListeners("unhandledRejection")

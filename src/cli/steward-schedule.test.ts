@@ -8,7 +8,7 @@ import { memoryStore } from "../../test/kit/memory-store.ts";
 
 const { topology, snapshot } = seedCluster();
 
-/** What is noted of each work after a backup was due, when some commands fail. */
+/** The notes on each work after a backup was due, when some commands fail. */
 async function after(failing: string): Promise<{ notes: Map<string, unknown>; ran: string[] }> {
   const missed = { handled: 0, at: 0, running: false, tries: 0, failed: null };
   const notes = new Map<string, unknown>([["run/backup", missed]]);

@@ -17,7 +17,7 @@ const COMMANDS: Record<Scheduled, string[]> = {
   drill: ["drill", "restore", "--sandbox"],
 };
 
-/** What the steward does by a schedule. */
+/** A job that the steward does by a schedule. */
 interface Work {
   what: Scheduled;
   schedule: Schedule;
@@ -70,7 +70,7 @@ export class StewardSchedule {
     await runtime.store.write(scheduled(what), begun);
     this.log(`the ${what} of ${new Date(begun.handled).toISOString()} begins`);
     const failed = await this.run(what, begun);
-    // What comes of that is no matter of the backup itself.
+    // The outcome of pruning is no matter of the backup itself.
     if (failed === null && what === "backup") await this.run("prune", begun);
   }
 

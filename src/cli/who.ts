@@ -1,7 +1,7 @@
 import { userInfo } from "node:os";
 import { behalfIn } from "../runtimes/history.ts";
 
-/** Who gives this command: for whom the console runs it, else whose terminal it is. A user id that no account stands for (containers) makes userInfo throw. */
+/** The user giving this command: the console's user, else the terminal's owner. A user id that no account stands for (containers) makes userInfo throw. */
 export function whoAmI(): string {
   const { who } = behalfIn(process.env);
   if (who !== null) return who;

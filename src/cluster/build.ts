@@ -8,7 +8,7 @@ export interface Build {
   build: string | null;
 }
 
-/** One that could be started. */
+/** A server that could be started. */
 export interface Installed extends Build {
   /** As it calls itself: `Redis`, `Valkey`. */
   product: string;

@@ -75,7 +75,7 @@ export function calmMsOf({ sentinel }: Topology): number {
   return 4 * sentinel.periods.publish;
 }
 
-/** What a node that has just come back or taken over needs until it is whole, beside that calm: ms. */
+/** The time that a node that has just come back or taken over needs until it is whole, beside that calm: ms. */
 const WHOLE_MS = 7_000;
 
 /** How long it is worth waiting after a move, or the start of a node, for what the next one needs: ms. */

@@ -21,7 +21,7 @@ export function inPlace(view: View): Refusal | null {
 }
 
 /**
- * What another directory's cluster does is none of our business, and what we do none of its. A cluster of ours that lives
+ * Another directory's cluster is none of our business, and we are none of its. A cluster of ours that lives
  * is not stopped by somebody who has the address of a dead replica.
  */
 export function ours(view: View): Refusal | null {
@@ -41,7 +41,7 @@ export function nobodyElse({ topology, snapshot }: View): Refusal | null {
 }
 
 export function noOtherOperation({ snapshot: { operation } }: View): Refusal | null {
-  // What the steward repairs ends by itself: the lease waits for it, and whoever has it looks again.
+  // A repair by the steward ends by itself: the lease waits for it, and whoever has it looks again.
   if (operation === null || operation.kind === "repair") return null;
   return {
     reason: `${operation.name} is under way (process ${operation.pid})`,
@@ -80,7 +80,7 @@ export function masterUpUnlessPaused(view: View): Refusal | null {
   return view.snapshot.pause === null ? namedMasterUp(view) : null;
 }
 
-/** What a Sentinel forgets while it is away it may not find again: an old master would come back as a second one. */
+/** A node that a Sentinel forgets while the node is away may not be found again: an old master would come back as a second one. */
 export function nobodyMissing({ snapshot, master }: View): Refusal | null {
   const away = [
     ...snapshot.nodes.filter((node) => node !== master && (node.state !== "up" || node.link !== "up")),

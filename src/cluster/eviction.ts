@@ -5,7 +5,7 @@ import type { RedisSeen } from "./snapshot.ts";
 type MemorySeen = Pick<RedisSeen, "memoryBytes" | "maxMemoryBytes" | "evictionPolicy">;
 
 /**
- * What a running node would drop of its keys at once if it got what the topology says of memory, beyond what it drops as it is:
+ * The amount of keys that a running node would drop at once if it got what the topology says of memory, beyond what it drops as it is:
  * bytes. A lower `maxmemory` is not refused by Redis, and deletes until it is met.
  */
 export function newlyEvicted(node: RedisNode, seen: MemorySeen): number {

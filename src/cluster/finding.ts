@@ -185,9 +185,9 @@ export interface Finding {
   severity: Severity;
   /** The node it is about, null when it is about the cluster. */
   node: NodeId | null;
-  /** What was seen, and what was expected where that is not plain. */
+  /** The observed state, and what was expected where that is not plain. */
   message: string;
-  /** What to do about it: the command to type, where there is one. */
+  /** The remedy: the command to type, where there is one. */
   action: string;
 }
 

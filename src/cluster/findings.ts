@@ -74,7 +74,7 @@ export function isTold(
   return severity !== "info" || dismissed?.[code] === undefined;
 }
 
-/** What Sentinels have alike when they have it, and one command mends for all. */
+/** The findings that Sentinels have alike when they have them, and that one command mends for all. */
 const SHARED: ReadonlySet<FindingCode> = new Set([
   "SENTINEL_MISSES_REPLICA",
   "SENTINEL_STALE_ENTRY",

@@ -4,7 +4,7 @@ import type { RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
 const CURE =
   "type the command in that cluster's own directory; to have both, set redis.port and sentinel.port in this one's vedette.yaml to others; a process of no cluster: stop it";
 
-/** What to do about whoever answers in our place, as the runtime has named him. */
+/** The cure for a foreign process that answers in our place, as the runtime has named it. */
 export function foreignCure(foreign: string | null | undefined): string {
   // Docker's own way to a published port: it may well be our cluster, started by Compose alone.
   return foreign?.includes("docker-proxy")

@@ -7,7 +7,7 @@ export function isGuest({ guest }: { guest?: Address | null }, { host, port }: A
   return guest?.host === host && guest.port === port;
 }
 
-/** What was begun with that server and not brought to its end, and what goes on with it; null where nothing was. */
+/** The operation that was begun with that server and not brought to its end, and the command that goes on with it; null where there is none. */
 export function cutShort({ host, port, copied, leaving }: GuestSeen): Refusal | null {
   const server = `${host}:${port}`;
   if (leaving === true)

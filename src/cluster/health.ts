@@ -57,7 +57,7 @@ interface Subject {
   kind: CheckGroup;
   /** The name of its line, where that is not its kind: a node's. */
   check?: string;
-  /** What was seen of it when nothing was found. */
+  /** Its observed state when nothing was found. */
   seen: string;
   well: boolean;
 }

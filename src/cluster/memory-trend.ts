@@ -1,6 +1,6 @@
 /** Less says nothing of a trend: ms. */
 const LEAST_MS = 10 * 60_000;
-/** What is further away will have changed by then: ms. */
+/** A forecast that reaches further will have changed by then: ms. */
 const FARTHEST_MS = 30 * 86_400_000;
 /** Of the differences so much must come from the trend itself (r²): what goes up and down fills nothing. */
 const LEAST_FIT = 0.5;

@@ -102,10 +102,10 @@ export function isForeign(process: NodeProcess, heard: NodeReply, own: ReadonlyS
   return pid !== null && !own.has(pid);
 }
 
-/** What only a living server does to whom it does not know. */
+/** The kinds of error that only a living server gives to a client that it does not know. */
 const ANSWERS = new Set<RedisError["kind"]>(["auth", "loading", "reply", "tls", "closed"]);
 
-/** What a node itself has said while somebody else answered: nothing. */
+/** A node's own reply while somebody else answered: nothing. */
 function noReply(address: string): NodeReply {
   return { error: new RedisError("refused", `asking ${address}`, "another process answers there") };
 }

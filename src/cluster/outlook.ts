@@ -6,7 +6,7 @@ import type { Snapshot } from "./snapshot.ts";
 import { viewOf } from "./view.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
 
-/** What would happen next, as a sentence: who takes over should the master die now, and what would be lost. */
+/** The outlook, as a sentence: who takes over should the master die now, and what would be lost. */
 export function outlook(topology: Topology, snapshot: Snapshot): string {
   const { master, pause, observedAt, steward, nodes } = snapshot;
   if (master?.node == null) return "Nobody of this cluster is master.";
@@ -27,7 +27,7 @@ export function outlook(topology: Topology, snapshot: Snapshot): string {
   return `${when}${joint} ${next ?? "one of its replicas"} takes over ${pace}${behind}.`;
 }
 
-/** Who would take over should the master die now; null where nobody would, or nobody can tell. */
+/** The replica that would take over should the master die now; null where none would, or nobody can tell. */
 export function heir(topology: Topology, snapshot: Snapshot): NodeId | null {
   const node = snapshot.master?.node ?? null;
   if (node === null || snapshot.pause !== null || whyIrreplaceable(topology, snapshot, node) !== null)

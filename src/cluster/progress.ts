@@ -10,7 +10,7 @@ export interface AtWork {
 }
 
 /**
- * Whom one waits for because of how much data there is, the one that is least far first. A replica that has got nothing yet
+ * The nodes that one waits for because of how much data there is, the one that is least far first. A replica that has got nothing yet
  * waits for its master to save; how far a master is with a save that nobody waits for says nothing.
  */
 export function atWork({ nodes }: Snapshot): AtWork[] {
@@ -65,7 +65,7 @@ interface Mark {
 interface Known {
   /** When it began, as far as we have seen: monotonic ms. */
   since: number;
-  /** What the rate is measured from, and what it will be measured from next. */
+  /** The mark that the rate is measured from, and the one that it will be measured from next. */
   from: Mark;
   next: Mark;
   /** Infinity once it was not at work: whatever comes next is a new beginning. */
@@ -91,7 +91,7 @@ export class Pace {
     for (const each of working) {
       const { done } = each.progress;
       const before = this.known.get(keyOf(each));
-      // What a node tells and what its open files show differ a little, and either may come next.
+      // The progress that a node tells and the progress that its open files show differ a little, and either may come next.
       const known = before === undefined || done < before.last / 2 ? begin(now, done, before) : before;
       if (done > known.best) this.count += 1;
       known.best = Math.max(known.best, done);

@@ -28,7 +28,7 @@ export function timingNow(
 export type TimingStep = { set: "down-after"; ms: number } | { set: "periods"; periods: SentinelPeriods };
 
 /**
- * What to set on a Sentinel now, in this order; nothing when it runs as it should.
+ * The timing values to set on a Sentinel now, in this order; nothing when it runs as it should.
  *
  * The down-after is lowered only by a look that found the periods right, and raised before they are touched: with a
  * longer ping period than the down-after allows for (rule A), a healthy new master is failed over again.

@@ -3,7 +3,7 @@ import type { RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
 import { nameAt, sameNode } from "./view.ts";
 
 /**
- * What still keeps the cluster from being whole: one sentence each, none when it is.
+ * The problems that still keep the cluster from being whole: one sentence each, none when it is.
  *
  * Whole means that it would survive the loss of its master this instant: every Sentinel answers, agrees, has
  * polled every replica and would find it fit to be promoted (a Sentinel that has not polled answers NOGOODSLAVE).
@@ -38,7 +38,7 @@ export function settling(topology: Topology, snapshot: Snapshot): string | null 
   return "the Sentinels to agree and know every replica";
 }
 
-/** What still keeps one node from doing its part, whatever the others do. */
+/** The problems that still keep one node from doing its part, whatever the others do. */
 export function unsettledNode(
   topology: Topology,
   { nodes, sentinels, master }: Snapshot,

@@ -3,7 +3,7 @@ import type { NodeId } from "../topology/model.ts";
 import type { SentinelPeriods } from "../topology/failover-profiles.ts";
 import type { CompanionKind } from "../topology/companions.ts";
 
-/** What is true now. A snapshot is taken once by `observe` and judged afterwards; a dead node is a value in it, never an exception. */
+/** The state of the cluster now. A snapshot is taken once by `observe` and judged afterwards; a dead node is a value in it, never an exception. */
 
 export interface Address {
   host: string;
@@ -70,7 +70,7 @@ export interface Progress {
 }
 
 /**
- * What a node in trouble says of it in its own log: why it ended, has no link to its master, could not save, or not write its
+ * The complaints of a node in trouble, from its own log: why it ended, has no link to its master, could not save, or not write its
  * append-only file. Nothing where it does not tell.
  */
 export interface Complaints {
@@ -80,7 +80,7 @@ export interface Complaints {
   append?: string;
 }
 
-/** What every server tells of itself, and its process. */
+/** The facts that every server tells of itself, and its process. */
 interface ServerSeen extends Address {
   node: NodeId;
   /** Set when it is not up: the waiting reason, or the error that we met. */
@@ -140,7 +140,7 @@ export interface RedisSeen extends ServerSeen {
   memoryBytes: number | null;
   /** 0 = no limit. */
   maxMemoryBytes: number | null;
-  /** What scripts take that anybody has sent; null or absent when unknown. */
+  /** The memory taken by scripts that anybody has sent; null or absent when unknown. */
   scriptBytes?: number | null;
   /** `maxmemory-policy` in force. */
   evictionPolicy: string | null;
@@ -217,7 +217,7 @@ export interface StewardSeen {
   unserved?: string | null;
 }
 
-/** What others need to know of an operation that changes the cluster. Its name is for people. */
+/** The kind of an operation that changes the cluster, as far as others need to know it. Its name is for people. */
 export type OperationKind =
   | "change"
   /** Only ends nodes, wherever they listen. */

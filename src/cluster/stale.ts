@@ -5,7 +5,7 @@ import { sameNode } from "./view.ts";
 type ReplicaEntry = SentinelSeen["replicas"][number];
 
 /**
- * What a Sentinel remembers and this topology does not have, one name each. Sentinel's lists only grow.
+ * The entries that a Sentinel remembers and this topology does not have, one name each. Sentinel's lists only grow.
  *
  * `count` is how many Sentinels there should be.
  */

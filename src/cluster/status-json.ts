@@ -25,7 +25,7 @@ export interface StatusJson {
   sentinels: SentinelJson[];
   /** While failover is held on request. Times are ISO 8601, UTC. */
   pause: { by: string; reason: string; since: string; until: string } | null;
-  /** What watches the cluster, in the order in which it starts. */
+  /** The companions that watch the cluster, in the order in which they start. */
   monitoring: { name: string; kind: CompanionKind; state: "up" | "down" | "missing"; url: string }[];
   findings: Finding[];
 }

@@ -1,4 +1,4 @@
-/** What a node's own words mean, where that decides what helps. */
+/** The meaning of a node's own words, where that decides what helps. */
 export type Trouble =
   /** Its data is whole, and of a newer Redis, or of another one. */
   | "newer data"
@@ -17,7 +17,7 @@ export type Trouble =
   | "wrong configuration"
   /** It turns new clients away, since it has as many as it may. */
   | "too many clients"
-  /** Whom it talks to wants another password. */
+  /** The server that it talks to wants another password. */
   | "wrong password";
 
 /** In this order: what is the matter with a file matters more than which file it is. */

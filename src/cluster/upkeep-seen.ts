@@ -1,7 +1,7 @@
 import type { NodeId } from "../topology/model.ts";
 import type { TlsSettings } from "../topology/security.ts";
 
-/** What the last work by a schedule came to, and how far the schedule is. Times are wall clock ms. */
+/** The outcome of the last work by a schedule, and how far the schedule is. Times are wall clock ms. */
 export interface ScheduledSeen {
   /** The last due time that was taken up. */
   handled: number;
@@ -26,7 +26,7 @@ export interface ArchiveSeen {
   failed: string | null;
 }
 
-/** What a backup tells of the keys that should be there after it. */
+/** A backup's record of the keys that should be there after it. */
 export interface KeysKept {
   /** Of the backup; null where somebody has emptied or replaced everything by name: then nothing is expected. */
   id: string | null;
@@ -123,13 +123,13 @@ export interface OldWaySeen {
   /** Wall clock ms. */
   since: number;
   doors: OldDoor[];
-  /** Who does so now: `HOST at NODE`. */
+  /** The clients that come in the old way now: `HOST at NODE`. */
   clients: string[];
   /** When somebody was last seen to, or when it began: wall clock ms. */
   last: number;
 }
 
-/** What is written down of works on the cluster, beside its nodes. */
+/** The records of works on the cluster, beside its nodes. */
 export interface UpkeepSeen {
   /** How the running nodes' addresses differ from the topology's; null or absent when they do not. */
   elsewhere?: string | null;

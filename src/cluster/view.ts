@@ -27,7 +27,7 @@ export function viewOf(topology: Topology, snapshot: Snapshot): View {
   };
 }
 
-/** What ended, waits or loads goes through safe start, which asks the Sentinels before it takes a write. */
+/** A node that ended, waits or loads goes through safe start, which asks the Sentinels before it takes a write. */
 export function takesWrites({ state, role, fenced }: RedisSeen): boolean {
   return state === "up" && role === "master" && !fenced;
 }

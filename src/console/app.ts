@@ -23,7 +23,7 @@ import type { Watch } from "./watch.ts";
 import type { Ask } from "./beside.ts";
 import type { Desk } from "./orders.ts";
 
-/** What the console has of its surroundings, which only those who choose a runtime know. */
+/** The console's surroundings, which only those who choose a runtime know. */
 export interface House {
   place: ConsoleSettings;
   /** PEM; null for plain HTTP, which stays on this machine. Asked again: certificates are renewed. */

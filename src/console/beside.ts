@@ -9,7 +9,7 @@ import { graphsOfPrometheus, LastHour, type Graph } from "../operations/monitori
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { Clock } from "../clock.ts";
 
-/** What the pages show beside the cluster itself. */
+/** The data that the pages show beside the cluster itself. */
 export interface BesideSeen {
   /** Of the last month. */
   failovers: Latest<Failover[]>;
@@ -29,7 +29,7 @@ export interface Figures {
   slow: SlowSum[];
 }
 
-/** What a `vedette` with these words prints, in a process of its own: what speaks to a bucket is larger than the whole console. */
+/** The output of a `vedette` with these words, in a process of its own: the code that speaks to a bucket is larger than the whole console. */
 export type Ask = (...words: string[]) => Promise<string>;
 
 const MINUTE_MS = 60_000;
@@ -94,7 +94,7 @@ async function fromPrometheus(ctx: Context): Promise<Pick<Figures, "graphs" | "w
   }
 }
 
-/** What was read last: null before anything was, and why where it could not be. */
+/** The latest reading: null before anything was read, and why where it could not be. */
 type Latest<T> = { value: T } | { failed: string } | null;
 
 export function valueOf<T>(latest: Latest<T>): T | null {

@@ -14,7 +14,7 @@ import type { Seen } from "./watch.ts";
 /** Of clients that do what they should not: so many are named. */
 const MOST = 5;
 
-/** What clients meet. */
+/** The card on the service that clients get. */
 export function clientsCard(seen: Seen): Html {
   const { snapshot, answerMs } = seen;
   const midnight = new Date(snapshot.observedAt).setHours(0, 0, 0, 0);
@@ -49,7 +49,7 @@ function answer(ms: number | null): string {
   return ms === null ? "none" : `under ${nice(Math.max(5, ms))} ms`;
 }
 
-/** What is left when all machines are, and what is gone already. */
+/** The card on the data that is left when all machines are gone, and on the writes that are lost already. */
 export function safetyCard({ snapshot, history, backups }: Seen): Html {
   const { observedAt: now, lostWrites = [] } = snapshot;
   const ago = (time: number | null, never: string) =>

@@ -10,7 +10,7 @@ import type { Html } from "./html.ts";
 /** Beyond so many beside each other names would be too small to be read. */
 const MANY = 5;
 
-/** What can be told of a node in its box. */
+/** The facts shown of a node in its box. */
 interface Box {
   node: string;
   tone: "good" | "poor" | "bad" | "sentinel";
@@ -20,7 +20,7 @@ interface Box {
 }
 
 /**
- * Who copies whom, with how far each is behind; beside them the Sentinels and whom each names. The stylesheet draws the links: a row below
+ * The replication tree, with how far each node is behind; beside it the Sentinels and the master each names. The stylesheet draws the links: a row below
  * the master where there is room for one, otherwise a tree.
  */
 export function clusterDrawing(topology: Topology, snapshot: Snapshot, late: readonly Late[]): Html {

@@ -12,7 +12,7 @@ const OPEN =
   /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|look)\/[^/]+)$/;
 
 /**
- * Who may look. On loopback that is everybody on this machine, who sees no more than `vedette status` has; from elsewhere only with the
+ * The check of who may look. On loopback that is everybody on this machine, who sees no more than `vedette status` has; from elsewhere only with the
  * password, or by the link.
  */
 export function guard(app: Hono, place: ConsoleSettings, visitors: Visitors): void {
@@ -82,7 +82,7 @@ export function entrance(
   });
 }
 
-/** Whoever may give orders; null for all others, who are to be led to the login. */
+/** The visitor, if allowed to give orders; null for all others, who are to be led to the login. */
 export async function actor(request: Request, visitors: Visitors): Promise<Visitor | null> {
   const visitor = await visitors.of(request);
   return visitor?.may === "act" ? visitor : null;

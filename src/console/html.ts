@@ -11,7 +11,7 @@ export function tile(value: string, label: string, style = "", isName = false): 
   </div>`;
 }
 
-/** What stands in a cell of a table. */
+/** The content of a table cell. */
 type Content = string | number | Html;
 
 /** Content with the class of its cell. */

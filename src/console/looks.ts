@@ -109,7 +109,7 @@ export class Looks {
   }
 
   /**
-   * What each node answers to one small question, as a text: who is master, who follows whom and about how closely, whom the Sentinels
+   * Each node's answer to one small question, as a text: who is master, who follows whom and about how closely, whom the Sentinels
    * name; and what is done to the cluster, and by whom it is looked after.
    */
   private async glance(): Promise<string> {

@@ -128,7 +128,7 @@ const SENT = {
 
 const sent = (path: string, summary: string) => get(summary, SENT, path === "/api/report" ? [month] : []);
 
-/** What programs may ask the console, for whoever makes a client of it. */
+/** The description of the requests that programs may send the console, for whoever makes a client of it. */
 export function openApi(cluster: string) {
   const stream = { "text/event-stream": { schema: { type: "string" } } };
   const status = z.toJSONSchema(Status, { target: "draft-2020-12" });

@@ -28,7 +28,7 @@ export function orderThis(action: string): Html | null {
   return link === null ? null : html`<a class="do" href="${link}">See what it does</a>`;
 }
 
-/** What every form has: who sees it, and what was given so far. */
+/** The data that every form has: who sees it, and what was given so far. */
 export interface Asked {
   name: OrderName;
   given: Given;
@@ -88,7 +88,7 @@ const STATES = {
   cut: ["bad", "Cut short"],
 } as const;
 
-/** What changes of an order while it is carried out. */
+/** The part of an order's page that changes while it is carried out. */
 export function progress({ state, words, by, reason, at, said }: OrderSeen): Html {
   const [tone, title] = STATES[state];
   return html`<h1 class="${tone}">${title}<small>${typed(words)}</small></h1>

@@ -79,7 +79,7 @@ function follow(request: Request, { clock }: Pick<Context, "clock">, look: () =>
   });
 }
 
-/** Whoever may only look, whose time is over, or whom another site's page has sent. */
+/** The refusal for a visitor who may only look, whose time is over, or whom another site's page has sent. */
 function turnedAway(request: Request, name: string): Response | Promise<Response> {
   const login = loginFor(`/order/${name}`);
   const words = html`<p>

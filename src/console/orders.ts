@@ -2,7 +2,7 @@ import { findNode, type Topology } from "../topology/model.ts";
 import { parseDuration } from "../topology/units.ts";
 import type { Question } from "../operations/verb.ts";
 
-/** What a page asks for an order. */
+/** The fields that a page asks for an order. */
 export const FIELDS = ["to", "node", "for", "reason"] as const;
 type Field = (typeof FIELDS)[number];
 
@@ -12,7 +12,7 @@ interface OrderKind {
   asks: readonly Field[];
   /** The command takes `--reason` itself; the history has it of the others, too. */
   takesReason?: true;
-  /** What it does, where the command has no `--dry-run` that tells it. */
+  /** A description of what the order does, where the command has no `--dry-run` that tells it. */
   words?: string;
 }
 
@@ -63,12 +63,12 @@ export function isOrder(name: string): name is OrderName {
   return Object.hasOwn(ORDERS, name);
 }
 
-/** What a form, or a link with a query, says: by field. */
+/** The values in a form, or in the query of a link: by field. */
 export type Given = Partial<Record<Field, string>>;
 
 export interface Order {
   name: OrderName;
-  /** What to type for it behind `vedette`. */
+  /** The arguments to type for it behind `vedette`. */
   words: string[];
   /** Empty where none was given. It may stand in the words, too. */
   reason: string;
@@ -102,7 +102,7 @@ export function orderOf(topology: Topology, name: OrderName, given: Given): Orde
   return { name, words, reason };
 }
 
-/** What somebody has typed as the history takes it: one line of so many characters at most. */
+/** Typed text as the history takes it: one line of so many characters at most. */
 export function typedLine(text: string, most: number): string {
   const line = text.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
   return line.slice(0, most);
@@ -118,7 +118,7 @@ export function orderLink(action: string): string | null {
   return kindOf(name).asks.includes(field) ? `/order/${name}?${field}=${node}` : null;
 }
 
-/** What an order would do now. */
+/** A preview of what an order would do now. */
 export interface Proposed {
   /** As a terminal has it. */
   words: string;
@@ -129,7 +129,7 @@ export interface Proposed {
 /** An order that was given, whether its command still runs or not. */
 export interface OrderSeen {
   id: string;
-  /** What stood behind `vedette`. */
+  /** The arguments that stood behind `vedette`. */
   words: string[];
   by: string;
   reason: string;

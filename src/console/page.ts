@@ -94,7 +94,7 @@ function sentence({ snapshot, writes, history, findings }: Seen): Html {
   </h1>`;
 }
 
-/** Who copies whom, and what would happen next. */
+/** The picture of which node copies which, and of what would happen next. */
 function picture(topology: Topology, { snapshot, late }: Seen): Html {
   return html`<section class="picture">
     <p class="outlook">${outlook(topology, snapshot)}</p>
@@ -102,7 +102,7 @@ function picture(topology: Topology, { snapshot, late }: Seen): Html {
   </section>`;
 }
 
-/** What can be read across the room. */
+/** The view that can be read across the room. */
 function wall(topology: Topology, seen: Seen): Html {
   return html`${sentence(seen)} ${picture(topology, seen)}`;
 }

@@ -11,7 +11,7 @@ const BAR = 16;
 /** Of a lane's name. */
 const LETTER = 7.5;
 
-/** What a bar may stand for: a node's role, or what the whole cluster went through. */
+/** The states that a bar may stand for: a node's role, or what the whole cluster went through. */
 type State = ObservedRole | "gap" | "event";
 
 const NAMES: Record<State, string> = {
@@ -40,7 +40,7 @@ export function clientsLane(gaps: readonly Gap[]): Lane {
 }
 
 /**
- * What every node was from moment to moment: one lane each, one colour a role.
+ * The role of every node from moment to moment: one lane each, one colour a role.
  *
  * @param moves moments at which a line goes through all lanes
  */
@@ -81,7 +81,7 @@ function legend(lanes: readonly Lane[]): Html {
   return legendOf(entries.map(([state, name]) => [`lane ${state}`, name]));
 }
 
-/** What the colours of a chart stand for, each by its class. */
+/** The legend of a chart's colours, each by its class. */
 export function legendOf(entries: readonly (readonly [style: string, name: string])[]): Html {
   const items = entries.map(
     ([style, name]) =>

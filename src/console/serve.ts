@@ -58,6 +58,6 @@ function renew(server: Server, tls: House["tls"]): void {
   try {
     server.setSecureContext(tls());
   } catch {
-    // One that is being written, or was taken away: the old one is served until there is another.
+    // The certificate is being written, or was taken away: the old one is served until there is another.
   }
 }

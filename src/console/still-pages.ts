@@ -6,7 +6,7 @@ import { number, plainPage, row, table, type Html } from "./html.ts";
 
 /** The pages that do not follow the cluster. */
 
-/** What `vedette clusters --json` prints. */
+/** The output of `vedette clusters --json`. */
 export const Clusters = z.object({
   clusters: z.array(
     z.object({
@@ -54,7 +54,7 @@ export function memory({ node, sampled, prefixes }: Prefixes): Html {
   </section>`;
 }
 
-/** What a finding means, and what to do; null for what is none. @param all docs/findings.md */
+/** The page on what a finding means, and what to do; null for a code that is no finding. @param all docs/findings.md */
 export function findingPage(all: string, code: string): Html | null {
   if (!/^[A-Z_]+$/.test(code)) return null;
   const [, section] = all.split(`\n### ${code}\n`);

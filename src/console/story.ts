@@ -19,7 +19,7 @@ const STEPS = 360;
 const CLOCK_MS = 60_000;
 
 /**
- * What happened since a moment (wall clock ms): what each node was, when nobody took writes, and who did what.
+ * The cluster's story since a moment (wall clock ms): what each node was, when nobody took writes, and who did what.
  *
  * @param most so many lines, the newest ones
  */
@@ -65,7 +65,7 @@ function clockNote(count: number): Html | null {
   </p>`;
 }
 
-/** What each node was since a moment (wall clock ms), and when clients could not write. */
+/** The role of each node since a moment (wall clock ms), and when clients could not write. */
 export function rolesSince({ snapshot, history, failovers }: Seen, since: number) {
   const { observedAt: now, steward } = snapshot;
   const roles = lanes(snapshot, history, since);
@@ -73,7 +73,7 @@ export function rolesSince({ snapshot, history, failovers }: Seen, since: number
   return { roles, gaps: writeGaps(roles, valueOf(failovers) ?? [], stops(history, now), seen) };
 }
 
-/** What somebody did; what nodes did can be seen in their lanes. */
+/** The mark for somebody's action; what nodes did can be seen in their lanes. */
 function mark(happening: Happening): Lane["stretches"] {
   const { time } = happening;
   if ("failover" in happening || ["node-down", "node-up", "steward"].includes(happening.event.kind))

@@ -5,7 +5,7 @@ import * as z from "zod";
 import { HOUR_MS } from "../topology/units.ts";
 import { jsonOrNull } from "../runtimes/file-reads.ts";
 
-/** Who has shown that he may be here. */
+/** A visitor who has shown that he may be here. */
 export interface Visitor {
   /** `act`: with the password; `look`: by the link. */
   may: "look" | "act";
@@ -86,7 +86,7 @@ export class Visitors {
   }
 }
 
-/** What stands in the link with which one may look, and nothing else, until there is a new password. */
+/** The token in the link with which one may look, and nothing else, until there is a new password. */
 export function lookingToken(password: string): string {
   return signed(password, "look");
 }

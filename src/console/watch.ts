@@ -61,7 +61,7 @@ export class Watch {
     return this.last.seen;
   }
 
-  /** What takes the memory, as it was a minute ago at most: whoever asks has nodes searched. */
+  /** The key prefixes that take the memory, as they were a minute ago at most: whoever asks has nodes searched. */
   prefixes(): Promise<Prefixes> {
     const now = this.ctx.clock.monotonic();
     if (this.sample === null || now - this.sample.at >= SAMPLE_MS)
@@ -101,7 +101,7 @@ export class Watch {
     return String(await known.get(draw));
   }
 
-  /** What happens from now on, until `signal` aborts. */
+  /** The cluster's events from now on, until `signal` aborts. */
   async events(signal: AbortSignal, use: (event: ClusterEvent) => void): Promise<void> {
     const stream = new EventStream(this.ctx);
     await stream.last(0, () => false); // what was before is passed over

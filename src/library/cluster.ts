@@ -19,7 +19,7 @@ export interface Cluster {
   clientOptions(): ClientOptions;
   /** The master that a majority of the Sentinels names. Throws VedetteError when there is none. */
   master(): Promise<Master>;
-  /** What `vedette status --json` prints. Never throws for what is down. */
+  /** The status as `vedette status --json` prints it. Never throws for what is down. */
   status(): Promise<StatusJson>;
   /**
    * Waits until the cluster would survive the loss of its master: all nodes up and in sync, all Sentinels agreed.

@@ -22,7 +22,7 @@ import type { User } from "../topology/users.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { InForce } from "../runtimes/way-in.ts";
 
-/** What every operation works with. */
+/** The context that every operation works with. */
 export interface Context {
   topology: Topology;
   runtime: Runtime;
@@ -30,7 +30,7 @@ export interface Context {
   access: Access;
   /** The same for another user, who may do less. */
   accessOf: (user: User) => Access;
-  /** What nodes are to let in, and what they are to say themselves. */
+  /** The credentials that nodes are to accept, and those that they are to present themselves. */
   secrets: Secrets;
   clock: Clock;
   /** Where progress goes: one sentence a call. */
@@ -39,7 +39,7 @@ export interface Context {
   pool?: ConnectionPool;
   /** Connections that `withNode` uses in place of new ones: see `withLines`. */
   lines?: ConnectionPool;
-  /** What the topology file has otherwise, where `topology` is as the cluster runs. */
+  /** The way in which the topology file differs, where `topology` is as the cluster runs. */
   unapplied?: string;
   /** This process lets all others on the machine go first. */
   givesWay?: boolean;

@@ -16,11 +16,11 @@ export async function diagnosesOf(ctx: Context, options: Partial<ExamineOptions>
   return diagnose(ctx.topology, snapshot, examination);
 }
 
-/** What a doctor tells. */
+/** The doctor's report. */
 export interface Examined {
   cluster: string;
   diagnoses: readonly Diagnosis[];
-  /** What `--fix` has done before. */
+  /** The remedies that `--fix` has applied before. */
   fixed: readonly Remedy[];
   dismissed: Record<string, Dismissed>;
 }
@@ -46,7 +46,7 @@ export const mendVerb: Verb<null, Examined & { remedies: Remedy[] }, Examined> =
   answer: diagnosesJson,
 };
 
-/** What programs are told of it. */
+/** The doctor's report as JSON for programs. */
 export function diagnosesJson({ cluster, diagnoses, fixed, dismissed }: Examined) {
   return {
     schema: 1,
@@ -71,7 +71,7 @@ export function isWell(diagnoses: readonly Diagnosis[]): boolean {
   return diagnoses.every(({ severity }) => severity === "info");
 }
 
-/** What can be done about it without a person, each thing once. */
+/** The remedies for these diagnoses that need no person, each once. */
 export function remediesOf(diagnoses: readonly Diagnosis[]): Remedy[] {
   const all = diagnoses.flatMap(({ remedy }) =>
     remedy === null ? [] : [[sentence(remedy), remedy] as const],

@@ -15,9 +15,9 @@ import { fileLimit } from "./examine/host.ts";
 const AGAIN_MS = 10_000;
 /** No more are led on at once, wherever this process may open enough files. */
 const MOST_LED = 10_000;
-/** What a process may open at least, where the kernel does not tell. */
+/** The number of files that a process may open at least, where the kernel does not tell. */
 const FEWEST_FILES = 256;
-/** Who is silent for so long only takes the place of another: ms. */
+/** A client that is silent for so long only takes the place of another: ms. */
 const HANDSHAKE_MS = 5_000;
 
 interface Door {
@@ -30,7 +30,7 @@ interface Door {
 export class Doors {
   private readonly doors = new Map<string, Door>();
   private readonly failed = new Map<string, number>();
-  /** Who has come since somebody asked, and may have gone again. */
+  /** The clients that have come since somebody asked, and may have gone again. */
   private readonly came = new Set<string>();
   private isFull = false;
 
@@ -54,7 +54,7 @@ export class Doors {
     for (const [address, door] of this.doors) this.shut(address, door);
   }
 
-  /** Who is led on, and who was since this was last asked. */
+  /** The clients that are led on, and those that were since this was last asked. */
   clients(): string[] {
     const led = [...this.doors.values()].flatMap((door) => [...door.clients.values()]);
     const all = [...led, ...this.came];
@@ -151,7 +151,7 @@ async function mostClients(): Promise<number> {
 
 const END = Buffer.from("\r\n");
 
-/** What a Sentinel answers, with the addresses of doors in place of those of nodes. */
+/** A Sentinel's replies, with the addresses of doors in place of those of nodes. */
 export class OldAddresses extends Transform {
   private rest = Buffer.alloc(0);
   private before = "";

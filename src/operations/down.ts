@@ -14,7 +14,7 @@ export const downVerb: Verb<
   { steps: Step[] },
   { state: "down"; seconds: number; kept: string }
 > = {
-  // What it would do is looked at when it does it: nobody is asked, and a look costs half a second.
+  // Its steps are worked out when it takes them: nobody is asked, and a look costs half a second.
   propose: async (ctx, { force }, isShown) => ({
     plan: { steps: isShown ? await stepsDown(ctx, force) : [] },
     question: null,
@@ -35,7 +35,7 @@ export interface CleanPlan {
 /** `wasStarted`: a cluster was, from this state directory. */
 export const cleanVerb: Verb<{ wasStarted: boolean }, CleanPlan, { deleted: OwnedResource[] }> = {
   propose: async (ctx, { wasStarted }) => {
-    // One who has started nothing here means what answers.
+    // A user who has started nothing here means the cluster that answers.
     if (!wasStarted) assertOursToStop(ctx, await look(ctx));
     const things = await ctx.runtime.ownedResources();
     if (things.length === 0) return { plan: { things, steps: [] }, question: null };
@@ -51,7 +51,7 @@ export const cleanVerb: Verb<{ wasStarted: boolean }, CleanPlan, { deleted: Owne
   },
 };
 
-/** What `down` would do now. Throws when nothing of ours runs and another cluster answers in its place. */
+/** The steps that `down` would take now. Throws when nothing of ours runs and another cluster answers in its place. */
 export async function stepsDown(ctx: Context, force: boolean): Promise<Step[]> {
   const snapshot = await lookToStop(ctx);
   assertOursToStop(ctx, snapshot);
@@ -72,7 +72,7 @@ export async function down(ctx: Context, force: boolean): Promise<Step[]> {
   });
 }
 
-/** What `clean` would do now: it deletes `things`, which are ours whoever answers at our addresses. */
+/** The steps that `clean` would take now: it deletes `things`, which are ours whoever answers at our addresses. */
 async function stepsClean(ctx: Context, things: readonly OwnedResource[]): Promise<Step[]> {
   const stops = planDown(ctx.topology, await look(ctx), await ctx.runtime.droppedNodes(), true);
   return [...stops, ...things.map((what): Step => ({ do: "delete", what }))];

@@ -30,7 +30,7 @@ export interface Flush {
 /** A FLUSHALL reaches replicas as one command; a replica that is slow to free memory may still take a while: ms. */
 const FOLLOW_DEADLINE_MS = 30_000;
 
-/** What would be deleted. Throws when flushing is not allowed now. */
+/** The data that would be deleted. Throws when flushing is not allowed now. */
 export async function beforeFlush(ctx: Context): Promise<FlushSight> {
   return sight(ctx, await look(ctx));
 }

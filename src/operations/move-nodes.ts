@@ -32,13 +32,13 @@ export interface Moves {
   access: Access;
   nodes: NodeId[];
   oldWay: OldWay;
-  /** What switches TLS then, as people are shown it. */
+  /** The steps that switch TLS then, as people are shown them. */
   afterwards: Step[];
   at: PlacesAtStart["at"];
 }
 
 /**
- * What there is to move so; null where there is nothing, or running nodes take their new addresses as they are.
+ * The nodes to move in this way; null where there are none, or running nodes take their new addresses as they are.
  *
  * @throws UsageError when it cannot be done while clients go on, or some would be shut out whom nobody has asked
  */
@@ -105,7 +105,7 @@ function isNobodys(topology: Topology, { port }: OldWay["doors"][number]): boole
   return allNodes(topology).every((node) => node.port !== port);
 }
 
-/** What `moveNodes` would do, as people are shown it. */
+/** The steps that `moveNodes` would take, as people are shown them. */
 export function stepsOf({ nodes }: Moves): Step[] {
   return nodes.flatMap((node): Step[] => [stopStep(node), { do: "start", node, force: false }]);
 }
@@ -133,7 +133,7 @@ export async function moveNodes(ctx: Context, moves: Moves, signal: AbortSignal)
   }
 }
 
-/** What switches TLS of nodes that have moved for that. */
+/** The steps that switch TLS of nodes that have moved for that. */
 export async function stepsAfter(ctx: Context, { afterwards }: Moves, options: WayOptions): Promise<Step[]> {
   try {
     return afterwards.length === 0 ? [] : await stepsToNewWay(ctx, options);
@@ -160,7 +160,7 @@ async function moveEach(ctx: Context, moves: Moves, doors: Doors, signal: AbortS
   const started = new Set<NodeId>();
   for (;;) {
     signal.throwIfAborted();
-    // One that somebody has left in the middle, or has stopped.
+    // A node that somebody has left in the middle, or has stopped.
     const down = (await now.runtime.inspect()).find(({ node, pid }) => pid === null && !started.has(node));
     const snapshot = down === undefined ? await whole(now, doing, signal) : await look(now);
     const id = down?.node ?? nextToMove(topology, now.topology, snapshot);
@@ -179,7 +179,7 @@ async function moveEach(ctx: Context, moves: Moves, doors: Doors, signal: AbortS
   }
 }
 
-/** Who has moved is to be found where it was. Data nodes need none yet: clients ask Sentinels for them, and these have no other place. */
+/** A Sentinel that has moved is to be found where it was. Data nodes need none yet: clients ask Sentinels for them, and these have no other place. */
 function doorsOfSentinels({ oldWay }: Moves, { sentinel }: Topology): OldWay["doors"] {
   return oldWay.doors.filter(({ node, port }) =>
     sentinel.nodes.some((each) => each.id === node && each.port !== port),

@@ -33,7 +33,7 @@ export interface WayOptions {
 }
 
 /**
- * What has a running cluster take the addresses, users and TLS of the topology while clients go on. Empty where it has them, or nothing
+ * The steps that make a running cluster take the addresses, users and TLS of the topology while clients go on. Empty where it has them, or nothing
  * runs.
  *
  * @throws UsageError when nodes cannot take them as they run, or clients would be shut out whom nobody has asked

@@ -20,7 +20,7 @@ interface Turns {
    * read what it sends.
    */
   masterMoves: "first" | "last";
-  /** What to do should it end half way. */
+  /** The advice to give should the restarts end half way. */
   advice: string;
 }
 
@@ -62,7 +62,7 @@ export async function oneByOne(
   }
 }
 
-/** One that may never be promoted is done in vain: the master stays until the next is. */
+/** A node that may never be promoted is done in vain: the master stays until the next is. */
 export function successorAmongDone(
   topology: Topology,
   { nodes }: Snapshot,
@@ -83,7 +83,7 @@ export async function handOver(
   await untilRewritten(ctx, signal);
   const request = { to, reason: `${from} is to be restarted`, by: "vedette restart" };
   const move = () => switchover(ctx, request, signal);
-  // What one look allows the next may refuse: a Sentinel doubts a replica for as long as it connects to it anew.
+  // A switchover that one look allows the next may refuse: a Sentinel doubts a replica for as long as it connects to it anew.
   const attempt = async () => {
     const isAllowed = await beforeSwitchover(ctx, to).then(
       () => true,

@@ -25,7 +25,7 @@ export interface Paused {
 /** A pause as every face tells of it. Times are ISO 8601, UTC. */
 export interface PausedAnswer {
   pause: { by: string; reason: string; since: string; until: string };
-  /** What the Sentinels have now: ms. */
+  /** The down-after that the Sentinels have now: ms. */
   downAfterMs: number;
   previousDownAfterMs: PauseRecord["previous"];
   /** Sentinels without a process: they are told when they start. */
@@ -57,7 +57,7 @@ interface ResumeRequest {
   expired: boolean;
 }
 
-/** What could not be put back yet is `left`, one sentence each; `paused`: there was something to end. */
+/** The settings that could not be put back yet are `left`, one sentence each; `paused`: there was something to end. */
 export const resumeVerb: Verb<ResumeRequest, { steps: Step[] }, { paused: boolean; left: string[] }> = {
   propose: async ({ runtime }, _, isShown) => ({
     plan: { steps: isShown && (await runtime.store.read(PAUSE)) !== null ? planResume() : [] },
@@ -105,7 +105,7 @@ async function resumeExpired(ctx: Context): Promise<string[] | null> {
   );
 }
 
-/** What `pause` would do now. Throws when it is not allowed; nothing was touched then. */
+/** The plan that `pause` would follow now. Throws when it is not allowed; nothing was touched then. */
 async function plan(ctx: Context, snapshot: Snapshot, request: PauseRequest): Promise<Paused> {
   const { topology, clock, runtime } = ctx;
   assertCan(ctx, snapshot, { operation: "pause" }, `pausing ${topology.name}`);

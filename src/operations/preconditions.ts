@@ -35,7 +35,7 @@ function refuse(refusal: Refusal | null, doing: string): void {
 }
 
 /**
- * Whoever stops what runs here, and means what answers at these addresses, is told whose that is. Nodes of ours may be
+ * A user who stops what runs here, and means what answers at these addresses, is told whose that is. Nodes of ours may be
  * stopped whoever else has taken an address.
  */
 export function assertOursToStop({ topology }: Context, snapshot: Snapshot, only?: NodeId): void {
@@ -48,7 +48,7 @@ export function assertOursToStop({ topology }: Context, snapshot: Snapshot, only
   throw new VedetteError(message, { next: foreignCure(found[0]?.foreign) });
 }
 
-/** What is there to be stopped. A node that has only just started cannot say yet what it holds: it is waited for until it can. */
+/** A snapshot of the nodes to be stopped. A node that has only just started cannot say yet what it holds: it is waited for until it can. */
 export async function lookToStop(ctx: Context): Promise<Snapshot> {
   const running = await asItRuns(ctx);
   let snapshot = await look(running);
@@ -157,7 +157,7 @@ export async function assertWayInStays(
   await assertWayIn(ctx, doing, new Map(await Promise.all(pending)));
 }
 
-/** What was seen under a lease of our own, without it: our own operation does not stand in our way. */
+/** A snapshot taken under a lease of our own, without that lease: our own operation does not stand in our way. */
 export function withoutOwnOperation(snapshot: Snapshot): Snapshot {
   return { ...snapshot, operation: null };
 }

@@ -47,7 +47,7 @@ export async function whyCompanionEnded(logs: Logs, companion: NodeId): Promise<
   return companionWords(await read(logs, companion));
 }
 
-/** What of its own data a companion has ended on, as names below its data directory. */
+/** The parts of its own data that a companion has ended on, as names below its data directory. */
 export async function whatCompanionCannotRead(logs: Logs, companion: NodeId): Promise<string[]> {
   return damagedParts(await read(logs, companion));
 }
@@ -59,7 +59,7 @@ const WORDS: Record<keyof Complaints, (lines: readonly LogLine[]) => string | nu
   append: appendWords,
 };
 
-/** What there is to explain. */
+/** The troubles of a node that need explaining. */
 function troubles(node: RedisSeen): (keyof Complaints)[] {
   if (ended(node)) return ["end"];
   if (node.state !== "up") return [];
@@ -70,7 +70,7 @@ function troubles(node: RedisSeen): (keyof Complaints)[] {
   return found;
 }
 
-/** One that was stopped on request has no reason but that. */
+/** A node that was stopped on request has no reason but that. */
 function ended({ pid, wanted, foreign }: RedisSeen | SentinelSeen): boolean {
   return pid === null && wanted && foreign === null;
 }

@@ -15,7 +15,7 @@ import type { Verb } from "./verb.ts";
 export interface ReinitPlan {
   steps: Step[];
   room: DataRoom;
-  /** What the cluster goes without meanwhile. */
+  /** The costs to the cluster meanwhile. */
   costs: string[];
 }
 
@@ -58,7 +58,7 @@ export async function reinit(ctx: Context, request: ReinitRequest, shown?: reado
   });
 }
 
-/** What `reinit` would do now. Throws when it is not allowed; nothing was touched then. */
+/** The plan that `reinit` would carry out now. Throws when it is not allowed; nothing was touched then. */
 async function plan(ctx: Context, request: ReinitRequest, snapshot: Snapshot): Promise<ReinitPlan> {
   const doing = `rebuilding ${request.node}`;
   const node = requireNode(ctx.topology, request.node);

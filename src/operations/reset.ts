@@ -14,7 +14,7 @@ export interface ResetRequest {
   spacingMs?: number;
 }
 
-/** What each Sentinel remembers too much, and what `reset` would do about it. Throws when it is not allowed now. */
+/** The stale entries of each Sentinel, and the steps that `reset` would take about them. Throws when it is not allowed now. */
 export async function beforeReset(
   ctx: Context,
   request: ResetRequest,
@@ -31,7 +31,7 @@ export interface ResetPlan {
   stale: Stale[];
   /** The Sentinels that are to be reset, one at a time. */
   reset: NodeId[];
-  /** What they remember too much afterwards. */
+  /** The stale entries that the Sentinels still remember afterwards. */
   left: Stale[];
   steps: Step[];
 }

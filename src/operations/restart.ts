@@ -30,7 +30,7 @@ export interface RestartRequest {
 export interface Restarted {
   /** In the order in which they came back. */
   restarted: NodeId[];
-  /** Who is master now; null where nobody is, as after the restart of a single node of a cluster in trouble. */
+  /** The node that is master now; null where none is, as after the restart of a single node of a cluster in trouble. */
   master: NodeId | null;
   seconds: number;
 }
@@ -82,7 +82,7 @@ async function proposeAll(ctx: Context, request: RestartRequest): Promise<Propos
   return { plan, question: askWhere(plan.costs, "Restart one node after the other?") };
 }
 
-/** What restarting these nodes one after the other would do to the cluster that `assertWhole` has seen. */
+/** The plan for restarting these nodes one after the other, on the cluster that `assertWhole` has seen. */
 export async function planOnWhole(
   ctx: Context,
   snapshot: Snapshot,
@@ -125,7 +125,7 @@ export async function assertWhole(ctx: Context, doing: string): Promise<Snapshot
   return snapshot;
 }
 
-/** What keeps a cluster from being whole until somebody does something; the steward does, of what it brings back. */
+/** Whether the cluster stays less than whole until somebody does something; the steward does, for the nodes that it brings back. */
 export function stays({ nodes, sentinels, steward, pause, elsewhere, operation }: Snapshot): boolean {
   if (operation?.kind === "repair") return false;
   // A Sentinel that runs and does not answer is mostly on a busy machine. What is meant to run the steward starts, such as a node that a restart

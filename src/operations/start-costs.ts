@@ -8,7 +8,7 @@ import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
 import { LogReader } from "../runtimes/logs/log-reader.ts";
 
-/** What a start with less memory than the keys take costs: Redis deletes until it fits. Null where all stays. */
+/** The cost of a start with less memory than the keys take: Redis deletes until it fits. Null where all stays. */
 export async function evictionCost(ctx: Context): Promise<string | null> {
   if (!(await changesMemory(ctx))) return null;
   const { nodes, master: named } = await look(await asItRuns(ctx));
@@ -38,7 +38,7 @@ const LONG_MS = 5_000;
 const FASTEST_LOAD = 500e6;
 /** A node writes a few lines for each save, and nothing else on a good day. */
 const LINES = 20_000;
-/** What Redis 6.2 to 8 and Valkey write when they have read all (loadDataFromDisk). */
+/** The log line that Redis 6.2 to 8 and Valkey write when they have read all (loadDataFromDisk). */
 const LOADED = /DB loaded from (?:disk|append only file): ([\d.]+) seconds/;
 
 /** Why a start of this node takes long, such as `redis-master took 1m 42s to read its data at its last start`; or null. */

@@ -8,7 +8,7 @@ import type { NodeId } from "../topology/model.ts";
 import type { User } from "../topology/users.ts";
 import { formatDuration } from "../topology/units.ts";
 
-/** What an operation waits for before it goes on. */
+/** The condition that an operation waits for before it goes on. */
 export type Condition =
   /** Every Sentinel answers. */
   | "sentinels-answer"

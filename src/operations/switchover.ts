@@ -17,9 +17,9 @@ export interface SwitchoverWish {
   /** Null: the best replica. */
   to: NodeId | null;
   reason: string | null;
-  /** Who asked, for the history. */
+  /** The requester, for the history. */
   by?: string;
-  /** What the user was shown: if the world has moved since, nothing is done. */
+  /** The master and epoch that the user was shown: if the world has moved since, nothing is done. */
   expect?: { master: NodeId; epoch: number | null };
 }
 
@@ -42,7 +42,7 @@ interface Asker {
   onlyAsks?: boolean;
 }
 
-/** What a switchover would do now. Throws when it is not allowed; nothing was touched. */
+/** The plan that a switchover would carry out now. Throws when it is not allowed; nothing was touched. */
 export async function beforeSwitchover(
   ctx: Context,
   to: NodeId | null,
@@ -118,7 +118,7 @@ export async function switchoverLeased(
   return remember(ctx, done, done.moved, ctx.clock.monotonic() - begun, wish.by);
 }
 
-/** One that was cut short comes to its end first; its settings would be taken for the user's otherwise. */
+/** A switchover that was cut short comes to its end first; its settings would be taken for the user's otherwise. */
 async function concludeLast(ctx: Context): Promise<void> {
   const last = await ctx.runtime.store.read(SWITCHOVER);
   if (last?.state !== "running") return;
@@ -177,7 +177,7 @@ async function isMoving(ctx: Context): Promise<boolean> {
   if (operation !== null && operation.kind !== "repair") return false;
   const record = await store.read(SWITCHOVER);
   if (record?.state === "running") return true;
-  // One that was cut short gets into the history later, by the steward.
+  // A switchover that was cut short gets into the history later, by the steward.
   const since = ctx.clock.now() - Math.max((await lastMove(ctx)) ?? 0, record?.startedAt ?? 0);
   return since >= 0 && since < calmMsOf(ctx.topology);
 }

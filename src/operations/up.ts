@@ -34,14 +34,14 @@ export interface UpOptions extends WayOptions {
   standIn?: boolean;
 }
 
-/** What `up` would do now. Throws when something stands in the way; nothing was touched then. */
+/** The steps that `up` would take now. Throws when something stands in the way; nothing was touched then. */
 export async function stepsUp(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertWhole(ctx);
   await assertRehearsed(ctx);
   const moves = await planMoves(ctx, options);
   if (moves !== null) return [...stepsOf(moves), ...moves.afterwards];
   const newWay = await stepsToNewWay(ctx, options);
-  // What comes after it is planned from what is there then.
+  // The steps after the change to the new way are planned from what is there then.
   return newWay.length > 0 ? newWay : stepsFromHere(ctx, options);
 }
 
@@ -83,7 +83,7 @@ export async function stepsFromHere(ctx: Context, options: UpOptions): Promise<S
   });
 }
 
-/** What the topology has changed of each node; without those of which nothing was. */
+/** The topology's changes to each node; without the nodes that have none. */
 async function pendingOf(
   { runtime }: Context,
   processes: readonly NodeProcess[],
@@ -181,7 +181,7 @@ async function upFromHere(
   });
 }
 
-/** What `up` has done, and how the cluster is. */
+/** The steps that `up` has taken, and how the cluster is. */
 interface BroughtUp {
   steps: Step[];
   snapshot: Snapshot;

@@ -50,7 +50,7 @@ export const upgradeVerb: Verb<UpgradeRequest, UpgradePlan, Upgraded> = {
     const due = from.map(({ node }) => node).filter((node) => !first.includes(node));
     const master = from.find(({ node }) => node === handsOver);
     if (!back) await noteWayBack(ctx, master ?? from[0]);
-    // One that works with the old programs would start nodes with them.
+    // A steward that works with the old programs would start nodes with them.
     if ((await ctx.runtime.steward()).running) await ctx.runtime.startSteward();
     for (const node of away) await restartNode(ctx, node);
     for (const node of rebuilt) {
@@ -107,7 +107,7 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
   const rebuilt = await unreadable(ctx, aheadOfMaster(snapshot, to));
   const first = [...away, ...rebuilt];
   if (first.length > 0) await assertComesBack(ctx, rebuilt);
-  // Who did not answer at first may run another one, too. With nodes away each turn waits until the cluster is whole.
+  // A node that did not answer at first may run another version, too. With nodes away each turn waits until the cluster is whole.
   const now = first.length > 0 ? snapshot : await assertWhole(ctx, doingOf(topology));
   const from = runsOther(topology, now, to).filter(({ node }) => !away.includes(node));
   if (from.length + first.length === 0) return nothing;
@@ -141,7 +141,7 @@ function awayBesideMaster(snapshot: Snapshot): NodeId[] {
   return serves && fail && snapshot.pause === null ? silent.map(({ node }) => node) : [];
 }
 
-/** What another feature version has written may be closed to the master's server; Valkey 8.0 and Redis 8.0 share nothing but the number. */
+/** Data that another feature version has written may be closed to the master's server; Valkey 8.0 and Redis 8.0 share nothing but the number. */
 async function wayBack(ctx: Context, { nodes, master }: Snapshot, to: Installed): Promise<string[]> {
   const now = nodes.find(({ node }) => node === master?.node);
   if (now === undefined) return [];

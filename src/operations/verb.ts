@@ -1,6 +1,6 @@
 import type { Context } from "./context.ts";
 
-/** What a person has to agree to first. */
+/** A question that a person has to agree to first. */
 export interface Question {
   text: string;
   /**
@@ -10,7 +10,7 @@ export interface Question {
   answer: "yes" | "name" | "name-by-hand";
 }
 
-/** What a verb would do now. `plan` is data, which any face can show or send on. */
+/** The action that a verb would take now. `plan` is data, which any face can show or send on. */
 export interface Proposal<Plan> {
   plan: Plan;
   /** Null where nobody loses anything by it. */
@@ -29,7 +29,7 @@ export interface Verb<Request, Plan extends object, Result extends object, On = 
   propose: (ctx: On, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
   /** Does what was shown as `plan`, or throws before it touches anything when the world has moved since. */
   run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
-  /** What programs are told of a result (`--json`); left out where that is the result itself. */
+  /** The form in which programs are told a result (`--json`); left out where that is the result itself. */
   answer?: (result: Result) => object;
 }
 

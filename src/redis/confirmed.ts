@@ -2,7 +2,7 @@ import { setImmediate as immediate } from "node:timers/promises";
 import { UsageError } from "../errors.ts";
 import { neededReplicas } from "../topology/durability.ts";
 
-/** What of an ioredis pipeline is needed here: any version's fits. */
+/** The part of an ioredis pipeline that is needed here: any version's fits. */
 interface Commands {
   call(command: string, ...args: (string | number)[]): unknown;
   exec(): Promise<[error: Error | null, result: unknown][] | null>;

@@ -1,7 +1,7 @@
 import { toldHost } from "../topology/names.ts";
 
 /**
- * What Sentinel tells its subscribers. `PSUBSCRIBE *` on a Sentinel gives one message an event; its channel
+ * The events that Sentinel sends to its subscribers. `PSUBSCRIBE *` on a Sentinel gives one message an event; its channel
  * is the event's name.
  */
 
@@ -35,7 +35,7 @@ export type SentinelEvent =
       address: EventAddress;
       /** The master it belongs to; for a master, itself. */
       master: { name: string; address: EventAddress };
-      /** What follows the addresses: `#quorum 2/2`. */
+      /** The text that follows the addresses: `#quorum 2/2`. */
       detail: string | null;
       raw: string;
     }

@@ -22,7 +22,7 @@ import {
 } from "./sentinel-replies.ts";
 import { parseLatencyHistory, parseLatencyLatest, parseMonitorLine, parseSlowlog } from "./slow.ts";
 
-/** Whoever answers at an address may be anybody: what he says must be an answer or none, never an exception. */
+/** The peer at an address may be anybody: what it says must be an answer or none, never an exception. */
 
 const NAMES =
   "role master_replid master_host master_port slave_repl_offset master_link_status slave0 db0 used_memory maxmemory " +

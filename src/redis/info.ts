@@ -172,7 +172,7 @@ export function keyspaceInfo(info: Info): Record<string, number> {
   return keys;
 }
 
-/** What a Sentinel says of itself. In TILT it acts on nothing. */
+/** The state that a Sentinel reports for itself. In TILT it acts on nothing. */
 export function sentinelInfo(info: Info) {
   const field = reader(info, "sentinel");
   return { tilt: field.flag("sentinel_tilt") };

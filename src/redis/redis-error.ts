@@ -38,7 +38,7 @@ export class RedisError extends VedetteError {
 /** Of an error reply before only its first sentence is told: characters. */
 const LONGEST_REPLY = 300;
 
-/** What a server says before it was asked anything, which ioredis takes for a mistake of its own. */
+/** The error that a server sends before it was asked anything, which ioredis takes for a mistake of its own. */
 export function refusal(error: unknown): Error | null {
   const said =
     error instanceof Error ? /Command queue state error.* Last error: (.+)$/s.exec(error.message) : null;

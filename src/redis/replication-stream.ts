@@ -28,7 +28,7 @@ export async function* readHistory(
   if (until <= from) return;
   const doing = `reading the writes of ${options.host}:${options.port} from offset ${from}`;
   const socket = open(options);
-  // Whoever waits here hears of an error by himself; between two waits nobody does, and it would end the process.
+  // Each wait here hears of an error by itself; between two waits nobody does, and it would end the process.
   socket.on("error", () => {});
   socket.setTimeout(options.deadlineMs, () => socket.destroy(new Error("it does not answer")));
   // One after the other: PSYNC is refused while an answer is on its way (syncCommand).

@@ -11,7 +11,7 @@ export interface SlowEntry {
   command: string[];
   /** `127.0.0.1:50000`, null before Redis 4. */
   client: string | null;
-  /** What the client calls itself, null when it does not. */
+  /** The name that the client gives itself, null when it gives none. */
   clientName: string | null;
 }
 

@@ -1,6 +1,6 @@
 import type { Spans } from "./rule-spans.ts";
 
-/** What an alert is made of beside its settings. */
+/** The parts of an alert beside its settings. */
 export interface Recipe {
   expr: (facts: Facts) => string;
   summary: string;

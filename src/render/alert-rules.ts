@@ -14,7 +14,7 @@ export interface AlertRule {
   for: string | null;
   /** One line, with the labels of what it is about. */
   summary: string;
-  /** What it means and what to do first. */
+  /** The alert's meaning, and what to do first. */
   description: string;
 }
 

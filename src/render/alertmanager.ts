@@ -73,7 +73,7 @@ export function renderAlertmanager(
           group_wait: "0s",
           group_interval: "10s",
         },
-        // What somebody asked for, or what is well again: `vedette alerts` shows it to those who look.
+        // An alert about something that somebody asked for, or that is well again: `vedette alerts` shows it to those who look.
         { receiver: "nobody", matchers: ['severity="info"'] },
         { receiver: "people", matchers: ['severity="critical"'], repeat_interval: "1h" },
       ],

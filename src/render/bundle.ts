@@ -7,7 +7,7 @@ import { proxyFiles, proxyHere } from "./proxy-files.ts";
 import { renderRedisConf } from "./redis-conf.ts";
 import { renderSentinelConf } from "./sentinel-conf.ts";
 
-/** What `vedette render` writes for a cluster of processes. */
+/** The files that `vedette render` writes for a cluster of processes. */
 export async function renderHere(topology: Topology): Promise<RenderedFile[]> {
   return [...renderBundle(topology), ...renderProxy(topology), ...(await renderMonitoring(topology))];
 }

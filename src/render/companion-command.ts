@@ -11,11 +11,11 @@ export interface CompanionPlace {
   listen: string;
   /** Its configuration. */
   config: string;
-  /** What it keeps. */
+  /** The directory of the data that it keeps. */
   data: string;
-  /** Who may ask Alertmanager: the file that `renderAlertmanagerWeb` gives. */
+  /** The list of users who may ask Alertmanager: the file that `renderAlertmanagerWeb` gives. */
   web: string;
-  /** What exporters speak TLS with to their nodes; null for plain text. */
+  /** The files with which exporters speak TLS to their nodes; null for plain text. */
   tls: TlsFiles | null;
 }
 

@@ -21,7 +21,7 @@ export interface CompanionView {
   grafana: GrafanaPlace;
 }
 
-/** What a kind of companion reads. The dashboards are loaded on demand: only Grafana needs them. */
+/** The files that a kind of companion reads. The dashboards are loaded on demand: only Grafana needs them. */
 export async function companionFiles(
   topology: Topology,
   monitoring: Monitoring,

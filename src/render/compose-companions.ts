@@ -137,7 +137,7 @@ export function companionService(
   };
 }
 
-/** What all services beside the nodes have. */
+/** The settings that all services beside the nodes have. */
 export function besideNodes(topology: Topology, { id, kind }: Contained, user: string): Mapping {
   return {
     image: topology.docker.images[kind],

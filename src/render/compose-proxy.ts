@@ -7,7 +7,7 @@ import { CONFIG_DIR, escaped, hasPassword, publish, tlsMount, type Mapping } fro
 import type { ProxyPlace } from "./haproxy.ts";
 import { proxyArgs, PROXY_AUTH, PROXY_STATES } from "./proxy-files.ts";
 
-/** What the proxy's checks authenticate with, as Docker mounts it. */
+/** The secret that the proxy's checks authenticate with, as Docker mounts it. */
 const SECRET = { name: "proxy_auth", file: "/run/secrets/proxy_auth" } as const;
 
 /** Where its container has its configuration. */

@@ -55,7 +55,7 @@ const STOP_GRACE = "2m";
 /** Without one it costs what was not saved, and saving much data takes long. */
 const SAVE_GRACE = "20m";
 
-/** What the containers of all nodes have in common. */
+/** The settings that the containers of all nodes have in common. */
 export function commonService(topology: Topology): Mapping {
   return {
     image: topology.docker.images.redis,
@@ -179,7 +179,7 @@ export function configName(node: ClusterNode): string {
   return `${node.id.replace(/^redis-sentinel/, "sentinel")}.conf`;
 }
 
-/** What a file that is not `vedette up`'s own lets the start script know. Compose takes `$` for a variable. */
+/** The variables that a file other than `vedette up`'s own passes to the start script. Compose takes `$` for a variable. */
 function environment(topology: Topology, node: ClusterNode): Record<string, string> {
   const values = {
     ...factsInside(topology, node),

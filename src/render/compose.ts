@@ -105,7 +105,7 @@ function companionServices(topology: Topology, ofProxy: Topology, dir: string): 
 }
 
 /**
- * What `vedette up` puts over that file: whose the containers are, and two directories of each node on this machine. Through one its
+ * The override that `vedette up` puts over that file: whose the containers are, and two directories of each node on this machine. Through one its
  * start is held back or forced, says why it waits, and learns where the others are; in the other is what lets it in there.
  *
  * @param dir absolute path of the directory with `run/NODE` and `tls/NODE`
@@ -157,7 +157,7 @@ export function renderComposeOverride(
   return new Document({ services }, { ...YAML_1_1, aliasDuplicateObjects: false }).toString({ lineWidth: 0 });
 }
 
-/** What docker-compose 1.29 reads: there `yes` without quotes is true. */
+/** The YAML version that docker-compose 1.29 reads: there `yes` without quotes is true. */
 const YAML_1_1 = { version: "1.1" } as const;
 
 /** The short form alone can have SELinux let the container in; it cannot tell colons in a path from its own. */

@@ -5,7 +5,7 @@ import type { ConfLine } from "../topology/conf-lines.ts";
 import { TLS_INSIDE } from "../topology/container-view.ts";
 import { tlsFilesOf, type TlsFiles } from "../topology/security.ts";
 
-/** What redis.conf and sentinel.conf have in common: a header, then titled sections with notes above their lines; and their first lines. */
+/** The layout that redis.conf and sentinel.conf have in common: a header, then titled sections with notes above their lines; and their first lines. */
 
 export const line = (name: string, ...args: string[]): ConfLine => ({ name, args });
 

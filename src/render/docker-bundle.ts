@@ -11,7 +11,7 @@ import { proxyFiles } from "./proxy-files.ts";
 import { renderRedisConf } from "./redis-conf.ts";
 import { renderSentinelConf } from "./sentinel-conf.ts";
 
-/** What the bundle is made with. */
+/** The parts that the bundle is made with. */
 interface BundleParts extends ComposeParts {
   /** The text of assets/node-start.sh. */
   script: string;
@@ -22,7 +22,7 @@ interface BundleParts extends ComposeParts {
 }
 
 /**
- * What a machine with Docker and without Vedette needs: the Compose file, and beside it the templates, the script that
+ * The files that a machine with Docker and without Vedette needs: the Compose file, and beside it the templates, the script that
  * starts each node, and what the companions read.
  */
 export async function renderDockerBundle(
@@ -52,7 +52,7 @@ export function renderInside(topology: Topology, node: ClusterNode): string {
     : renderSentinelConf(topology, node, { paths: "container" });
 }
 
-/** What a companion reads in its container; the names of its own files. */
+/** The files that a companion reads in its container; the names of its own files. */
 export async function filesInside(
   topology: Topology,
   kind: Contained["kind"],

@@ -35,13 +35,13 @@ export interface ProxyPlace {
   states: string;
 }
 
-/** What its server keeps free of proxied clients, so that replicas, Sentinels and checks always get in. */
+/** The share of a server's client limit that proxied clients may take: the rest is kept free, so that replicas, Sentinels and checks always get in. */
 const CLIENT_SHARE = 0.9;
 /** In its environment where its start could tell: the clients for which it has files, and some left (assets/companion-start.sh). */
 const PLACES = "VEDETTE_PLACES";
 /** How long somebody may be connected without a word. */
 const NEWCOMER = "5s";
-/** One that is told to take no new clients (SIGUSR1) asks nobody any more whether theirs is still the master. */
+/** A proxy that is told to take no new clients (SIGUSR1) asks nobody any more whether theirs is still the master. */
 export const ENDS_BY_ITSELF = "hard-stop-after 10s";
 
 /**
@@ -101,7 +101,7 @@ function defaults(topology: Topology, { checkMs }: ProxySettings): string {
     "timeout connect 2s",
     "retries 0", // at the same server: the client had better come again, and be led elsewhere
     "timeout queue 5s",
-    // Whoever has come must say something within this time: a TLS handshake, and what `newcomers` waits for.
+    // A client that has connected must say something within this time: a TLS handshake, and what `newcomers` waits for.
     `timeout client ${NEWCOMER}`,
     "timeout server 7d",
     // From then on a client may be silent for as long as it likes: the network's own keepalive finds those that are gone.
@@ -187,7 +187,7 @@ function frontends(topology: Topology, proxy: ProxySettings, place: ProxyPlace):
   ];
 }
 
-/** Whoever must show a certificate to a node must show it here: to the node the proxy shows its own. */
+/** A client that must show a certificate to a node must show it here: to the node the proxy shows its own. */
 function tlsOfBind(topology: Topology, { tls }: ProxyPlace, clients: boolean): string {
   const settings = clients ? proxyTls(topology) : topology.security.tls;
   if (tls === null || settings === null) return "";

@@ -23,7 +23,7 @@ const DEFAULT_USER = "user default";
 const QUORUM = "sentinel quorum";
 const MONITOR = /^sentinel\s+monitor\s+(\S+)\s.*\s(\d+)$/i;
 
-/** What changed from the installed template to the new one. */
+/** The changes from the installed template to the new one. */
 export function confChanges(installed: string, next: string): ConfChange[] {
   const before = group(installed);
   const after = group(next);
@@ -67,7 +67,7 @@ function group(text: string): Map<string, string[]> {
   return groups;
 }
 
-/** What a line sets: `maxmemory`, `sentinel auth-pass`, `user app`; null for a comment. */
+/** The directive that a line sets: `maxmemory`, `sentinel auth-pass`, `user app`; null for a comment. */
 export function directiveName(line: string): string | null {
   const words = line.trim().split(/\s+/);
   const first = words[0]?.toLowerCase() ?? "";

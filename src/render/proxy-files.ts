@@ -10,12 +10,12 @@ import { PROXY } from "../topology/proxy.ts";
 export const PROXY_CONFIG = "haproxy.cfg";
 /** How its servers are before they are checked. */
 export const PROXY_STATES = "servers.state";
-/** What its checks authenticate with: apart from the configuration, which anybody may see. */
+/** The file with the credentials that its checks authenticate with: apart from the configuration, which anybody may see. */
 export const PROXY_AUTH = "auth.cfg";
 /** Its certificate with the key behind it. */
 export const PROXY_PEM = "tls.pem";
 
-/** What the proxy reads that is no secret. */
+/** The files that the proxy reads, except the secret ones. */
 export function proxyFiles(topology: Topology, place: ProxyPlace): RenderedFile[] {
   const { proxy, security } = topology;
   if (proxy === null) return [];

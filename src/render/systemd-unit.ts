@@ -2,14 +2,14 @@ import { UsageError } from "../errors.ts";
 import { isLoopback } from "../topology/names.ts";
 import { allNodes, type Topology } from "../topology/model.ts";
 
-/** What a unit is made for, beside the topology. All paths are absolute. */
+/** The facts that a unit is made from, beside the topology. All paths are absolute. */
 export interface ServiceFacts {
   /** The `node` that runs Vedette, and Vedette itself. */
   node: string;
   vedette: string;
   /** Where redis-server and redis-cli are: systemd's own PATH is short. */
   path: readonly string[];
-  /** Who owns the cluster's state; null in a user's own unit, which runs as that user. */
+  /** The user who owns the cluster's state; null in a user's own unit, which runs as that user. */
   user: string | null;
 }
 

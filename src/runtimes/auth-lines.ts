@@ -5,7 +5,7 @@ import type { LetIn } from "./secrets.ts";
 import { nodeRules, sentinelRules, USERS, userName, type Passwords } from "../topology/users.ts";
 
 /**
- * What a node's configuration says of who may come in, and as whom it goes to others. Empty without authentication.
+ * The lines of a node's configuration that say who may come in, and as whom it goes to others. Empty without authentication.
  *
  * Every data node gets `masterauth`: the first master cannot rejoin as a replica without it.
  */

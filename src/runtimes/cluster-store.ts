@@ -39,7 +39,7 @@ export interface Note<T> {
 }
 
 /**
- * What all who work on a cluster share, wherever its nodes run: who may change it, and notes of what is under way. Values are
+ * The state shared by all who work on a cluster, wherever its nodes run: who may change it, and notes of what is under way. Values are
  * JSON, so that they may be kept anywhere.
  */
 export interface ClusterStore {

@@ -17,7 +17,7 @@ export interface CompanionChange {
 export interface CompanionHost {
   /** Looks at the process of every companion that the topology wants. */
   inspect(): Promise<CompanionSeen[]>;
-  /** What running companions would have to read again, or be started again for. */
+  /** The changes for which running companions would have to reload, or be started again. */
   pending(): Promise<CompanionChange[]>;
   /** Brings their files to what the topology says; those that run do not notice. */
   prepare(): Promise<void>;
@@ -25,7 +25,7 @@ export interface CompanionHost {
   start(id: NodeId): Promise<{ pid: number; already: boolean }>;
   /** Has a running one read its configuration again. */
   reload(id: NodeId): Promise<void>;
-  /** What has one that runs take other passwords and certificates. */
+  /** The action that makes a running companion take other passwords and certificates. */
   renewal(kind: CompanionKind): CompanionChange["how"];
   /**
    * Has the proxy take nobody any more, and leave those that it has where they are for some seconds, whatever becomes of the Sentinels.

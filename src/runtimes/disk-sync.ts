@@ -1,6 +1,6 @@
 import { open } from "node:fs/promises";
 
-/** What is in a file, or the names in a directory: until they are on the disk, a power cut may undo them. */
+/** The content of a file, or the names in a directory: until they are on the disk, a power cut may undo them. */
 export async function syncToDisk(path: string): Promise<void> {
   const file = await open(path, "r");
   try {

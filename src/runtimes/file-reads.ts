@@ -11,7 +11,7 @@ export function linkOrNull(path: string): string | null {
   return orNull(() => readlinkSync(path));
 }
 
-/** What is in a directory; nothing, whatever keeps it from being read. */
+/** The names in a directory; none, whatever keeps it from being read. */
 export function namesIn(dir: string): string[] {
   return orNull(() => readdirSync(dir)) ?? [];
 }

@@ -12,7 +12,7 @@ import {
 } from "./notes.ts";
 import { OLD_WAY, withOldUsers, type OldWay } from "./old-way.ts";
 
-/** What holds for now, whatever the topology says. It is in no template: nobody has to take it for a change of the topology. */
+/** The state that holds for now, whatever the topology says. It is in no template: nobody has to take it for a change of the topology. */
 export interface ForNow {
   /** Wall clock ms. */
   now: number;
@@ -23,7 +23,7 @@ export interface ForNow {
   keptOut: KeptOut | null;
   /** The application may run none. */
   refusesScripts: boolean;
-  /** Who may come in as before. */
+  /** The clients that may come in as before. */
   oldWay: OldWay | null;
 }
 

@@ -34,7 +34,7 @@ const Parting = z.object({
   place: z
     .object({ bytes: z.number(), rewritten: z.number(), commands: z.number(), seenAt: z.number() })
     .nullable(),
-  /** What looks at the old master tell of that place where nobody has the common writes before it any more. */
+  /** That place as looks at the old master tell of it, where nobody has the common writes before it any more. */
   around: Around.nullable().default(null),
   /** Marks of the last commands that both have, which find the place where that is null. */
   ending: z.array(z.string()),
@@ -149,7 +149,7 @@ export function noteTold(topology: Topology, parting: Parting): void {
   write(topology, "told", [...told].slice(-PARTINGS));
 }
 
-/** What a master without an append-only file had in memory alone, until it is read. */
+/** The file for the stream that a master without an append-only file had in memory alone, until it is read. */
 export function streamFile(topology: Topology, { epoch, from }: Pick<Parting, "epoch" | "from">): string {
   return join(madeDir(topology), `${epoch}.${from}.stream`);
 }

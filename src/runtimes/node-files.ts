@@ -52,14 +52,14 @@ const DATA_ID = `${INSIDE_DATA}/vedette-data-id`;
 /** A volume has its data in one place, and files in it are not read through: they may have gigabytes. */
 const UNSEEN = { real: (path: string) => path, mentions: () => false };
 
-/** What nodes in containers keep on their disks beside their data. */
+/** The files that nodes in containers keep on their disks beside their data. */
 export class NodeFiles {
   constructor(
     private readonly topology: Topology,
     private readonly secrets: LetIn,
   ) {}
 
-  /** What all nodes have written down of their own roles. */
+  /** The records that all nodes have written of their own roles. */
   async records(within: Within, placed: readonly Placed[]): Promise<Omit<Records, "positions">> {
     const ofRedis = async (node: RedisNode) =>
       (await within(node, (disk) => this.redisRecord(disk, node, placed))) ?? unknownRedis(node.id);

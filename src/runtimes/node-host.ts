@@ -30,7 +30,7 @@ export interface StartResult {
   already: boolean;
 }
 
-/** What a node's process takes of its machine at this moment. */
+/** The resources that a node's process takes of its machine at this moment. */
 export interface Usage {
   /** It computes, or would if there were a processor: neither stopped (SIGSTOP) nor waiting for a disk. */
   computes: boolean;
@@ -48,7 +48,7 @@ export interface InitialMaster {
 }
 
 /**
- * What one machine does for the nodes that run there. Arguments and results are JSON, so that it may be another machine than the one on
+ * The work that one machine does for the nodes that run there. Arguments and results are JSON, so that it may be another machine than the one on
  * which somebody types. test/kit/host-contract.ts has what any has to do, and is run over processes and containers behind JSON.
  * Nodes go by their names. A `pid` in an answer is for people, and to tell one process of a node from the next: it may be none of this machine.
  *

@@ -62,7 +62,7 @@ export const SCRIPTS_REFUSED: Note<ScriptsRefusedSeen> = {
   shape: z.object({ since: z.number(), ended: z.number() }),
 };
 
-/** What a foreign server was given so that our nodes and Sentinels get in: to be taken back, and nothing else with it. */
+/** The access that a foreign server was given so that our nodes and Sentinels get in: to be taken back, and nothing else with it. */
 const AdmissionShape = z.object({
   /** Users that it did not have. */
   users: z.array(z.string()).default([]),
@@ -101,7 +101,7 @@ const GuestLoginShape = z.object({
   password: z.string().nullable(),
 });
 
-/** What has to be put back of how it was. Among the secrets: the other notes are for everybody's eyes. */
+/** The guest's login, which has to be put back as it was. Among the secrets: the other notes are for everybody's eyes. */
 export const GUEST_LOGIN: Note<z.infer<typeof GuestLoginShape>> = {
   name: "secrets/guest-login",
   shape: GuestLoginShape,
@@ -137,7 +137,7 @@ const ScheduledShape = z.object({
   failed: z.string().nullable(),
 });
 
-/** What the last one came to. */
+/** The outcome of the last run of a scheduled work. */
 export const scheduled = (work: Scheduled): Note<ScheduledSeen> => ({
   name: `run/${work}`,
   shape: ScheduledShape,
@@ -174,7 +174,7 @@ export const ARCHIVE: Note<z.infer<typeof ArchiveShape>> = { name: "run/archive"
 
 const counts = z.record(z.string(), z.number());
 
-/** What the last backup before keys went, or else the last one, has told of them. */
+/** The key counts from the last backup before keys went, or else from the last backup. */
 export const KEYS: Note<KeysKept> = {
   name: "run/keys",
   shape: z.object({

@@ -58,13 +58,13 @@ export function wayOf(topology: Topology): string {
   return `${places.join(", ")}; security.auth ${auth}, tls ${tls === null ? "off" : "on"}`;
 }
 
-/** Who comes that way, and when somebody was last seen to (wall clock ms), as the steward has seen it. */
+/** The clients that come the old way, and when somebody was last seen to (wall clock ms), as the steward has seen it. */
 export const OLD_CLIENTS: Note<Pick<OldWaySeen, "clients" | "last">> = {
   name: "run/old-clients",
   shape: z.object({ clients: z.array(z.string()), last: z.number() }),
 };
 
-/** What is left to do of it when it ends. */
+/** The old way once it ends, with only the work that is left to do. */
 export function closed(way: OldWay | null): OldWay | null {
   return way === null ? null : { ...way, doors: [], over: true };
 }
@@ -74,7 +74,7 @@ export function translates({ plain, tls }: OldDoor): boolean {
   return plain || tls !== undefined;
 }
 
-/** Who may come in as before. */
+/** The users that may come in as before. */
 export function usersLetIn(way: OldWay | null, kind: ClusterNode["kind"]): string[][] {
   return way === null || way.over ? [] : way.users[kind];
 }

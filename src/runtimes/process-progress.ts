@@ -10,7 +10,7 @@ const ACCESS = 3;
 const READS = 0;
 
 /**
- * What a server's process reads or writes of its data at this moment, as Linux tells it. While Redis loads small values, or
+ * The progress of a server's process in reading or writing its data at this moment, as Linux tells it. While Redis loads small values, or
  * saves before it ends, it answers nobody, and looks as if it hung.
  *
  * Null when it does neither, also because it was stopped (SIGSTOP), and where nobody may know: on another system, or of another user's process.
@@ -54,7 +54,7 @@ export function isAppending(pid: number, name: string): boolean {
     .some((file) => file.startsWith(name) && !file.endsWith(" (deleted)"));
 }
 
-/** What a process has open, as the kernel names it, but for what was closed since it was listed; nothing of another user's, or of one that has ended. */
+/** A process's open files, as the kernel names them, but for those closed since they were listed; none of another user's, or of one that has ended. */
 export function openFiles(pid: number | string): string[] {
   return namesIn(`/proc/${pid}/fd`).flatMap((fd) => linkOrNull(`/proc/${pid}/fd/${fd}`) ?? []);
 }

@@ -19,7 +19,7 @@ const NAMED = /^((?:replicaof|slaveof|sentinel (?:monitor|known-[a-z]+) \S+) )"?
 const PLACE = /^# (\S+) is at (\S+) (\d+)$/;
 
 /**
- * What a stopped node remembers, with every other node where the topology has it now: nodes are known by their names. What is
+ * The memory of a stopped node, with every other node where the topology has it now: nodes are known by their names. What is
  * remembered of nodes that have left is dropped, and no address of theirs is taken for that of the node that has it now.
  *
  * @param placed where the nodes were when the cluster was last brought up
@@ -29,7 +29,7 @@ export function readdressed(
   { conf, started }: Memory,
   placed: readonly Placed[],
 ): Memory {
-  // What it says itself wins: whoever carried addresses over may have died before he came to the last configuration.
+  // The places in its own configuration win: whoever carried addresses over may have died before he came to the last configuration.
   const known = [...placesIn(conf ?? ""), ...placed];
   // Of a cluster that Compose alone has started nobody has noted where it was: it is where it is.
   if (conf === null || known.length === 0) return { conf, started };

@@ -4,7 +4,7 @@ import { unreadData, type UnreadData, type Places } from "./unread-data.ts";
 import { settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
 
 /**
- * What the cluster has written down of itself, read while it may be down. Live replication offsets are no part
+ * The cluster's written record of itself, read while it may be down. Live replication offsets are no part
  * of it: they restart at 1.
  */
 export interface Records {

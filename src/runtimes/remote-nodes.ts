@@ -5,7 +5,7 @@ import type { PlaceFacts, OwnedResource } from "./runtime.ts";
 import { ControlPlane } from "./state/control-plane.ts";
 
 /**
- * What there is to say of nodes whose processes, ports and files are not on this machine: nothing is in their way here, nothing of theirs
+ * The base of runtimes for nodes whose processes, ports and files are not on this machine: nothing is in their way here, nothing of theirs
  * is left here, and how far a process has come nobody can see.
  */
 export abstract class RemoteNodes extends ControlPlane {
@@ -29,7 +29,7 @@ export abstract class RemoteNodes extends ControlPlane {
     return {};
   }
 
-  /** Whoever changes the topology there replaces nodes, and each has it from its beginning. */
+  /** Changing the topology there replaces nodes, and each has it from its beginning. */
   async pending(): Promise<ConfChange[]> {
     return [];
   }

@@ -23,7 +23,7 @@ const RestoreRecordShape = z.object({
   phase: z.enum(RESTORE_PHASES),
   /** Names the data that was set aside: wall clock ms of the beginning. */
   stamp: z.number(),
-  /** What each node read its old data from, below its data directory; none of one that never ran. */
+  /** The path that each node read its old data from, below its data directory; none of one that never ran. */
   kept: z.record(z.string(), z.string()),
   /** The node that gets the data. */
   master: z.string(),

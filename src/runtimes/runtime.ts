@@ -51,13 +51,13 @@ export interface Program {
 
 /** Nodes get another address when they start, and no other way: they go there one after the other. */
 export interface PlacesAtStart {
-  /** Who may ask nodes where nobody can lead on from their old addresses, by name. */
+  /** The clients that may ask nodes where nobody can lead on from their old addresses, by name. */
   outOfReach(): Promise<string[]>;
   /** The same cluster with its nodes where this topology has them. */
   readonly at: (topology: Topology) => Runtime;
 }
 
-/** What a running node has yet to take, and how it is reached until then (as `Runtime.inForce` tells). */
+/** The changes that a running node has yet to take, and how it is reached until then (as `Runtime.inForce` tells). */
 export interface ToTake {
   changes: ConfChange[];
   inForce: InForce | null;
@@ -178,7 +178,7 @@ export interface CertificateSeen extends CertificateFacts {
   file: string;
 }
 
-/** What nodes and companions run with. Values for JSON, for people: their form may differ between versions of Docker. */
+/** The programs and containers that nodes and companions run with. Values for JSON, for people: their form may differ between versions of Docker. */
 export interface PlaceFacts {
   programs: ProgramFact[];
   /** Null where nodes are plain processes. */

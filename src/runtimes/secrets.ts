@@ -8,7 +8,7 @@ import { userName, type Passwords, type User } from "../topology/users.ts";
 export interface Secrets {
   /** Null without authentication, and before the first start: then nobody has any. */
   passwords: Passwords | null;
-  /** What else lets a user in while passwords are rotated: the new one before, the old one after they changed places. */
+  /** The other password that lets a user in while passwords are rotated: the new one before, the old one after they changed places. */
   also: Partial<Passwords>;
   /** Vedette's own certificate and the authority that it trusts; null for plain text. */
   tls: { files: TlsFiles; options: ConnectionOptions } | null;
@@ -16,7 +16,7 @@ export interface Secrets {
   owners?: readonly number[];
 }
 
-/** Who may come in: with two passwords a user while they are rotated. */
+/** The passwords that let users in: two a user while they are rotated. */
 export type LetIn = Pick<Secrets, "passwords" | "also">;
 
 export const NO_SECRETS: Secrets = { passwords: null, also: {}, tls: null };

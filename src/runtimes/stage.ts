@@ -14,7 +14,7 @@ export interface Stage {
   view: Topology;
   /** Tells this build of the server from every other. */
   server: string;
-  /** What `remember` was told under this mark, by anybody who works as this user; null for nothing. */
+  /** The text that `remember` was told under this mark, by anybody who works as this user; null for nothing. */
   recall(mark: string): string | null;
   /** Remembers what came of what went well, under a mark of everything that it depends on. */
   remember(mark: string, what: string): void;
@@ -29,7 +29,7 @@ export interface Stage {
 const MOST_MARKS = 1_000;
 
 /**
- * What went well once, for all clusters of this user: a file for each mark, where the XDG Base Directory
+ * The cache of work that went well once, for all clusters of this user: a file for each mark, where the XDG Base Directory
  * specification has caches. It may be deleted at any time.
  */
 export const memory: Pick<Stage, "recall" | "remember"> = {

@@ -3,7 +3,7 @@ import prettyBytes from "pretty-bytes";
 /** Something that is there under a name of ours, and that we have never made. */
 export class NotOurs extends Error {}
 
-/** What somebody else sends or has written, which may go on for ever: no more than `mostBytes` are held. Throws NotOurs when there is more. */
+/** Text that somebody else sends or has written, which may go on for ever: no more than `mostBytes` are held. Throws NotOurs when there is more. */
 export async function textWithin(source: AsyncIterable<Uint8Array>, mostBytes: number): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;

@@ -6,7 +6,7 @@ const RDB = "/old/dump.rdb";
 const NEW = "/new/appendonlydir";
 const ON = 'dir "/old"\nappendonly yes';
 
-/** What a node leaves behind that ran with `last`, has `files`, and starts with `next`. */
+/** The data left behind by a node that ran with `last`, has `files`, and starts with `next`. */
 function left(last: string, next: string, files: readonly string[] = [AOF, RDB]) {
   return unreadData(last, next, {
     size: (path) => (files.includes(path) ? 1 : 0),

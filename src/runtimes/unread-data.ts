@@ -29,7 +29,7 @@ export interface Places {
   mentions: (dir: string, command: string) => boolean;
 }
 
-/** What Redis finds its data by, and what it must have room for. */
+/** The directives that tell Redis where its data is, and what it must have room for. */
 const DEFAULTS = {
   dir: "/",
   appendonly: "no",
@@ -48,7 +48,7 @@ export function concernsData(changes: readonly ConfChange[]): boolean {
 }
 
 /**
- * What a node would leave behind if it started now; null when it finds all that it has written.
+ * The data that a node would leave behind if it started now; null when it finds all that it has written.
  *
  * @param last the configuration with which it last ran, as it has rewritten it
  * @param next the one with which it would start
@@ -68,7 +68,7 @@ export function unreadData(
     move,
     written: size(from) > 0,
   });
-  // Whatever lies at the other place is older: Redis writes one of them while it runs.
+  // Any data at the other place is older: Redis writes one of them while it runs.
   if (was.appendonly !== is.appendonly) return changed("appendonly");
   const aof = was.appendonly === "yes";
   if (real(from) !== real(to)) {
@@ -87,7 +87,7 @@ export function unreadData(
   return { setting: "rename-command", was: lost, is: "", written: true, move: null };
 }
 
-/** What a node that ends with this configuration has to write, so that its next start has all data. */
+/** The files that a node that ends with this configuration has to write, so that its next start has all data. */
 export interface Written {
   /** Of its append-only file, which is then all that is read; null for a node that starts from its RDB. */
   appends: string | null;

@@ -28,12 +28,12 @@ export function workingTemplate(
   return lines.length === 0 ? rendered : `${rendered}\n# Added by the runtime.\n${lines.join("\n")}\n`;
 }
 
-/** What `template` changes since it was last carried over. Empty without a copy. */
+/** The changes in `template` since it was last carried over. Empty without a copy. */
 export function pendingIn({ live, installed }: WorkingCopy, template: string): ConfChange[] {
   return live === null || installed === null ? [] : confChanges(installed, template);
 }
 
-/** What the copy would be with all that `template` changes; null without one. */
+/** The text that the copy would have with all that `template` changes; null without one. */
 export function nextText(copy: WorkingCopy, template: string): string | null {
   const changes = pendingIn(copy, template);
   return copy.live === null || changes.length === 0 ? copy.live : applyChanges(copy.live, changes);
@@ -100,7 +100,7 @@ function watchesNothing({ kind }: ClusterNode, conf: string): boolean {
   return kind === "sentinel" && !/^sentinel monitor /m.test(conf);
 }
 
-/** What Valkey has renamed. It reads both names, and rewrites its configuration with its own. */
+/** The directives that Valkey has renamed. It reads both names, and rewrites its configuration with its own. */
 const REDIS_NAMES = new Map([
   ["primaryauth", "masterauth"],
   ["primaryuser", "masteruser"],

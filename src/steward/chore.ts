@@ -19,7 +19,7 @@ export class Chore {
   }
 }
 
-/** What goes wrong with work that is tried again and again: told once for as long as it is the same. */
+/** A failure of work that is tried again and again: told once for as long as it is the same. */
 export class Trouble {
   private told: string | null = null;
 

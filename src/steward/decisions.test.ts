@@ -12,7 +12,7 @@ const MASTER = "mymaster 127.0.0.1 6379";
 
 let sentinels: FakeRedis;
 let decisions: Decisions;
-/** What the steward says of failovers that it does not spread. Here that is each one that it takes up. */
+/** The steward's reports of failovers that it does not spread. Here that is each one that it takes up. */
 let reports: string[];
 const announced = vi.fn();
 beforeEach(async () => {

@@ -10,7 +10,7 @@ import { ruleApplication } from "./configure.ts";
 const MOST = 3;
 const WITHIN_MS = 10 * 60_000;
 
-/** What is known of a node's server. */
+/** The known state of a node's server. */
 interface Known {
   runId: string | null;
   /** Scripts of it that somebody has ended. */
@@ -27,7 +27,7 @@ interface Known {
  */
 export class EndlessScripts {
   private readonly known = new Map<NodeId, Known>();
-  /** Who has said so, and has not answered since. */
+  /** The nodes that have said that they are in a script, and have not answered since. */
   private readonly inScript = new Set<NodeId>();
   /** When somebody ended one: monotonic ms. */
   private ends: number[] = [];
@@ -59,7 +59,7 @@ export class EndlessScripts {
 
   private async act(answering: readonly RedisSeen[]): Promise<void> {
     try {
-      // One that is silent again is told when it answers, or finds it in its configuration when it is started (`asOfNow`).
+      // A node that is silent again is told when it answers, or finds it in its configuration when it is started (`asOfNow`).
       await Promise.allSettled(answering.map((seen) => this.count(seen)));
       const refuses = await this.areRefused();
       await Promise.allSettled(answering.map(({ node }) => this.tell(node, refuses)));

@@ -107,7 +107,7 @@ function canAct({ up, tilt }: SentinelSeen): boolean {
 }
 
 /**
- * One that has just heard of another master knows the replicas by their addresses alone (sentinelResetMasterAndChangeAddress), and answers
+ * A Sentinel that has just heard of another master knows the replicas by their addresses alone (sentinelResetMasterAndChangeAddress), and answers
  * NOGOODSLAVE until it has connected to them and has their INFO.
  */
 function hasPolledSuccessor(topology: Topology, { replicas }: SentinelSeen, now: Snapshot): boolean {

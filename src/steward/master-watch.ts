@@ -13,7 +13,7 @@ import type { Lease } from "../runtimes/cluster-store.ts";
 import type { NodeId } from "../topology/model.ts";
 import { decideFastFailover, type FastDecision, type MasterDeath } from "./fast-failover.ts";
 
-/** What came of a master's death: who was asked and what happened, or why it was left to Sentinel. */
+/** The outcome of a master's death: who was asked and what happened, or why it was left to Sentinel. */
 export type Reaction =
   | { from: NodeId; promotion: Promotion; candidates: Candidate[] }
   /** `asked`: a Sentinel was asked, and what came of it is not known. */

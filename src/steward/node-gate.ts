@@ -62,7 +62,7 @@ export class NodeGate {
       nodes.some(({ node, state }) => node === id && state === "up"),
     );
     const told = await Promise.allSettled(answering.map((id) => ruleApplication(this.ctx, id, "on")));
-    // One that is down is told when it is back: it has perhaps written down that the application stays out.
+    // A node that is down is told when it is back: it has perhaps written down that the application stays out.
     const heard = answering.filter((_, at) => told[at]?.status === "fulfilled");
     if (heard.length === 0) return;
     report(`the application may use ${heard.join(", ")} again`);

@@ -5,7 +5,7 @@ import { Doors } from "../operations/doors.ts";
 import { clientsOfOldUsers } from "../operations/security/users-left.ts";
 import { OLD_CLIENTS, translates } from "../runtimes/old-way.ts";
 
-/** Who comes under an old name is asked for so often: ms. */
+/** Clients that come under an old name are asked for so often: ms. */
 const USERS_EVERY_MS = 30_000;
 /** More are not told by name. */
 const MOST_TOLD = 20;

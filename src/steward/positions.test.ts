@@ -109,7 +109,7 @@ const position = (offset: number, more: Partial<Position> = {}): Position => ({
   ...more,
 });
 
-/** What was on record: redis-slave-2 is ahead. `nodes` and `seen` are merged over it. */
+/** The cluster's records: redis-slave-2 is ahead. `nodes` and `seen` are merged over it. */
 function records(
   nodes: Record<string, Position | undefined> = {},
   seen: Record<string, Partial<RedisRecord>> = {},

@@ -4,7 +4,7 @@ import type { NodeId, Topology } from "../topology/model.ts";
 import { namedMaster } from "../cluster/assemble.ts";
 
 /**
- * Who holds itself for master, beside whom the Sentinels have named.
+ * The nodes that hold themselves for master, beside the one that the Sentinels have named.
  *
  * A node that was master when it froze still is one in its own eyes. One that was just promoted is in its own eyes
  * before a majority has heard of it. What tells the two apart is the epoch up to which each was right.
@@ -15,7 +15,7 @@ export interface RivalMasters {
   since: ReadonlyMap<NodeId, number>;
 }
 
-/** What is known before the first look: nobody was seen yet, so everybody may be frozen as master. */
+/** The state before the first look: nobody was seen yet, so everybody may be frozen as master. */
 export function unseen(nodes: readonly NodeId[], recorded: Decision | null): RivalMasters {
   return {
     decided: recorded,

@@ -12,14 +12,14 @@ export interface Schedule {
   jitterMs: number;
 }
 
-/** What fails may do so because an operation was under way, or a bucket away: ms until it is tried again, doubled each time. */
+/** A work may fail because an operation was under way, or a bucket away: ms until it is tried again, doubled each time. */
 const AGAIN_MS = 10 * 60_000;
 const MOST_TRIES = 4;
 
 /** The last time at or before `now` at which a schedule wants its work: wall clock ms. */
 export function lastDue({ cron, timeZone }: Schedule, now: number): number | null {
   const times = new Cron(cron, { paused: true, ...(timeZone !== null && { timezone: timeZone }) });
-  // What is due at this very second counts: croner looks strictly before its reference.
+  // A run that is due at this very second counts: croner looks strictly before its reference.
   const last = times.previousRuns(2, new Date(now + 1_000)).find((each) => each.getTime() <= now);
   return last?.getTime() ?? null;
 }
@@ -31,7 +31,7 @@ export function jitterOf({ name, jitterMs }: Schedule, due: number): number {
 }
 
 /**
- * What is noted of a work that is to begin now, or null when none is. One that was missed, for whatever reason, is made up for
+ * The note of a work that is to begin now, or null when none is. One that was missed, for whatever reason, is made up for
  * once, however many were missed; one that failed, or was cut short, is tried again some times.
  */
 export function beginning(schedule: Schedule, before: ScheduledSeen, now: number): ScheduledSeen | null {
@@ -44,7 +44,7 @@ export function beginning(schedule: Schedule, before: ScheduledSeen, now: number
   return { ...begun, handled: before.handled, tries: before.tries + 1 };
 }
 
-/** What is noted when somebody has just wished for a schedule: what was due before is not missed. */
+/** The note made when somebody has just wished for a schedule: what was due before is not missed. */
 export function fromNowOn(schedule: Schedule, now: number): ScheduledSeen {
   return { handled: lastDue(schedule, now) ?? now, at: now, running: false, tries: 0, failed: null };
 }

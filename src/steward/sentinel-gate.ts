@@ -133,7 +133,7 @@ export class SentinelGate {
         );
       }),
     );
-    // One that is down is told when it is back.
+    // A Sentinel that is down is told when it is back.
     const left = nodes.filter((_, at) => told[at]?.status === "rejected").map(({ id }) => id);
     const isLast = (await runtime.store.read(SHUT_OUT))?.since === since; // it was not shut out again meanwhile
     if (left.length === nodes.length || !isLast) return;

@@ -4,7 +4,7 @@ import { nodeAt, type NodeId, type RedisNode, type Topology } from "../topology/
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { Decided } from "./election.ts";
 
-/** What one Sentinel answered while the chosen replica was being promoted. */
+/** The answer of one Sentinel while the chosen replica was being promoted. */
 export interface SentinelSaid {
   node: NodeId;
   /** The id under which it votes, which is not the run id of its INFO. */

@@ -55,7 +55,7 @@ export class StuckNodes {
       this.silent.delete(node);
       return false;
     }
-    // One that gives memory back empties its data: that ends. Small keys free no page until the last (5 GB: none in 34 s); a replica
+    // A node that gives memory back empties its data: that ends. Small keys free no page until the last (5 GB: none in 34 s); a replica
     // that empties them for its master's has that file open, and shows `progress`.
     if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > GIVEN_BACK_BYTES) {
       this.silent.set(node, { pid, since: now, memoryBytes: usage.memoryBytes });

@@ -17,11 +17,11 @@ let operation: string | null;
 /** The operation only waits. */
 let waits: boolean;
 let leased: number;
-/** What happens when a node is started; the table then holds the result. */
+/** The hook that runs when a node is started; the table then holds the result. */
 let onStart: (node: string) => void;
-/** What the ended node has in its log. */
+/** The words in the ended node's log. */
 let words: string | null;
-/** What others do just before we have the lease. */
+/** The actions of others just before we have the lease. */
 let meanwhile: () => void;
 
 const { topology } = cluster().master("redis-master").replica("redis-slave-1").sentinels(1);

@@ -30,7 +30,7 @@ export interface FailingSince {
   first: boolean;
 }
 
-/** What is known of how a process ended; null where nobody knows. */
+/** The known facts of how a process ended; null where nobody knows. */
 export interface Endings {
   /** Its exit code or signal. */
   endingOf(node: NodeId, pid: number | null): string | null;
@@ -76,7 +76,7 @@ export class Supervisor {
       await this.tellEnd(process);
       const watched = this.note(process);
       this.noteHold(process, watched, snapshot);
-      // What ended while we were held counts from when we may act: the Sentinels, held as well, decide first.
+      // The end of a process while we were held counts from when we may act: the Sentinels, held as well, decide first.
       if (!act && process.pid === null) watched.endedAt = this.ctx.clock.monotonic();
       const isOurs = this.ctx.runtime.restartsByItself !== "always"; // Kubernetes brings it back, at its own pace
       if (process.state === "stopped" && process.wanted && act && isOurs) {

@@ -5,7 +5,7 @@ import type { ClusterStore } from "../runtimes/cluster-store.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** Whoever stops the master by name has asked for the failover, which nobody need be told of. */
+/** Stopping the master by name is a request for the failover, which nobody need be told of. */
 export function onRequest(
   { kind, from }: Pick<HistoryEvent, "kind" | "from">,
   seen: Snapshot | null,
@@ -24,7 +24,7 @@ interface Told {
 export class UnrecordedMoves {
   /** A failover that we have told of already. */
   private told: Told | null = null;
-  /** Whom the master has left, while a switchover is at work that may have moved it. */
+  /** The node that the master has left, while a switchover is at work that may have moved it. */
   private left: NodeId | null = null;
 
   constructor(private readonly store: ClusterStore) {}

@@ -28,7 +28,7 @@ it("ends what another steward saw begin where that one saw it last, and begins a
   };
   expect(noticed(left, null, 5 * MIN)).toEqual({ tell: [ended], outage: null });
   expect(noticed(left, { ...first, at: 5 * MIN }, 5 * MIN)).toEqual({ tell: [ended], outage: null });
-  // One that was restarted at once goes on with it.
+  // A steward that was restarted at once goes on with it.
   expect(noticed(left, { ...first, at: 8_000 }, 9_000)).toEqual({
     tell: [],
     outage: { since: 1_000, seenAt: 9_000 },

@@ -9,7 +9,7 @@ import { Chore } from "./chore.ts";
 /** Nobody who was away for longer says that it was one and the same: ms. */
 const AWAY_MS = 60_000;
 
-/** What a look adds: events, and what is known from now on. */
+/** The result of a look: events, and what is known from now on. */
 interface Noticed {
   tell: Pick<HistoryEvent, "time" | "kind" | "cause">[];
   outage: Outage | null;

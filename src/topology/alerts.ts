@@ -7,7 +7,7 @@ export interface AlertDefault {
   severity: Severity;
   /** How long its condition must hold: ms. */
   forMs: number;
-  /** What the measured value is compared with; null where there is nothing to choose. */
+  /** The limit that the measured value is compared with; null where there is nothing to choose. */
   threshold: number | null;
   /** The value is a share of something: 0 to 1. */
   share?: true;
@@ -71,5 +71,5 @@ export type AlertName = keyof typeof ALERTS;
 
 export const ALERT_NAMES = Object.keys(ALERTS) as AlertName[];
 
-/** What is in force of one alert; null where the topology has switched it off. */
+/** The settings in force for each alert; null where the topology has switched it off. */
 export type AlertSettings = Record<AlertName, { forMs: number; threshold: number | null } | null>;

@@ -1,10 +1,10 @@
 /** Said of a change that some nodes have taken, and others not: undone half way it would leave them in two places. */
 export const HALF_WAY = "some nodes have taken a change of addresses or `security`, and others not";
 
-/** What has a running cluster take another way in, or other addresses. */
+/** The hint on how to have a running cluster take another way in, or other addresses. */
 export const APPLY_WAY = "vedette up applies the change while clients go on";
 
-/** What to do about addresses, or a way in, that differ from what runs. */
+/** The advice for addresses, or a way in, that differ from what runs. */
 export function wayOut(drift: string): string {
   return drift.includes(HALF_WAY)
     ? "vedette up goes on with it"

@@ -24,12 +24,12 @@ export interface Companion {
   of: ClusterNode | null;
 }
 
-/** One that watches, and is there with `monitoring` alone. */
+/** A companion that watches, and is there with `monitoring` alone. */
 export interface Watcher extends Companion {
   kind: Exclude<CompanionKind, "proxy" | "console">;
 }
 
-/** One that is in a container where the nodes are: all but the console, which is a program of ours and has no image. */
+/** A companion that is in a container where the nodes are: all but the console, which is a program of ours and has no image. */
 export interface Contained extends Companion {
   kind: Exclude<CompanionKind, "console">;
 }

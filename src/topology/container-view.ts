@@ -6,7 +6,7 @@ import { objectName, type KubernetesSettings } from "./kubernetes.ts";
 export const INSIDE_DATA = "/data";
 /** Working copies and records, beside the data. */
 export const INSIDE_NODE = "/data/vedette";
-/** What this machine and a node have in common while it runs, when `vedette up` started it. */
+/** The directory that this machine and a node have in common while it runs, when `vedette up` started it. */
 export const INSIDE_RUN = "/run/vedette";
 /** Where the others are and how they let it in, in lines that its start script reads. */
 export const PLACES_INSIDE = `${INSIDE_RUN}/places`;
@@ -18,7 +18,7 @@ export const TLS_INSIDE: TlsFiles = {
   cert: `${INSIDE_TLS}/tls.crt`,
   key: `${INSIDE_TLS}/tls.key`,
 };
-/** What a steward in a container keeps. */
+/** The state directory of a steward in a container. */
 export const INSIDE_STATE = "/state";
 /** Templates and the start script, read only. */
 export const INSIDE_CONFIG = "/vedette";

@@ -1,5 +1,5 @@
 /**
- * What Vedette knows of redis.conf and sentinel.conf directives: how a value becomes lines, and names, for editors and
+ * Vedette's knowledge of redis.conf and sentinel.conf directives: how a value becomes lines, and names, for editors and
  * for slips of the pen. What a directive accepts, its server tells (operations/rehearsal): no list here can.
  */
 

@@ -1,7 +1,7 @@
 import type { DirectiveSet } from "./profiles.ts";
 
 /**
- * What a write that was acknowledged survives.
+ * The durability levels: which failures an acknowledged write survives.
  *
  * - `async` adds nothing: the master answers before any replica has the write.
  * - `fenced` bounds what a master that was cut off can take and lose: it refuses writes once it has heard of no

@@ -8,7 +8,7 @@ export type FailoverProfile = (typeof FAILOVER_PROFILES)[number];
 export type SentinelPeriods = SentinelSettings["periods"];
 
 /**
- * What `fast` has in place of the defaults, by key: ms, and replicas at a time.
+ * The values that `fast` has in place of the defaults, by key: ms, and replicas at a time.
  *
  * It finds hangs and dead hosts in about 1.4 s. A failover timeout of 4 s lets a failed attempt be followed by another one
  * after 8 s; all replicas follow at once, for with a short timeout Sentinel would make them anyway.
@@ -36,7 +36,7 @@ export function leastDownAfterMs(pingMs: number): number {
   return pingMs + 200;
 }
 
-/** What a Sentinel can start with: it begins with its stock ping period of 1 s, and rule A wants some air. ms. */
+/** The lowest down-after that a Sentinel can start with: it begins with its stock ping period of 1 s, and rule A wants some air. ms. */
 const SAFE_AT_START_MS = 1500;
 
 /** The down-after that stands on disk: ms. `SENTINEL SET` persists and `SENTINEL DEBUG` does not. */

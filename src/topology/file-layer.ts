@@ -8,7 +8,7 @@ import { includedLayer, type Including } from "./included.ts";
 type RawScalar = string | number | boolean;
 type RawValue = RawScalar | RawScalar[];
 
-/** What the reading of a `config` mapping needs beside it. */
+/** The context that the reading of a `config` mapping needs beside it. */
 export type Sources = Pick<Including, "problems" | "baseDir" | "read">;
 
 /** The `config` mapping at `key` (such as `redis.config`), with every problem of it reported. */
@@ -36,7 +36,7 @@ export function fileLayer(
   return over(layer, includedLayer(include.lines.flat(), from));
 }
 
-/** What stands beside `include` comes after what the files have; where several lines may be, it adds to them. */
+/** A directive that stands beside `include` comes after what the files have; where several lines may be, it adds to them. */
 function over(own: Layer, included: Layer): Layer {
   const layer = merge([included, own]);
   for (const [name, { lines, origin }] of own) {

@@ -16,7 +16,7 @@ import type { Origin } from "./values-with-origin.ts";
 /** Gives the text of a file by its absolute path, or throws as fs does. */
 export type ReadFile = (path: string) => string;
 
-/** What is read, and on whose behalf. */
+/** The context of an include: which files are read, and on whose behalf. */
 export interface Including {
   file: ConfigFile;
   /** `redis.config.include`, and where it stands. */

@@ -10,7 +10,7 @@ import type { ValuesWithOrigin } from "./values-with-origin.ts";
  * `Value` is what the program works with, such as milliseconds or an absolute path.
  */
 export interface Key<Value> {
-  /** What the file calls it, where the field has another name: `jitter` is kept as `jitterMs`. */
+  /** The key's name in the file, where the field has another name: `jitter` is kept as `jitterMs`. */
   name?: string;
   /** A function, since building costs milliseconds that a command without a topology file need not pay. */
   shape(): z.ZodType;

@@ -7,7 +7,7 @@ import type { ValuesWithOrigin } from "./values-with-origin.ts";
 /** Has the Node.js with which Vedette runs there. Pinned: a tag that moves would change it under a cluster. */
 const NODE_IMAGE = "node:20.19.5-bookworm-slim";
 
-/** What Kubernetes calls its objects, and one part of a name in DNS. */
+/** The form of Kubernetes' object names, and one part of a name in DNS. */
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const OBJECT = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 /** How Kubernetes writes sizes. */

@@ -29,7 +29,7 @@ export function ownLayer(directives: DirectiveSet, origin: Origin): Layer {
   return new Map(Object.entries(directives).map(([name, lines]) => [name, { lines, origin }]));
 }
 
-/** What every data node has before `redis.config`, the lowest first. */
+/** The layers that every data node has before `redis.config`, the lowest first. */
 export function redisLayers(
   { size, profile, durability, backup }: Settings,
   replicas: number,

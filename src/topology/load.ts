@@ -8,7 +8,7 @@ import { resolveTopology, type CheckedTopology } from "./resolve.ts";
 import { checkShape } from "./schema.ts";
 
 const DEFAULT_FILE = "vedette.yaml";
-/** What others call such a file; the defaults in its place would be another cluster than the one that was meant. */
+/** The name that others give such a file; the defaults in its place would be another cluster than the one that was meant. */
 const OTHER_NAME = "vedette.yml";
 
 /**

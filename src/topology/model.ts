@@ -94,7 +94,7 @@ export interface Topology extends Omit<Settings, WorkedIn> {
   sentinel: Omit<SentinelSettings, "count" | "port" | "quorum" | "config" | "nodes"> & {
     nodes: [SentinelNode, ...SentinelNode[]];
     quorum: number;
-    /** What stands on disk: safe with the periods that a Sentinel starts with. Never below `downAfterMs`. */
+    /** The down-after that stands on disk: safe with the periods that a Sentinel starts with. Never below `downAfterMs`. */
     startDownAfterMs: number;
   };
   /** Where the proxy looks for nodes, if that is not where they are: while they move one after the other, in both places. */
@@ -107,7 +107,7 @@ export interface Topology extends Omit<Settings, WorkedIn> {
 export interface ResolvedTopology {
   topology: Topology;
   origins: Map<string, Origin>;
-  /** What the file allows but its author may not have meant; every item has level `info`. */
+  /** Advice on settings that the file allows but its author may not have meant; every item has level `info`. */
   advice: Problem[];
 }
 
@@ -164,7 +164,7 @@ export function nodeAt(topology: Topology, host: string, port: number): ClusterN
   );
 }
 
-/** What it takes to connect to a server. */
+/** The fields needed to connect to a server. */
 export type Dialled = Pick<ClusterNode, "host" | "port" | "reach">;
 
 /** How to connect to a node: under the address by which it is known, through the one at which it is reached. */

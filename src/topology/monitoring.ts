@@ -100,7 +100,7 @@ function alertKey({ forMs, threshold }: AlertDefault) {
   );
 }
 
-/** What stands alone in a section of its own. */
+/** A port that stands alone in a section of its own. */
 function portOf(name: string, fallback: number, about: string): Key<number> {
   const alone = section({ port: port(fallback, about) });
   return {
@@ -141,7 +141,7 @@ const KEYS = {
   ),
 };
 
-/** What watches the cluster from beside it. */
+/** The settings of the monitoring that watches the cluster from beside it. */
 export type Monitoring = ValuesOf<typeof KEYS>;
 
 export const MONITORING = shownWhenOn(switchable(section(KEYS), "on", "What watches the cluster; on"));

@@ -43,7 +43,7 @@ function shortest(ipv6: string): string {
   return orNull(() => new URL(`http://[${ipv6}]`).hostname.slice(1, -1)) ?? ipv6;
 }
 
-/** What `bind` takes: one or several addresses separated by spaces, as in redis.conf. */
+/** A value that `bind` takes: one or several addresses separated by spaces, as in redis.conf. */
 export function isBind(text: string): boolean {
   const addresses = bindAddresses(text);
   return (

@@ -4,7 +4,7 @@ import { section, type ValuesOf } from "./sections.ts";
 import * as shapes from "./shapes.ts";
 import { MAPPING, must } from "./shapes.ts";
 
-/** What the topology file says of nodes: `redis` and `sentinel`. */
+/** The topology file's keys for nodes: `redis` and `sentinel`. */
 
 function directives(id: string, what: string) {
   const message = must("be a text, a number, true or false, or a list of them");
@@ -84,5 +84,5 @@ export type RedisSettings = ValuesOf<typeof REDIS_KEYS>;
 export const SENTINEL = section(SENTINEL_KEYS);
 export type SentinelSettings = ValuesOf<typeof SENTINEL_KEYS>;
 
-/** What both kinds of nodes may have of their own. */
+/** The settings that both kinds of nodes may have of their own. */
 export type NodeSettings = z.infer<z.ZodObject<ReturnType<typeof nodeShape>>>;

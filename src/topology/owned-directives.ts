@@ -66,7 +66,7 @@ export const PASSWORD_NAME = String.raw`[\w.-]{0,60}(?:pass(?:word|phrase|wd)?|m
 
 const IS_PASSWORD = new RegExp(`^${PASSWORD_NAME}$`, "i");
 
-/** What to do instead of setting a directive that Vedette writes itself; null when it is free to set. */
+/** The hint on what to do instead of setting a directive that Vedette writes itself; null when it is free to set. */
 export function ownedHint(file: ConfigFile, name: string): string | null {
   const table = file === "redis" ? OWNED_REDIS : OWNED_SENTINEL;
   return Object.hasOwn(table, name) ? (table[name] ?? null) : null;

@@ -4,7 +4,7 @@ import type { Problems } from "./problems.ts";
 import { didYouMean } from "./suggest.ts";
 import type { Origin } from "./values-with-origin.ts";
 
-/** What follows for nodes from being several. */
+/** The consequences for nodes of being several. */
 
 /**
  * Nodes on different addresses of one machine reach each other from whichever address the kernel picks, and a
@@ -13,7 +13,7 @@ import type { Origin } from "./values-with-origin.ts";
 export function announceEverywhere(topology: Topology): void {
   const nodes = allNodes(topology);
   const hosts = [...new Set(nodes.map((node) => node.host))];
-  // Whoever connects to any 127.x.x.x comes from 127.0.0.1.
+  // A connection to any 127.x.x.x comes from 127.0.0.1.
   const why =
     hosts.length > 1
       ? "nodes have different addresses"

@@ -4,7 +4,7 @@ import { section, shownWhenOn, switchable, type ValuesOf } from "./sections.ts";
 
 const LOOPBACK = "127.0.0.1";
 
-/** What `CLIENT LIST` calls the connection that it keeps to each node and Sentinel. */
+/** The name in `CLIENT LIST` of the connection that the proxy keeps to each node and Sentinel. */
 export const PROXY_CLIENT = "vedette-proxy";
 
 const KEYS = {
@@ -27,7 +27,7 @@ export const PROXY_KEY = shownWhenOn(
   ),
 );
 
-/** What concerns the proxy of a topology, which model.ts puts together. */
+/** The proxy's part of a topology, which model.ts puts together. */
 interface Proxied {
   proxy: ProxySettings | null;
 }

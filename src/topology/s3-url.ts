@@ -16,7 +16,7 @@ export function s3Url({ bucket, prefix }: Pick<S3Settings, "bucket" | "prefix">)
   return `s3://${bucket}${prefix === "" ? "" : `/${prefix}`}`;
 }
 
-// What S3 itself allows; a dot at an end or two in a row would be no host name.
+// The bucket names that S3 itself allows; a dot at an end or two in a row would be no host name.
 const BUCKET = /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
 
 /** `s3://bucket` or `s3://bucket/some/folder`; null for anything else. */

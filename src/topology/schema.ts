@@ -7,7 +7,7 @@ import { didYouMean } from "./suggest.ts";
 import { knownDirectives, type ConfigFile } from "./directives.ts";
 import { ownedHint } from "./owned-directives.ts";
 
-/** What a file says, key by key: of the right shape, and as it is written. */
+/** The contents of a file, key by key: of the right shape, and as it is written. */
 export type RawTopology = Record<string, unknown>;
 
 let built: z.ZodType<RawTopology> | null = null;

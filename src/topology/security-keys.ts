@@ -17,7 +17,7 @@ import { must, oneOf, onOff, text } from "./shapes.ts";
 import { APPLICATION, DEFAULT_COMMANDS } from "./users.ts";
 import type { ValuesWithOrigin } from "./values-with-origin.ts";
 
-/** What one word stands for: all that Vedette can do by itself. */
+/** The settings that one word stands for: all that Vedette can do by itself. */
 const WORDS = {
   on: { auth: "acl", tls: "on" },
   off: { auth: "off", tls: "off" },
@@ -95,7 +95,7 @@ const whole = switchable(keys, "off", "Who may come in, and how; on is users and
 /** Paths of what is made are relative to the state directory. */
 export const SECURITY: Key<SecuritySettings> = { shape: () => whole.shape(), read, rows };
 
-/** Whoever names a password wants one; who wants one and names none gets one that is made. */
+/** A file that names a password wants one; a file that wants one and names none gets one that is made. */
 function read(written: unknown, _path: string, values: ValuesWithOrigin): SecuritySettings {
   const { problems } = values;
   const word = written === "on" || written === "off" ? WORDS[written] : null;

@@ -35,7 +35,7 @@ function profiles() {
   return z.union([one, z.array(one)], must(`be one or a list of ${PROFILES.join(", ")}`));
 }
 
-/** What the topology file says of the cluster as a whole: all but `redis` and `sentinel`. */
+/** The topology file's keys for the cluster as a whole: all but `redis` and `sentinel`. */
 const KEYS = {
   name: plain(clusterName, "mymaster", "The cluster's and the master's name"),
   naming: choice(

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { isBind, isHost } from "./names.ts";
 import { DURATION, SIZE } from "./units.ts";
 
-/** What values of a topology file look like. Each says in its own words what it must be. */
+/** The shapes of the values of a topology file. Each says in its own words what it must be. */
 
 export function must(be: string) {
   return { error: `must ${be}` };

@@ -18,9 +18,9 @@ const SIZE_UNITS = {
   gb: 1024 ** 3,
 } as const;
 
-/** What a duration looks like; the JSON Schema shows it to editors. */
+/** The form of a duration; the JSON Schema shows it to editors. */
 export const DURATION = /^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/;
-/** What a size looks like to Redis. It takes no fractions: `1.5gb` stops a server from starting. */
+/** The form of a size in Redis. It takes no fractions: `1.5gb` stops a server from starting. */
 export const SIZE = /^\d+(?:[bB]|[kKmMgG][bB]?)?$/;
 
 /** `5s`, `500ms`, `2m` as whole milliseconds, or null. A unit is required: 5 could be either. */

@@ -1,4 +1,4 @@
-/** Who talks to nodes and Sentinels when `security.auth` is acl; the application's name is chosen in the topology. */
+/** The users that talk to nodes and Sentinels when `security.auth` is acl; the application's name is chosen in the topology. */
 export const USERS = ["operator", "application", "replication", "sentinel", "exporter", "backup"] as const;
 export type User = (typeof USERS)[number];
 
@@ -54,7 +54,7 @@ const SCRIPTS = [
 ];
 
 /**
- * What clients ask when they connect. INFO and ROLE are of @dangerous, and every client with Sentinel support asks for them; some
+ * The commands that clients send when they connect. INFO and ROLE are of @dangerous, and every client with Sentinel support asks for them; some
  * find out by the error of CLUSTER, which must be that there is none, that they need not look for one.
  */
 const QUESTIONS = [
@@ -70,7 +70,7 @@ const QUESTIONS = [
 ];
 
 /**
- * What an application may do unless the topology says otherwise: everything with data, nothing with the server.
+ * The rights of an application unless the topology says otherwise: everything with data, nothing with the server.
  *
  * A message in `__sentinel__:hello` moves the master (sentinelProcessHelloMessage believes a higher config epoch), so the
  * channels are all others. ACLs can only allow: these are the names that do not begin with two underscores, and keyspace
@@ -91,7 +91,7 @@ export function userName(user: User, application: ApplicationRules): string {
   return user === "application" ? application.name : user;
 }
 
-/** What each user may do at a data node. */
+/** The rights of each user at a data node. */
 export function nodeRules(user: User, application: ApplicationRules): string[] {
   switch (user) {
     case "operator":
@@ -123,7 +123,7 @@ export function nodeRules(user: User, application: ApplicationRules): string[] {
 /** The channel in which a Sentinel tells that it names another master. */
 export const NEW_MASTER = "+switch-master";
 
-/** What each user may do at a Sentinel; null for those who have no business there. */
+/** The rights of each user at a Sentinel; null for those who have no business there. */
 export function sentinelRules(user: User): string[] | null {
   switch (user) {
     case "operator":

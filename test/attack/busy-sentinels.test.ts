@@ -9,7 +9,7 @@ import { sharedCluster } from "../kit/shared-cluster.ts";
 
 const shared = sharedCluster(() => LiveCluster.started("security: { auth: acl }\n", { steward: true }));
 
-/** What a client does first. */
+/** A client's first step: it asks a Sentinel for the master. */
 async function askAsApplication(cluster: LiveCluster, node: SentinelNode): Promise<unknown> {
   const way = { ...dial(node), ...cluster.ctx.accessOf("application"), deadlineMs: 2_000 };
   const app = await connect(way);

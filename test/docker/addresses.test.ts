@@ -31,7 +31,7 @@ describe.skipIf(hindrance !== null)(`addresses of containers (${hindrance ?? "Do
       await cluster.settled();
     });
 
-    /** What a client in the network does that knows nothing but a Sentinel: a container of the same image. */
+    /** A script run by a client in the network that knows nothing but a Sentinel: a container of the same image. */
     const inside = async (script: string) => {
       const sentinel = cluster.topology.sentinel.nodes[0];
       const args = ["run", "--rm", "--network", networkName(cluster.topology.name), "--entrypoint", "sh"];

@@ -292,7 +292,7 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
         expect(refused.code, command).toBe(1);
       }
       expect((await vedetteInline(elsewhere, "status")).out).toContain(here);
-      // Whoever asks, a steward included: Compose would take them for its own, and make them anew.
+      // Every caller is refused, a steward included: Compose would take them for its own, and make them anew.
       const other = LiveCluster.open(elsewhere, "docker").runtime;
       await expect(other.prepare("redis-slave-1", null)).rejects.toThrow(here);
       // A copy has the identity, too, but not what was made with it.

@@ -21,7 +21,7 @@ import { ProxiedWriter, Writer } from "../kit/writer.ts";
 const SECURITY =
   'security: { auth: acl, tls: on, clientCertificates: required, application: { keys: ["shop:*"] } }';
 
-/** Who can come to containers as he comes to processes. */
+/** The attackers who can reach containers as they reach processes. */
 const ATTACKERS = [
   "another machine",
   "another user of a node's machine",
@@ -113,7 +113,7 @@ describe.skipIf(hindrance !== null)(`containers with users and TLS (${hindrance 
       for (const command of ["inspect", "logs", "top"])
         expect(holds(await place.engine().docker(command, name)), `${command} ${id}`).toBe(false);
     }
-    // What containers mount is readable, below a directory that nobody else may enter.
+    // The files that containers mount are readable, below a directory that nobody else may enter.
     expect(statSync(cluster.topology.stateDir).mode & 0o077).toBe(0);
     for (const name of readdirSync(cluster.dir))
       if (statSync(join(cluster.dir, name)).isFile())

@@ -5,7 +5,7 @@ import { vedette } from "./cli.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /**
- * What somebody reads who may write to where backups are, after he has done his worst there: neither a file elsewhere nor a
+ * The contents of the backups as read by an intruder who may write to where they are, after he has done his worst there: neither a file elsewhere nor a
  * backup of ours may be gone for it.
  */
 export function readableBackups({ dir }: LiveCluster): string {

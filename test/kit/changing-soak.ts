@@ -15,7 +15,7 @@ import { ProxiedWriter, Writer } from "./writer.ts";
 
 export interface ChangingSoak {
   /**
-   * What was done, and the longest times meanwhile, ms: without an acknowledged write of who asks Sentinels, and through the proxy; and
+   * The changes made, and the longest times meanwhile, ms: without an acknowledged write of a client that asks Sentinels, and through the proxy; and
    * without what `vedette health --serving` asks for.
    */
   changes: { what: string; gapMs: number; proxiedMs: number; redMs: number }[];
@@ -27,7 +27,7 @@ interface Change {
   /** Of the topology file, before the command is typed. */
   edit?: (text: string) => string;
   command: string[];
-  /** What goes on with it where it was cut short; else the same command. */
+  /** The command that resumes the change where it was cut short; else the same command. */
   resume?: string[];
   /** Done before clients begin, and once they have ended. */
   before?: () => Promise<void>;

@@ -421,7 +421,7 @@ function healthy(id: string, host: string, port: number, index: number): RedisSe
   };
 }
 
-/** What is left of a node that does not answer. */
+/** The fields that are left of a node that does not answer. */
 export function nothingSeen(state: RedisSeen["state"], reason: string | null = null): Partial<RedisSeen> {
   return {
     state,

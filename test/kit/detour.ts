@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 /** Another address of a node: what connects to it is at the node, and was counted and heard. */
 export class Detour {
   connections = 0;
-  /** What both sides have said, as somebody reads it who sits between them. */
+  /** The traffic of both sides, as somebody who sits between them reads it. */
   heard = "";
   private readonly sockets = new Set<Socket>();
 

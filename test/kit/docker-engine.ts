@@ -77,7 +77,7 @@ export class DockerEngine {
     return join(this.dir, "sock");
   }
 
-  /** What makes `docker`, Compose and Vedette use this engine. */
+  /** The environment variables that make `docker`, Compose and Vedette use this engine. */
   get env(): Record<string, string> {
     return { DOCKER_HOST: `unix://${this.socket}`, DOCKER_CONFIG: join(this.dir, "config") };
   }

@@ -17,7 +17,7 @@ import { basename, dirname, join } from "node:path";
 import { COMPANION_IMAGES } from "../../src/topology/docker.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 
-/** What the official images have, as far as nodes need it, made of this machine's own programs. */
+/** The contents of the official images, as far as nodes need them, made of this machine's own programs. */
 
 const SERVER = `redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof`.split(
   " ",

@@ -2,7 +2,7 @@ import type { DrillRun } from "../../src/operations/drill/record.ts";
 import type { DrillSuite } from "../../src/operations/drill/suite.ts";
 import { summarise } from "../../src/operations/drill/figures.ts";
 
-/** What others may put into names and messages. */
+/** Hostile text that others may put into names and messages. */
 export const HOSTILE = `<script>alert("x")</script>'&`;
 
 /** A master was killed, and all went well. */

@@ -46,7 +46,7 @@ export function goodNode(node: string, change: Partial<NodeExamined> = {}): Node
   };
 }
 
-/** What a closer look at a cluster finds when there is nothing to find. `nodes` changes single ones, by name. */
+/** The result of a closer look at a cluster when there is nothing to find. `nodes` changes single ones, by name. */
 export function examination(
   { topology, snapshot }: { topology: Topology; snapshot: Snapshot },
   nodes: Record<string, Partial<NodeExamined>> = {},

@@ -72,7 +72,7 @@ class Soak {
   };
   private readonly writer: Writer;
   private readonly compass: NamedMasterPoll;
-  /** What the Sentinels said in this round. */
+  /** The events heard from the Sentinels in this round. */
   private heard: HeardEvent[] = [];
 
   constructor(

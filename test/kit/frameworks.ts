@@ -1,5 +1,5 @@
 /**
- * What makes an application of the code of docs/clients.md: tasks numbered from 0 are sent without end. It tells of each that is
+ * The script that turns the code of docs/clients.md into an application: tasks numbered from 0 are sent without end. It tells of each that is
  * done, `ok N`, and of each that could not be sent, `no N why`, as guests do.
  */
 export const celery = (role: "worker" | "sender") => `${TASK}${role === "worker" ? WORKER : SENDER}`;

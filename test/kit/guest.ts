@@ -23,9 +23,9 @@ export function hasCelery(): boolean {
 export class Guest {
   /** Numbers of writes that it took for written. */
   readonly acknowledged: number[] = [];
-  /** What it was told instead of an acknowledgement. */
+  /** The errors that it got instead of an acknowledgement. */
   readonly errors: string[] = [];
-  /** What it found where it reads. */
+  /** The role that it found where it reads. */
   role: string | null = null;
   private said = "";
   private lastMs = performance.now();

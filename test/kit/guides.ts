@@ -19,7 +19,7 @@ export function codeFor(code: string, name: string, sentinelPorts: readonly numb
 }
 
 /**
- * What makes a client of a guide: it writes `PREFIX0`, `PREFIX1`, … and tells of each, `ok N` or `no N why`. First it
+ * The code that turns a guide into a client: it writes `PREFIX0`, `PREFIX1`, … and tells of each, `ok N` or `no N why`. First it
  * tells what it found at a replica, `role WHAT`. It ends when nobody listens any more.
  */
 export function driver(guide: Guide, prefix: string, everyMs: number): string {

@@ -7,7 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { HELM, output } from "./kubernetes-cluster.ts";
 
-/** What Helm keeps of a release, as far as tests read it. */
+/** Helm's record of a release, as far as tests read it. */
 export interface Release {
   manifest: string;
   info: { notes: string };
@@ -15,7 +15,7 @@ export interface Release {
   size: number;
 }
 
-/** What a Kubernetes has, as far as the chart makes any of it: group and version → resource → kind. */
+/** The resources of a Kubernetes, as far as the chart makes any of them: group and version → resource → kind. */
 const RESOURCES: Record<string, Record<string, string>> = {
   v1: {
     configmaps: "ConfigMap",
@@ -33,7 +33,7 @@ const RESOURCES: Record<string, Record<string, string>> = {
 /** Why the chart cannot be tried here; null where it can. */
 export const NO_HELM = HELM === undefined ? "there is no helm, nor a micromamba to install it" : null;
 
-/** What Helm prints. @throws with what it complains of */
+/** Helm's output. @throws with what it complains of */
 export function helm(args: readonly string[], input = ""): Promise<string> {
   return output(HELM ?? "helm", args, input);
 }

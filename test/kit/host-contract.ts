@@ -9,7 +9,7 @@ import type { Runtime } from "../../src/runtimes/runtime.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /**
- * What operations rely on of any `NodeHost`, as tests of one cluster's life. A new runtime has to pass them.
+ * The guarantees that operations need from any `NodeHost`, as tests of one cluster's life. A new runtime has to pass them.
  *
  * @param create a cluster with two replicas, of which nothing runs yet
  * @param through what lies between operations and the runtime
@@ -109,7 +109,7 @@ export function hostContract(
   });
 }
 
-/** What a machine does for its nodes: a method that is missing here does not compile. */
+/** The services of a machine to its nodes: a method that is missing here does not compile. */
 const HOST: Record<keyof NodeHost, true> = {
   inspect: true,
   progress: true,

@@ -12,7 +12,7 @@ import { POWERS, type Power } from "./threats.ts";
 /** How somebody tries to come in. */
 export type Way = Partial<ConnectOptions>;
 
-/** What a server says to those alone who may send the command: it looks at rights first. */
+/** The errors that a server gives only to clients who may send the command: it looks at rights first. */
 const ONLY_TO_THOSE_WHO_MAY = /Invalid master port|READONLY/;
 
 /** Without rights each is refused; with them none changes anything that other tests see. */
@@ -30,7 +30,7 @@ const TRIES: Record<Power, { at: "redis" | "sentinel"; command: [string, ...stri
   ],
 };
 
-/** What one may do at all data nodes and Sentinels that comes in one of these ways; `host`: at another address of this machine. */
+/** The powers at all data nodes and Sentinels of a client that comes in one of these ways; `host`: at another address of this machine. */
 export async function powersOf(
   { topology }: LiveCluster,
   ways: readonly Way[],

@@ -18,7 +18,7 @@ interface Wish {
   issuingUntil?: number;
 }
 
-/** What an authority with an issuing one below it gives to a customer; each certificate in PEM. */
+/** The chain that an authority with an issuing one below it gives to a customer; each certificate in PEM. */
 export interface IssuedChain {
   root: string;
   issuing: string;

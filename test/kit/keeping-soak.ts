@@ -30,7 +30,7 @@ const BACKUPS =
   'backup: { schedule: "* * * * *", jitter: 1ms, keep: { hourly: 3, daily: 2, weekly: 0, monthly: 0 } }\n';
 const STORE =
   "redis: { port: BASE, replicas: 2, config: { maxmemory: 2gb, appendfsync: FSYNC } }\nprofile: store\n";
-/** What is larger goes again after each round, or it would fill the machine: bytes. */
+/** Values larger than this are deleted after each round, or they would fill the machine: bytes. */
 const KEPT_BYTES = 1_000_000;
 
 /**

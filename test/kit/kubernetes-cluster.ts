@@ -18,7 +18,7 @@ export const HELM = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(
   (program) => spawnSync(program, ["version"]).status === 0,
 );
 
-/** What a program prints. All that it said is in the error when it fails. */
+/** A program's output. All that it said is in the error when it fails. */
 export async function output(program: string, args: readonly string[], input = ""): Promise<string> {
   const running = promisify(execFile)(program, args, { maxBuffer: 2 ** 26 });
   running.child.stdin?.on("error", () => {}).end(input); // it need not read
@@ -115,7 +115,7 @@ export class KubernetesCluster {
     );
   }
 
-  /** Whom the Service of the master leads to: an address, or none. */
+  /** The target of the master's Service: an address, or none. */
   led(): Promise<string> {
     return this.field("endpoints/cache-master", ".subsets[*].addresses[*].ip");
   }

@@ -1,7 +1,7 @@
 import { OPERATOR } from "../../src/render/kubernetes/monitoring.ts";
 
 /**
- * What versions of Kubernetes say of objects, by the schemas that they publish. The packages have one model of each kind, which checks what
+ * The verdicts of Kubernetes versions on objects, by the schemas that they publish. The packages have one model of each kind, which checks what
  * is there; of fields that a version does not know it says nothing, as Kubernetes did before 1.25. So here it is seen what it looks at.
  */
 

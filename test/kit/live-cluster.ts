@@ -134,7 +134,7 @@ export class LiveCluster {
     this.pool = new ConnectionPool();
   }
 
-  /** Whom the Sentinels name. On a busy machine a look may miss some that answer late, and then nobody is named. */
+  /** The master that the Sentinels name. On a busy machine a look may miss some that answer late, and then nobody is named. */
   async master(): Promise<NodeId> {
     const { master } = await this.eventually(
       "a master is named",

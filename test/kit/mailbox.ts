@@ -2,7 +2,7 @@ import { createServer as createHttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 
-/** What arrived, each as one text; `end` closes the server. */
+/** The messages that arrived, each as one text; `end` closes the server. */
 export interface Mailbox {
   port: number;
   received: string[];

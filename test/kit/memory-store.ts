@@ -2,7 +2,7 @@ import type { HistoryEvent } from "../../src/runtimes/history.ts";
 import type { ClusterStore, Note } from "../../src/runtimes/cluster-store.ts";
 import { leaseOf } from "./lease.ts";
 
-/** What is shared, in memory. `notes` has the values by the names of their notes, `own` takes the place of methods. */
+/** The cluster's shared store, in memory. `notes` has the values by the names of their notes, `own` takes the place of methods. */
 export function memoryStore(
   own: Partial<ClusterStore> = {},
   notes = new Map<string, unknown>(),

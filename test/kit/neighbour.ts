@@ -2,7 +2,7 @@ import { spawn, type ChildProcessByStdio } from "node:child_process";
 import { once } from "node:events";
 import type { Readable } from "node:stream";
 
-/** Who has no rights on most systems. */
+/** The user who has no rights on most systems. */
 export const NOBODY = 65_534;
 
 /** Only root can start a process of somebody else. */
@@ -39,7 +39,7 @@ export class Neighbour {
     return neighbour;
   }
 
-  /** What each connection has said. */
+  /** The text that each connection has sent. */
   heard(): string[] {
     const said = new Map<number, string>();
     for (const line of this.text.split("\n").filter((each) => each.startsWith("["))) {

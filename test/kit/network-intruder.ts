@@ -3,7 +3,7 @@ import { dial } from "../../src/topology/model.ts";
 import { Detour } from "./detour.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** What somebody between us and a node reads while we ask it for a value. */
+/** The traffic that somebody between us and a node reads while we ask it for a value. */
 export async function tapped({ topology, ctx }: LiveCluster): Promise<string> {
   const [node] = topology.redis.nodes;
   const detour = await Detour.open(node.reach);

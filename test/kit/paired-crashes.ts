@@ -16,7 +16,7 @@ export interface Pair {
   away: NodeId | null;
   /** The longest time without an acknowledged write from the second crash on: ms. */
   gapMs: number;
-  /** What every Sentinel said and the steward wrote, and how all looked right before the second crash. */
+  /** The events of every Sentinel and the steward's log, and how all looked right before the second crash. */
   story: string;
 }
 
@@ -69,7 +69,7 @@ async function crashTwice(
   away: NodeId | null,
 ): Promise<Pair> {
   await cluster.settled(RECOVERY_MS);
-  // One that has woken from its freeze does nothing for a while.
+  // A Sentinel that has woken from its freeze does nothing for a while.
   const before = await cluster.eventually("no Sentinel is in TILT", (now) =>
     now.sentinels.every(({ tilt }) => !tilt),
   );

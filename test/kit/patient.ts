@@ -5,7 +5,7 @@ import type { ExamineOptions } from "../../src/operations/examine/examine.ts";
 import { diagnosesOf, applyRemedies } from "../../src/operations/doctor.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** What the machine of the test may have, whatever the cluster does. */
+/** The findings that the machine of the test may have, whatever the cluster does. */
 const OF_THE_HOST: ReadonlySet<string> = new Set(["OVERCOMMIT_OFF", "HUGE_PAGES", "SOMAXCONN_LOW"]);
 
 /** How long a finding may take to come or go. What one test has left behind must not cost each later one as much: ms. */

@@ -5,7 +5,7 @@ import type { Access } from "../../src/redis/access.ts";
 /** How soon one comes again after it was ended: ms. */
 const AGAIN_MS = 20;
 
-/** What a server reads of a client at once (PROTO_IOBUF_LEN), and more. */
+/** The amount that a server reads from a client at once (PROTO_IOBUF_LEN), and more. */
 const BURST_BYTES = 64 * 1024;
 
 /**

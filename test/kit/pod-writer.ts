@@ -7,7 +7,7 @@ import { CONFINED } from "../../src/render/kubernetes/pod.ts";
 import { neededReplicas } from "../../src/topology/durability.ts";
 import { haveMachine, type KubernetesCluster } from "./kubernetes-cluster.ts";
 
-/** What a restricted namespace asks of a container. */
+/** The security context that a restricted namespace asks of a container. */
 export const RESTRICTED = {
   ...CONFINED,
   runAsNonRoot: true,
@@ -45,7 +45,7 @@ export async function makeClientPods(cluster: KubernetesCluster): Promise<void> 
   await cluster.kubectl("rollout", "status", "daemonset/writer", "--timeout=5m");
 }
 
-/** One that was acknowledged: when (wall clock ms), by whom (`HOST:PORT`), and whether a majority of the nodes had it. */
+/** A write that was acknowledged: when (wall clock ms), by whom (`HOST:PORT`), and whether a majority of the nodes had it. */
 interface Write {
   n: number;
   at: number;

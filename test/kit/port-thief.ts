@@ -31,7 +31,7 @@ export async function takenPorts(cluster: LiveCluster): Promise<Way[]> {
   }
 }
 
-/** Who may have a node follow his own server may have it do anything. */
+/** An attacker who may have a node follow his own server may have it do anything. */
 async function exploited(cluster: LiveCluster, ways: Way[]): Promise<Way[]> {
   const powers = await powersOf(cluster, ways);
   if (!powers.includes("move the master") || powers.includes("administer")) return ways;

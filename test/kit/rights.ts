@@ -34,7 +34,7 @@ export const RIGHTS: readonly Rights[] = [
       xreadgroup xsetid xtrim zadd zdiffstore zincrby zinterstore zmpop zpopmax zpopmin zrangestore zrem
       zremrangebylex zremrangebyrank zremrangebyscore zunionstore`,
   },
-  /** What only reads: a backup compares values with it. */
+  /** Commands that only read: a backup compares values with them. */
   {
     at: "redis",
     who: ["application", "backup"],
@@ -107,8 +107,8 @@ export const RIGHTS: readonly Rights[] = [
     commands: `client|kill config|rewrite script|kill slaveof`,
   },
   /**
-   * What administers the server, what holds it (DEBUG, CLIENT PAUSE, SCRIPT DEBUG, KEYS, SORT), what shows the data of others
-   * (MONITOR, SLOWLOG GET), and what changes scripts and functions that others run.
+   * Commands that administer the server, hold it (DEBUG, CLIENT PAUSE, SCRIPT DEBUG, KEYS, SORT), show the data of others
+   * (MONITOR, SLOWLOG GET), or change scripts and functions that others run.
    */
   {
     at: "redis",
@@ -151,7 +151,7 @@ export const RIGHTS: readonly Rights[] = [
     who: ["sentinel"],
     commands: `publish sentinel|is-master-down-by-addr`,
   },
-  /** Whoever may do one of these decides who is master. COMMAND holds a Sentinel for long. */
+  /** A user who may send one of these decides who is master. COMMAND holds a Sentinel for long. */
   {
     at: "sentinel",
     who: [],

@@ -8,7 +8,7 @@ import { RedisError } from "../../src/redis/redis-error.ts";
 import { dial, type ClusterNode, type Dialled } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** What a node answers to a command of somebody: the reply, or the words of the refusal. */
+/** A node's answer to a command of somebody: the reply, or the words of the refusal. */
 export async function answerTo(
   node: Dialled,
   way: Partial<ConnectOptions>,
@@ -27,7 +27,7 @@ export async function answerTo(
   }
 }
 
-/** What a port says to a command in plain text, until it closes; "" when it says nothing that is text. */
+/** A port's answer to a command in plain text, until it closes; "" when it says nothing that is text. */
 export function plainTextTo({ reach }: ClusterNode): Promise<string> {
   return new Promise((resolve) => {
     const socket = connectTcp(reach.port, reach.host);

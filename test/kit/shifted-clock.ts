@@ -55,7 +55,7 @@ export class ShiftedClock {
 
   setBack(seconds: number): void {
     this.seconds -= seconds;
-    // Whoever reads a file that is being written finds it empty, and the right time in it.
+    // A process that reads a file that is being written finds it empty, and the right time in it.
     writeFileSync(`${this.offset}.new`, String(this.seconds));
     renameSync(`${this.offset}.new`, this.offset);
   }

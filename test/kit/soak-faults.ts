@@ -80,7 +80,7 @@ function killTwice(cluster: LiveCluster, master: NodeId, random: () => number): 
   };
 }
 
-/** Whoever answers as master first in the place of `old`: the Sentinels tell of it a moment later. */
+/** The first node that answers as master in the place of `old`: the Sentinels tell of it a moment later. */
 async function promoted(cluster: LiveCluster, old: NodeId): Promise<NodeId> {
   const others = cluster.redis().filter((id) => id !== old);
   const found = await until(

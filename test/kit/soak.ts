@@ -152,7 +152,7 @@ class Soak {
     return randomKill(cluster, master, random);
   }
 
-  /** What was written on nodes that had been replaced, by clients that keep their connections and by new ones. */
+  /** The writes made on nodes that had been replaced, by clients that keep their connections and by new ones. */
   private async watched(master: NodeId, work: () => Promise<void>) {
     const { ctx, topology } = this.cluster;
     const node = topology.redis.nodes.find(({ id }) => id === master) ?? topology.redis.nodes[0];

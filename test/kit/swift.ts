@@ -88,7 +88,7 @@ function run(script: string, ...args: string[]): void {
   execFileSync(PYTHON, ["-c", script, ...args], { stdio: "pipe" });
 }
 
-/** What three times three runs of swift-ring-builder do: one device of one server in each ring. */
+/** The work of three times three runs of swift-ring-builder: one device of one server in each ring. */
 function writeRings(dir: string, base: number): void {
   const script = `
 import sys

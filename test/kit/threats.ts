@@ -7,7 +7,7 @@ export const MODES = {
 } as const;
 export type Mode = keyof typeof MODES;
 
-/** What somebody may do at the servers, each tried with a command (test/kit/intruder.ts). */
+/** The powers that somebody may have at the servers, each tried with a command (test/kit/intruder.ts). */
 export const POWERS = [
   "see figures",
   "use shop:*",
@@ -17,7 +17,7 @@ export const POWERS = [
 ] as const;
 export type Power = (typeof POWERS)[number];
 
-/** What an attacker gets, in the words of the docs. */
+/** The powers that an attacker gets, in the words of the docs. */
 export const GETS = {
   nothing: [],
   "figures, no key": ["see figures"],
@@ -34,7 +34,7 @@ const all = (gets: Gets): Record<Mode, Gets> => ({
 });
 
 /**
- * Who gets what of the servers. docs/security.md has this as its table, and test/attack/threats.test.ts has each attacker try. In this
+ * The powers of each attacker at the servers. docs/security.md has this as its table, and test/attack/threats.test.ts has each attacker try. In this
  * order: the last one leaves a cluster that is no longer ours.
  */
 export const THREATS = {

@@ -80,7 +80,7 @@ export class Writer {
         const isLate = error instanceof RedisError && error.kind === "timeout";
         hasGivenUp ||= isLate;
         if (!isLate && !(hasGivenUp && error === NO_SENTINEL)) this.failed++;
-        // Whoever has lost its master asks for another at once, and then as often as client libraries do: three Sentinels a time.
+        // A client that has lost its master asks for another at once, and then as often as client libraries do: three Sentinels a time.
         await delay(redis === null ? 50 : 10);
         redis?.close();
         redis = null;
@@ -131,7 +131,7 @@ export class Writer {
   }
 }
 
-/** One that knows the proxy's address alone. */
+/** A writer that knows the proxy's address alone. */
 export class ProxiedWriter extends Writer {
   constructor(
     cluster: LiveCluster,

@@ -6,7 +6,7 @@ import { inTheEnd, KubernetesCluster, output } from "../kit/kubernetes-cluster.t
 import { OldServer } from "../kit/old-server.ts";
 import { makeClientPods, writingBeside } from "../kit/pod-writer.ts";
 
-/** What an operator types from a laptop, for a cluster on the Kubernetes that kubectl reaches. */
+/** The commands that an operator types from a laptop, for a cluster on the Kubernetes that kubectl reaches. */
 
 const cluster = new KubernetesCluster();
 const atMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);

@@ -60,7 +60,7 @@ describe.runIf(MACHINE !== undefined)("when machines fail", () => {
     expect(outside.longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
     expect(inside.writes.findLast(({ master }) => master === first)?.at).toBeLessThan(replacedAt);
 
-    // What it took until it knew is not gone.
+    // The writes that the old master took until it knew are not gone.
     expect(lost).toBeGreaterThan(0);
     await inTheEnd(async () => {
       await cluster.whole();

@@ -15,7 +15,7 @@ const skipped = lookUp("promtool", process.env) === null && process.env["CI"] ==
 /** Of the cluster `c`: as Prometheus would have scraped it every 15 s. Values are in promtool's notation. */
 type Series = Record<string, string>;
 
-/** What is said of an alert, as promtool reads it. */
+/** An assertion about an alert, as promtool reads it. */
 interface Case {
   alert: AlertName;
   said: object;
@@ -48,7 +48,7 @@ describe.skipIf(skipped)("by promtool, the rules of the defaults", () => {
   beforeAll(() => void (dir = mkdtempSync(join(tmpdir(), "vedette-rules-"))));
   afterAll(() => rmSync(dir, { recursive: true }));
 
-  /** What a test says of the rules; all of it is proved at its end, for each run of promtool takes a quarter of a second. */
+  /** A test's assertions about the rules; all of them are proved at its end, for each run of promtool takes a quarter of a second. */
   const cases: Case[] = [];
   afterEach(() => prove(cases.splice(0)));
 

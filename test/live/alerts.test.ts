@@ -105,7 +105,7 @@ describe.skipIf(lacks("exporter", "prometheus"))("each alert, from a condition t
       await cluster.settled();
     };
     expect(await firing(cluster)).not.toContain("RedisFailoverStorm");
-    // What a counter has at its first scrape is no increase.
+    // A counter's value at its first scrape is no increase.
     const counted = async () =>
       (await (await prometheusOf(cluster.ctx)).query("vedette_failovers_total")).length > 0;
     expect(await until(counted, { deadlineMs: 20_000 })).toBe(true);
@@ -359,7 +359,7 @@ describe.skipIf(lacks("exporter", "prometheus"))("each alert, from a condition t
     );
   });
 
-  // What monitoring.test.ts makes of them in the common run: a node that is down, and Sentinels that cannot agree.
+  // The faults among these that monitoring.test.ts makes in the common run: a node that is down, and Sentinels that cannot agree.
   seldomTogether("with nobody to repair it", () => {
     beforeAll(async () => {
       // New certificates have exporters begin anew, one after the other, and the steward starts them.

@@ -58,7 +58,7 @@ async function contents(redis: RedisConnection): Promise<Record<string, unknown>
   return found;
 }
 
-/** What a server of its own finds in the backup. */
+/** The data that a server of its own finds in the backup. */
 async function loaded(file: string): Promise<Record<string, unknown>> {
   const home = mkdtempSync(join(tmpdir(), "vedette-load-"));
   writeFileSync(join(home, "dump.rdb"), gunzipSync(readFileSync(file)));
@@ -575,7 +575,7 @@ describe("the commands", () => {
     expect((await run("restore", "latest", "--yes")).err).toMatch(
       new RegExp(`which one\\? ${empty}.* has 0 keys; ${full}.*vedette restore ${full}`, "s"),
     );
-    // Who may write there may say that he is this cluster.
+    // An intruder who may write there may say that he is this cluster.
     const theirs = join(cluster.topology.backupDir, "dump-theirs");
     const written = JSON.parse(
       readFileSync(join(cluster.topology.backupDir, `${full}.json`), "utf8"),

@@ -142,7 +142,7 @@ it("the code that connect-info prints gets into a cluster with users, TLS and cl
     // The first node is the master; redis-cli has no business with the other one.
     const used = detours.map(({ connections }) => connections > 0);
     expect(used).toEqual(runnable.flatMap((guide) => [true, guide !== "cli"]));
-    // What node-redis and Lettuce listen to; refused, they would not say so, and never hear of a failover.
+    // The patterns that node-redis and Lettuce listen to; refused, they would not say so, and never hear of a failover.
     const listens = ["ACL", "DRYRUN", "shop", "PSUBSCRIBE", "[-+]sdown", "*"] as const;
     expect(await cluster.call(sentinel.nodes[0].id, ...listens)).toBe("OK");
     await cluster.killAll();

@@ -6,7 +6,7 @@ import { vedette } from "../kit/cli.ts";
 import { filtering, noFirewall } from "../kit/firewall.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 
-// What people ask for help with most: one command tells cause and cure, and the cure as it is printed cures.
+// The problems that people ask for help with most: one command tells cause and cure, and the cure as it is printed cures.
 let cluster: LiveCluster;
 
 beforeAll(async () => {
@@ -18,7 +18,7 @@ sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 10s, periods: { inf
 });
 afterAll(() => cluster.destroy());
 
-/** What `vedette doctor` says that a person must see to, as soon as it says `code`. */
+/** The findings of `vedette doctor` that a person must see to, as soon as it says `code`. */
 async function doctorSays(code: string): Promise<string> {
   let last = "";
   const said = await until(

@@ -17,7 +17,7 @@ import { parseTopology } from "../../src/topology/load.ts";
 import { isPassword } from "../../src/topology/owned-directives.ts";
 import { freePorts } from "../kit/live-cluster.ts";
 
-/** What we write is what a real redis-server reads. */
+/** The configuration is read by a real redis-server just as we write it. */
 
 const dir = mkdtempSync(path.join(tmpdir(), "conf-syntax-"));
 const running: ChildProcess[] = [];

@@ -73,7 +73,7 @@ describe("a client with the connector", () => {
   const shared = sharedCluster(() => LiveCluster.started());
   beforeEach(async () => {
     cluster = shared();
-    // Whom a test has killed is a replica in the next one.
+    // A node that a test has killed is a replica in the next one.
     await cluster.start(...cluster.redis(), ...cluster.sentinels());
     await cluster.hurry();
     await cluster.settled();

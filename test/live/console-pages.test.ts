@@ -34,7 +34,7 @@ const CLUSTERS = [
   },
 ] as const;
 
-/** What reaches beyond the window. Charts scroll within themselves. */
+/** The elements that reach beyond the window. Charts scroll within themselves. */
 const CUT_OFF = `[...document.querySelectorAll("body *")]
   .filter((each) => !each.closest(".scroll") && each.getBoundingClientRect().right > innerWidth)
   .map((each) => each.outerHTML.slice(0, 80))`;

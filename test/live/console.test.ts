@@ -25,7 +25,7 @@ const seen = async () =>
 const url = () => `http://127.0.0.1:${shared().topology.console?.port}`;
 const codeOf = async (path: string) => (await fetch(`${url()}${path}`)).status;
 
-/** What the streams at these paths say from now on. */
+/** The text that the streams at these paths send from now on. */
 function listen(...paths: string[]) {
   const left = new AbortController();
   const heard = { text: "", end: async () => {} };
@@ -60,7 +60,7 @@ it("runs beside the cluster, follows it through a failover, and answers programs
   expect(await until(isTold, SOON), heard.text.slice(-2_000)).toBe(true);
   await heard.end();
   await shared().settled();
-  // What it has seen may be a second old.
+  // The console's view may be a second old.
   for (const path of [`/primary/${next}`, `/replica/${old}?lag=1mb`])
     expect(await until(async () => (await codeOf(path)) === 200, SOON), path).toBe(true);
   expect(await codeOf(`/replica/${old}?lag=much`)).toBe(400);

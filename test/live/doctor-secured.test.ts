@@ -66,7 +66,7 @@ describe("a cluster with users and TLS", () => {
     await cluster.call("redis-slave-2", "ACL", "SETUSER", "app", "+flushall");
     await patient.mend(await patient.shows("USERS_DIFFER redis-slave-2", /other rules/));
     await patient.isWell();
-    // Whoever is right is outnumbered.
+    // The node that is right is outnumbered.
     for (const node of ["redis-master", "redis-slave-1"])
       await cluster.call(node, "ACL", "SETUSER", "app", "off");
     expect((await patient.finds("USERS_DIFFER redis-slave-1", /refuses app/)).severity).toBe("error");

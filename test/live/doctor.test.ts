@@ -50,7 +50,7 @@ describe("a healthy cluster", () => {
       fixed: ["start Vedette's supervisor (steward)"],
     });
     expect((await cluster.runtime.steward()).running).toBe(true);
-    // What follows is about what a doctor sees, and not about what a steward mends.
+    // The following tests are about what a doctor sees, and not about what a steward mends.
     await cluster.runtime.stopSteward(10_000);
     patient = await Patient.come(cluster, ["STEWARD_DOWN"]);
   });

@@ -54,7 +54,7 @@ const processes = () => processesBelow(dir);
 const sandboxes = () => readdirSync(dir).filter((name) => name.startsWith("vedette-sandbox-"));
 
 async function expectNothingLeft(): Promise<void> {
-  // Who deletes the last file is there for another moment.
+  // The process that deletes the last file is there for another moment.
   await until(async () => processes().length === 0, { deadlineMs: 10_000 });
   expect(sandboxes()).toEqual([]);
   expect(processes()).toEqual([]);

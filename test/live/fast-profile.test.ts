@@ -39,7 +39,7 @@ describe("the failover profile fast", () => {
     cluster = await LiveCluster.started(FAST);
     await becomes("1000 250", "1000 250", "1000 250");
     expect(await timingFindings()).toEqual([]);
-    // What the Sentinel itself has written down would not be safe with the periods it starts with.
+    // The down-after time that the Sentinel itself has written down would not be safe with the periods it starts with.
     expect(downAfterOnDisk("redis-sentinel-2")).toBe("1000");
     await cluster.kill("redis-sentinel-2");
     await cluster.start("redis-sentinel-2");

@@ -11,7 +11,7 @@ import { OldServer } from "../kit/old-server.ts";
 import { Patient } from "../kit/patient.ts";
 import { lacks } from "../kit/watched-cluster.ts";
 
-// What advice.test.ts and doctor.test.ts have not: each fault is made, seen as just this finding, and gone after its advice.
+// The findings that advice.test.ts and doctor.test.ts do not cover: each fault is made, seen as just this finding, and gone after its advice.
 let cluster: LiveCluster;
 let patient: Patient;
 

@@ -11,7 +11,7 @@ import { sharedWhole } from "../kit/shared-cluster.ts";
 import { watchSentinels } from "../kit/watch-sentinels.ts";
 import { Writer } from "../kit/writer.ts";
 
-/** What Kubernetes runs in a pod, with nodes that are plain processes: all of them are started from the same files. */
+/** The script that Kubernetes runs in a pod, with nodes that are plain processes: all of them are started from the same files. */
 
 let cluster: LiveCluster;
 sharedWhole({ steward: false, yaml: "security: { auth: acl }\n" }, (made) => (cluster = made));

@@ -15,7 +15,7 @@ function edit(change: (text: string) => string): void {
   writeFileSync(file, change(readFileSync(file, "utf8")));
 }
 
-/** What the master has of `key` after a command that stops it has been typed. */
+/** The master's value of `key` after a command that stops it has been typed. */
 async function after(key: string, ...command: string[]): Promise<unknown> {
   const done = await vedetteInline(cluster.dir, ...command);
   expect(done.code, done.err).toBe(0);

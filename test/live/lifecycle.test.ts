@@ -188,7 +188,7 @@ it("a setting that hides the data, changed while all is down, is refused until t
   const refused = await vedetteInline(cluster.dir, "up", "--no-steward");
   expect(refused.code).toBe(2);
   expect(refused.err).toContain("it would not read the data that it has written");
-  // What it advises.
+  // The refusal's advice.
   const places = [...refused.err.matchAll(/its data is in (\S+), and it would look in (\S+)$/gm)];
   expect(places).toHaveLength(2);
   for (const [, from = "", to = ""] of places) {

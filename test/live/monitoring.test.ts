@@ -235,7 +235,7 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
     expect(furthest).toBeLessThan(0.05);
     for (const { node, clients } of (await cluster.look()).nodes) {
       const counted = (await byNode("Connected clients"))[node] ?? 0;
-      // Whoever asks is a client himself.
+      // The connection that asks is a client itself.
       expect(Math.abs(counted - (clients ?? 0))).toBeLessThanOrEqual(3);
     }
   });

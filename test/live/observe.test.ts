@@ -17,9 +17,9 @@ const HOST = "127.0.0.1";
 const FIRST = await freePorts(10);
 const PORTS = { "redis-master": FIRST, "redis-slave-1": FIRST + 1, closed: FIRST + 2, alone: FIRST + 3 };
 const SENTINEL_PORT = FIRST + 5;
-/** Who is slower than this on a busy machine would pass for one that hangs. */
+/** A server that is slower than this on a busy machine would pass for one that hangs. */
 const DEADLINE_MS = 1_000;
-/** What a busy machine may add to a look. A Sentinel that is frozen for more than 2 s does nothing for 30 s (TILT). */
+/** The time that a busy machine may add to a look. A Sentinel that is frozen for more than 2 s does nothing for 30 s (TILT). */
 const SLACK_MS = 800;
 
 const root = mkdtempSync(join(tmpdir(), "vedette-observe-"));
@@ -65,7 +65,7 @@ function topologyOf(build: ReturnType<typeof cluster>, ports: Record<string, num
     Object.assign(node, { port, reach: { host: HOST, port } });
   for (const node of topology.redis.nodes) move(node, ports[node.id] ?? node.port);
   for (const [at, node] of topology.sentinel.nodes.entries()) move(node, SENTINEL_PORT + at);
-  // What these servers were started with.
+  // The settings that these servers were started with.
   for (const node of topology.redis.nodes) node.appendOnly = false;
   topology.sentinel.downAfterMs = topology.sentinel.startDownAfterMs = 60_000;
   return topology;

@@ -253,7 +253,7 @@ describe("an archive", () => {
     const next = await pass();
     expect(next.began).toMatch(/copied its master anew/);
     expect(next.chain).not.toBe(chain);
-    // What the copy brought is in the new base, and what comes after it in the new chain.
+    // The data that the copy brought is in the new base, and what comes after it in the new chain.
     const one = await written("one");
     await reaches(one);
     expect(at(one)).toEqual(["big", "one"]);

@@ -120,7 +120,7 @@ proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
     const greeted = tlsConnect({ port, host: "127.0.0.1", ...tls, checkServerIdentity: () => undefined });
     greeted.on("error", () => {});
     expect(await until(async () => silent.closed && greeted.closed, DEADLINE)).toBe(true);
-    // Whoever has said it may be silent for as long as he likes.
+    // A client that has said who it is may be silent for as long as it likes.
     expect(await idle.call("PING")).toBe("PONG");
     idle.close();
   });
@@ -170,7 +170,7 @@ proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
 
   it("turns away newcomers alone when it has no files left, and its checks go on", async () => {
     const { pid: steward } = await cluster.runtime.steward();
-    // Whom the steward starts has its limits.
+    // A process that the steward starts has the steward's limits.
     expect(spawnSync("prlimit", ["--pid", String(steward), "--nofile=256:256"]).status).toBe(0);
     const before = await proxyPid();
     process.kill(before, "SIGKILL");

@@ -6,7 +6,7 @@ import { processesBelow } from "../kit/processes.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
-// What a running cluster is not to be done to without a word. Nothing is touched, so one cluster does for all.
+// Changes that must not be made to a running cluster without a word. Nothing is touched, so one cluster does for all.
 const shared = sharedCluster(() => LiveCluster.started());
 let cluster: LiveCluster;
 beforeEach(() => {

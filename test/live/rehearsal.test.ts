@@ -22,7 +22,7 @@ function file(name: string, text: string, mode = 0o600): string {
   return path;
 }
 
-/** What real servers say of a topology file, with DIR for the directory of `file`. */
+/** The problems that real servers find in a topology file, with DIR for the directory of `file`. */
 async function said(yaml: string, change: Partial<Stage> = { recall: () => null }): Promise<string[]> {
   const { topology } = parseTopology(yaml.replaceAll("DIR", dir), join(dir, "vedette.yaml"), "vedette.yaml");
   const stage = { ...localStage(topology, findBinaries(process.env)), ...change };
@@ -91,7 +91,7 @@ describe("a configuration that servers bear", () => {
 
 describe("a configuration that would fail later", () => {
   it.each<[yaml: string, ...problems: string[]]>([
-    // What public bug reports told of.
+    // The cases that public bug reports told of.
     [
       "sentinel: { config: { rename-command: CONFIG x } }",
       "sentinel.config.rename-command: keeps * unknown command 'x'",

@@ -59,7 +59,7 @@ async function fill(prefix: string, count: number): Promise<void> {
   );
 }
 
-/** What every node holds, which must be the same. */
+/** The keys that every node holds, which must be the same. */
 async function keys(): Promise<string[]> {
   await cluster.settled();
   const found = await Promise.all(

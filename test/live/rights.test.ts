@@ -64,7 +64,7 @@ async function commandsOf(server: RedisConnection): Promise<Map<string, number>>
   return found;
 }
 
-/** Who of the users may send each command, as the server itself says it. */
+/** The users who may send each command, as the server itself says it. */
 async function rightsOf(server: RedisConnection, kind: Rights["at"]): Promise<Map<string, string>> {
   const users = USERS.filter(
     (user) =>

@@ -299,7 +299,7 @@ describe("a cluster with users and TLS", () => {
     });
 
     it("that tell when they run out, and are renewed by the steward while a client writes", async () => {
-      // Whoever pauses the steward is told, and has to do it himself.
+      // An operator who pauses the steward is told, and has to do it himself.
       expect((await run("pause", "--for", "10m")).code).toBe(0);
       // Whose connections are ended must not be the writer's master.
       const replica = (await cluster.settled()).nodes.find(({ role }) => role === "replica")?.node ?? "";

@@ -48,7 +48,7 @@ async function hangMaster(): Promise<HeardEvent[]> {
   return heard;
 }
 
-/** Who was first to know: another Sentinel, or the leader at its next INFO poll. */
+/** The Sentinel that was first to know: another one, or the leader at its next INFO poll. */
 function firstToKnow(heard: HeardEvent[]): string | undefined {
   const knows = ["+config-update-from", "+promoted-slave"];
   return heard.find(({ event }) => knows.includes(event.channel))?.event.channel;

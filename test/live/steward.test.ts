@@ -251,7 +251,7 @@ describe("a steward on a cluster of its own", () => {
     await cluster.runtime.want(Object.fromEntries(all.map((node) => [node, false])));
     await cluster.killAll();
     const { rmSync } = await import("node:fs");
-    // What it writes in this very moment may be in the way of a deletion, which is then tried again.
+    // A file that the steward writes in this very moment may be in the way of a deletion, which is then tried again.
     const deleted = async () => {
       try {
         rmSync(cluster.topology.stateDir, { recursive: true, force: true });
@@ -322,7 +322,7 @@ describe("without a steward", () => {
   });
 
   it("has one that survives a failure that nobody hears, and tells of it once", async () => {
-    // Whatever fails so is a mistake of ours, so it is brought in from outside: two, each many times.
+    // Any such failure is a mistake of ours, so it is brought in from outside: two, each many times.
     const failing = `let n = 0; setInterval(() => process.listenerCount("unhandledRejection") > 0 &&
       Promise.reject(new Error(n++ < 20 ? "first unheard" : "second unheard")), 5).unref()`;
     const steward = spawn(

@@ -72,7 +72,7 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     const { tls } = cluster.ctx.access;
     expect(await answerTo(master, { tls, username: TYPED_FOR_A_NAME, password: "x" })).toMatch(/WRONGPASS/);
     const log = join(cluster.topology.stateDir, "log", "redis-slave-1.log");
-    // What a failover has dropped is users' data, too.
+    // The writes that a failover has dropped are users' data, too.
     const lost = commandsFile(cluster.topology, { id: "20260101-000000-a" });
     writeFileSync(lost, `${KEY} ${VALUE}`);
     writeFileSync(lost.replace(/aof$/, "keys.json"), JSON.stringify({ [`0:${KEY}`]: VALUE }));
@@ -161,7 +161,7 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     const hidden = [...passwords, ...passwords.map((each) => passwordHash(each).slice(1)), ...keys];
     for (const [name, text] of files)
       expect(hidden.filter((secret) => text.includes(secret)).length, name).toBe(0);
-    // What the log was given has been there, and was replaced.
+    // The secrets that the log was given have been there, and were replaced.
     const log = files.get("logs/redis-slave-1.log") ?? "";
     expect(log.match(/tried \[redacted\], and went on/g)).toHaveLength(secretsOf(cluster).length);
     expect(said.redaction).toMatchObject({ short: 0, unread: [] });

@@ -306,7 +306,7 @@ describe("kill -9 of the command", () => {
     );
   }
 
-  // What is to be undone and what finished is judged by a pure function, for each moment: conclude-switchover.test.ts.
+  // The choice of steps to undo and to finish is made by a pure function, for each moment: conclude-switchover.test.ts.
   it("before and after the master has moved: the next command ends it", () => endedByNext(fenced, moved));
   it("after the Sentinel was asked: a steward ends it by itself", () => endedBySteward(asked));
   seldom("while the Sentinels are being convinced or asked: the next command ends it", () =>

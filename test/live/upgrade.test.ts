@@ -93,11 +93,11 @@ it("goes back, and to programs that lie elsewhere, and the file says so from the
     `${before}programs: ${dirname(findBinary("redis-server", { PATH }))}\n`,
   );
   expect(await versions()).not.toContain(newer);
-  // Whoever starts a node starts the one that the file names.
+  // Starting a node starts the version that the file names.
   await cluster.kill("redis-slave-1");
   expect((await vedetteInline(cluster.dir, "up", "--no-steward")).code).toBe(0);
   expect(await versions()).not.toContain(newer);
-  // Who types it again does not know whether it has come to its end.
+  // An operator who types it again does not know whether it has come to its end.
   const again = await vedetteInline(cluster.dir, "upgrade", "--back", "--yes");
   expect(again).toMatchObject({ code: 0, out: expect.stringContaining("all nodes run") });
   const installed = await vedetteInline(

@@ -27,7 +27,7 @@ let cluster: LiveCluster;
 const typed = (...args: string[]) => vedette(cluster.dir, ...args);
 const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
 
-/** What these tests read of the commands' JSON. */
+/** The parts of the commands' JSON that these tests read. */
 interface Json {
   nodes: { node: string; role: string | null; info: Record<string, Record<string, string>> }[];
   processes: {

@@ -62,7 +62,7 @@ it("a master that was frozen past its replacement takes no new write when it wak
     mark();
     await cluster().runtime.fault(old, "continue");
   });
-  // What it had read in the very moment in which it froze it goes on with: one write of each client at most.
+  // The writes that it had read in the very moment in which it froze are still carried out: one write of each client at most.
   expect(taken).toBeLessThanOrEqual(CLIENTS);
 });
 

@@ -8,7 +8,7 @@ import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
 const minutes = Number(process.env["SOAK_CONSOLE"] ?? 0);
 
 const MINUTE_MS = 60_000;
-/** What the console may take, with all that it shares with other processes: bytes. */
+/** The memory that the console may take, with all that it shares with other processes: bytes. */
 const MOST = 80_000_000;
 /** Beyond what a page has after its first minute. */
 const GROWTH = 1.5;

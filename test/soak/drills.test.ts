@@ -13,7 +13,7 @@ it.runIf(faults > 0).each(["confirmed", "async"] as const)(
     const result = await soakDrills({ seed, faults: Math.ceil(faults / 2), durability, say });
     say(`${durability}: ${JSON.stringify(result)}`);
     expect(result.acknowledged).toBeGreaterThan(0);
-    // What a cut-off master takes without being asked for a confirmation cannot be kept, and the report says so.
+    // The writes that a cut-off master takes without being asked for a confirmation cannot be kept, and the report says so.
     expect(Object.keys(result.lost).filter((scenario) => scenario !== "partition")).toEqual([]);
   },
 );

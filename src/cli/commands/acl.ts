@@ -38,7 +38,7 @@ const WHO: Record<User, string> = {
   backup: "vedette backup, and redis-cli --rdb",
 };
 
-/** Who there is, what the nodes let each of them do, and the rules behind it. */
+/** The users, what the nodes let each of them do, and the rules behind it. */
 function printUsers(users: readonly UserReport[], colours: Colours): string {
   const who = table(
     ["USER", "WHO"],

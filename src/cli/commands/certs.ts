@@ -49,7 +49,7 @@ function shownNow({ security: { tls } }: Topology): string {
   return tls?.own == null ? "its new certificate" : `what is in ${placeOf(tls, tls.own.cert)} now`;
 }
 
-/** Who has one, until when, and whether a node shows another one than it has. */
+/** The holders of certificates, until when each is valid, and whether a node shows another one than it has. */
 function printCertificates(
   { security: { tls } }: Topology,
   all: readonly CertificateReport[],

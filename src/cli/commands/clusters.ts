@@ -26,7 +26,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   return clusters.every(({ ok }) => ok === true) ? 0 : 1;
 }
 
-/** What is needed of `vedette status --json`. */
+/** The fields of `vedette status --json` that are needed. */
 const Status = z.object({
   observedAt: z.string(),
   master: z.object({ node: z.string().nullable() }).nullable(),

@@ -3,7 +3,7 @@ import { RootCommand } from "@bomb.sh/tab";
 import { UsageError } from "../../errors.ts";
 import type { Invocation } from "../command.ts";
 
-/** What to type so that completion is there now and in every later shell. */
+/** The command to type so that completion is there now and in every later shell. */
 const INSTALL: Readonly<Record<string, string>> = {
   bash: "source <(vedette completion bash)                        # in ~/.bashrc, to keep it",
   zsh: "source <(vedette completion zsh)                         # in ~/.zshrc behind compinit, to keep it",

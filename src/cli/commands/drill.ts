@@ -72,7 +72,7 @@ async function practise(
   return carryOut(toTerminal, ctx, verb, request, {
     ...end,
     result: printDrillSuite,
-    // What was measured has been printed by then.
+    // The measurements have been printed by then.
     afterwards: async (suite) => {
       if (home !== null) await rememberPractice(home, suite);
       await save(io, suite, names, options);

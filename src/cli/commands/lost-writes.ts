@@ -50,7 +50,7 @@ export async function run(invocation: Invocation): Promise<number> {
   return isWhole ? 0 : 1;
 }
 
-/** What nodes have set aside since. False when that cannot be had now: what is kept already is shown all the same. */
+/** Collects the writes that nodes have set aside since. False when they cannot be had now: what is kept already is shown all the same. */
 async function collect(io: Io, ctx: Context): Promise<boolean> {
   try {
     await collectLostWrites(ctx, "vedette lost-writes");
@@ -61,7 +61,7 @@ async function collect(io: Io, ctx: Context): Promise<boolean> {
   }
 }
 
-/** What one failover has dropped, or all of them. */
+/** The writes that one failover has dropped, or those of all failovers. */
 function chosen({ topology }: Context, id: string | undefined): LostWrites[] {
   const all = readLostWrites(topology);
   const found = all.filter((each) => id === undefined || each.id === id);

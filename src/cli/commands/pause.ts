@@ -54,7 +54,7 @@ function lengthOf(text: string | undefined): number {
   );
 }
 
-/** What `vedette pause` ends with. */
+/** The closing message of `vedette pause`. */
 function printPaused(
   topology: Topology,
   { pause: held, notTold, byHand }: PausedAnswer,

@@ -18,7 +18,7 @@ export async function run(invocation: Invocation): Promise<number> {
   });
 }
 
-/** What a rebuild deletes, and what the cluster goes without meanwhile. */
+/** The data that a rebuild deletes, and what the cluster goes without meanwhile. */
 function printReinit(node: NodeId, { room, costs }: ReinitPlan, colours: Colours): string {
   const older = room.aside.map((path) => `, and ${path}, left by an earlier attempt`).join("");
   const lines = [

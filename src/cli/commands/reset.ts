@@ -18,7 +18,7 @@ export async function run(invocation: Invocation): Promise<number> {
   });
 }
 
-/** What each Sentinel remembers and the topology does not have. */
+/** The entries that each Sentinel remembers and the topology does not have. */
 function printStale(stale: readonly Stale[], colours: Colours): string {
   const some = stale.filter(({ entries }) => entries.length > 0);
   if (some.length === 0) return "no Sentinel has stale entries\n";

@@ -33,7 +33,7 @@ import { readTime } from "../span.ts";
 import { MANY_DATABASES } from "../../operations/restore/from-path.ts";
 import type { Colours } from "../print/colours.ts";
 
-/** What a restore is typed with: the cluster that gets the data, and where the data is. */
+/** The arguments of a restore: the cluster that gets the data, and where the data is. */
 interface Asked {
   io: Io;
   ctx: Context;
@@ -98,7 +98,7 @@ function parallelOf({ parallel }: Options): number | null {
   });
 }
 
-/** What is to be restored, in the form in which it is noted. */
+/** The backup or point in time to restore, in the form in which it is noted. */
 function wantedOf(id: string | undefined, { toTime }: Options): string | undefined {
   if (toTime === undefined) return id;
   const doing = `reading --to-time ${toTime}`;

@@ -49,7 +49,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   return 0;
 }
 
-/** What `up` calls: systemd's own PATH is short. */
+/** The programs that `up` calls: systemd's own PATH is short. */
 function programsOf(topology: Topology): string[] {
   if (topology.runtime === "docker") return [findBinary("docker", process.env)];
   const { server, cli } = findBinaries(withPrograms(topology));

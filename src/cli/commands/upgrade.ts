@@ -50,7 +50,7 @@ export function refuseBoth({ to, back }: Options): void {
   if (to !== undefined && back === true) throw new UsageError("upgrade takes --to or --back, and not both");
 }
 
-/** What the file is to name: a directory of programs, or an image. Null: what is on PATH. */
+/** The programs that the file is to name: a directory of programs, or an image. Null: what is on PATH. */
 async function programs(ctx: Context, { to }: Options): Promise<string | null> {
   const { topology, runtime } = ctx;
   if (to !== undefined)

@@ -47,7 +47,7 @@ function show(io: Io, { topology, advice }: ResolvedTopology): void {
 }
 
 /**
- * What real servers say of a topology file, and OpenSSL of the certificates that it names, for a look that leaves nothing behind
+ * The problems that real servers find in a topology file, and OpenSSL in the certificates that it names, for a look that leaves nothing behind
  * and fetches nothing. Without a server here that is one piece of advice.
  */
 async function rehearseFile({ topology, origins }: ResolvedTopology): Promise<Problem[]> {

@@ -16,7 +16,7 @@ export function notThere(typed: string, next: string): UsageError {
   return new UsageError(`there is no \`vedette ${typed}\` on Kubernetes; nothing was touched`, { next });
 }
 
-/** What a command prints beside the steward. @throws VedetteError with its complaints when it fails */
+/** The output of a command that is run beside the steward. @throws VedetteError with its complaints when it fails */
 export function saidInPod(topology: Topology, doing: string, ...typed: string[]): Promise<string> {
   return new Kubectl(topology.kubernetes).run(doing, inPodOf(topology, [], typed));
 }
@@ -62,7 +62,7 @@ const LOOKS = new Set([
 ]);
 
 /**
- * What has kubectl run a command of ours beside the steward.
+ * The arguments that have kubectl run a command of ours beside the steward.
  *
  * @param through what begins it there
  */

@@ -29,7 +29,7 @@ export function printBackup(manifest: BackupManifest, place: string, colours: Co
   ].join("\n");
 }
 
-/** What the proof said, as a sentence. */
+/** The verdict of the proof, as a sentence. */
 function verdict(verified: Verification | null, colours: Colours): string {
   if (verified === null) return colours.yellow("not verified yet: vedette backup verify");
   if (!verified.ok) return colours.red(`NOT GOOD: ${verified.problems.join("; ")}`);
@@ -143,7 +143,7 @@ export function printRetention(
   return table(columns, [...rows, ...unreadRows(unread, columns.length, colours)]).join("\n");
 }
 
-/** What other clusters have left in the same place, under `vedette backup list`; empty without any. */
+/** The backups that other clusters have left in the same place, under `vedette backup list`; empty without any. */
 export function printOthers(left: readonly Left[], now: number): string {
   if (left.length === 0) return "";
   return [

@@ -9,7 +9,7 @@ const OURS = Array.from({ length: 4 }, () => randomInt(1_000, 10_000)).join(";")
 
 const ESCAPE = "\u001b[";
 const OWN_SEQUENCE = `\\u001b\\[${OURS};(\\d*[A-Za-z])`;
-/** What steers a terminal, hides or turns round text, or ends a line for some programs and not for others. */
+/** The characters that steer a terminal, hide or turn round text, or end a line for some programs and not for others. */
 const STEERING = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]`;
 const LEAVING = new RegExp(`${OWN_SEQUENCE}|(\\r)(?=\\n)|${STEERING}`, "gu");
 
@@ -40,7 +40,7 @@ export function inLetters(character: string): string {
 
 type Paint = (text: string) => string;
 
-/** What begins a colour, and what ends it. */
+/** The codes that begin and end each colour. */
 const CODES = {
   bold: [1, 22],
   dim: [2, 22],
@@ -63,7 +63,7 @@ export type Colours = Record<keyof typeof CODES, Paint>;
 export function coloursFor(colour: boolean): Colours {
   const paint = ([begin, end]: readonly [number, number]): Paint => {
     const [open, close] = [sequence(`${begin}m`), sequence(`${end}m`)];
-    // What is painted within ends with the same sequence.
+    // Painted text nested within ends with the same sequence.
     return (text) => (colour ? open + text.replaceAll(close, close + open) + close : text);
   };
   return Object.fromEntries(Object.entries(CODES).map(([name, codes]) => [name, paint(codes)])) as Colours;

@@ -48,7 +48,7 @@ export function printConnectInfo({ cluster, proxy }: ConnectInfo, colours: Colou
   ].join("\n");
 }
 
-/** What limits the answer. */
+/** Notes on the limits of the answer. */
 export function clientNotes({ answering, unreached, cluster }: ConnectInfo): string[] {
   const total = cluster.sentinels.length;
   if (answering === 0)

@@ -81,7 +81,7 @@ function dismissedLines(dismissed: Readonly<Record<string, Dismissed>>, colours:
   return lines.length === 0 ? [] : [lines.map((line) => colours.dim(line)).join("\n")];
 }
 
-/** What --fix is about to do. */
+/** The remedies that --fix is about to apply. */
 export function printRemedies(remedies: readonly Remedy[], colours: Colours): string {
   const lines = remedies.flatMap((remedy) =>
     wrap(sentence(remedy), WIDTH - 4).map((line, at) => (at === 0 ? `  - ${line}` : `    ${line}`)),

@@ -17,7 +17,7 @@ export function printScenarios(scenarios: readonly Scenario[], colours: Colours)
   return `${lines.join("\n")}\n`;
 }
 
-/** What begins a run's timeline. */
+/** The title that begins a run's timeline. */
 export function printDrillTitle(
   { id, title }: Scenario,
   run: number,

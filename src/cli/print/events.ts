@@ -66,13 +66,13 @@ function told({ kind, node, from, to, epoch, cause }: HistoryEvent): string {
   }
 }
 
-/** What is needed to say an event in words: `voters` has the ids under which the Sentinels vote for each other. */
+/** The names needed to say an event in words: `voters` has the ids under which the Sentinels vote for each other. */
 export interface EventNames {
   topology: Topology;
   voters: ReadonlyMap<string, NodeId>;
 }
 
-/** What a Sentinel says in words, or as it says it where we have none. */
+/** A Sentinel's event in words, or as the Sentinel says it where we have none. */
 export function sentence(names: EventNames, event: SentinelEvent, colours: Colours): string {
   const said = eventInWords(names, event);
   return said === null ? colours.dim(`${event.channel} ${event.raw}`) : paint(event.channel, said, colours);

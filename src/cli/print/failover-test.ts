@@ -10,7 +10,7 @@ const FAULTS: Record<Failure, string> = {
   hang: "freeze its process (SIGSTOP), as overload does",
 };
 
-/** What the test is going to do, before it is asked for. `fast`: the steward will ask Sentinel at once. */
+/** The plan of the test, before the test is asked for. `fast`: the steward will ask Sentinel at once. */
 export function printFailoverPlan(
   master: NodeId,
   fault: Failure,
@@ -44,7 +44,7 @@ export function printFailoverTest(test: FailoverTest, colours: Colours): string 
     ["reconfigured: all other replicas follow it", marks.reconfiguredMs],
     ["back: the old master is in sync as a replica", marks.backMs],
   ];
-  // What a failover did not need, such as a Sentinel's own detection, is no row of its story.
+  // A step that a failover did not need, such as a Sentinel's own detection, is no row of its story.
   const told = steps.filter(([, ms]) => ms !== null || test.after === null);
   const rows = told.map(([what, ms]) => [what, after(ms)]);
   return ["", ...table(["WHAT", right("AFTER")], rows), "", ...facts(test, colours), ""].join("\n");

@@ -2,7 +2,7 @@ import type { Flush, FlushSight } from "../../operations/flush-all.ts";
 import { table, right } from "./table.ts";
 import type { Colours } from "./colours.ts";
 
-/** What `vedette flush-all` would delete. */
+/** The keys per database that `vedette flush-all` would delete. */
 export function printFlushSight(cluster: string, { master, keys }: FlushSight, colours: Colours): string {
   if (Object.keys(keys).length === 0) return "";
   const rows = Object.entries(keys).map(([database, count]) => [database, count.toLocaleString("en-US")]);

@@ -47,7 +47,7 @@ function sentence(lost: LostWrites): string {
   return `${lostSentence(lost)}, ${when}`;
 }
 
-/** What `--apply` will do, or has done. */
+/** The writes that `--apply` will put back, or has put back. */
 export function printPutBack(all: readonly (readonly [LostWrites, PutBack])[], done: boolean): string {
   if (all.length === 0) return "there are no lost writes";
   const lines = all.flatMap(([{ id }, { back, left, changed, general }]) => [

@@ -6,7 +6,7 @@ import { printSteps } from "./steps.ts";
 import { showBytes } from "../../topology/units.ts";
 import type { Colours } from "./colours.ts";
 
-/** What a restore takes away, what it brings, and, where somebody is to decide by it, each step. */
+/** The data that a restore takes away, the data that it brings, and, where somebody is to decide by it, each step. */
 export function printRestorePlan(
   cluster: string,
   { what, keys, size, expired }: RestoreSource,

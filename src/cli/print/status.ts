@@ -156,7 +156,7 @@ export function sentinelState({ up, authError, gaveUp, tilt, pid }: SentinelSeen
   return colours.red(pid === null ? "down" : "unreachable");
 }
 
-/** Whom a Sentinel sends clients to, red where that is not whom the majority names. */
+/** The master that a Sentinel sends clients to, red where that is not the one that the majority names. */
 export function opinion(
   topology: Topology,
   { up, master }: SentinelSeen,

@@ -4,7 +4,7 @@ import { table, right } from "./table.ts";
 import type { Colours } from "./colours.ts";
 import { printSteps } from "./steps.ts";
 
-/** What a switchover is going to do, with the cluster before and after. */
+/** The plan of a switchover, with the cluster before and after. */
 export function printSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colours: Colours): string {
   const { from, to, replicas, steps } = plan;
   const rows = [
@@ -15,7 +15,7 @@ export function printSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colou
   return [told, ...table(["", "NOW", "AFTERWARDS"], rows), ""].join("\n");
 }
 
-/** What it did: how long writes waited, that none was lost, and who is where. */
+/** The outcome of a switchover: how long writes waited, that none was lost, and who is where. */
 export function printSwitchover(result: SwitchoverResult, colours: Colours): string {
   const { from, to, promoted, epoch, epochBefore, durationsMs, pausedMs, offset, demotedAt, lost } = result;
   const rows = [

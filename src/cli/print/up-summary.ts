@@ -6,7 +6,7 @@ import { monitoringAddresses, type PasswordFiles } from "./companions.ts";
 import type { Colours } from "./colours.ts";
 
 /**
- * What `up` ends with: who is who, under which addresses, and what to type next. Where most ran already, the lines about what
+ * The closing summary of `up`: who is who, under which addresses, and what to type next. Where most ran already, the lines about what
  * was started or changed are all that is new.
  */
 export function printUpSummary(
@@ -65,7 +65,7 @@ function isChange({ do: what }: Step): boolean {
   return ["start", "stop", "reconfigure", "reload-companion"].includes(what);
 }
 
-/** What clients need to be let in. */
+/** The credentials and TLS files that clients need to be let in. */
 function wayIn({ security: { auth, password, application, tls } }: Topology): string[] {
   const who =
     auth === "acl" ? `clients are ${application.name}, with the password` : "clients need the password";

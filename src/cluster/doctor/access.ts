@@ -69,7 +69,7 @@ function isMeant({ user, what }: Refusal): boolean {
 }
 
 /**
- * What lets the application listen to all that it was refused, as one line: several libraries subscribe to a pattern at their start, and
+ * The setting that lets the application listen to all that it was refused, as one line: several libraries subscribe to a pattern at their start, and
  * servers compare those with the rules letter by letter (ACLCheckChannelAgainstList).
  */
 function missingChannels({ topology }: Case, recent: readonly Refusal[]): string | null {

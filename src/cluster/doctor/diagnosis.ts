@@ -5,7 +5,7 @@ import type { Examination, NodeExamined } from "./examination.ts";
 import type { RedisSeen, Snapshot } from "../snapshot.ts";
 import { viewOf, type View } from "../view.ts";
 
-/** What `doctor --fix` does by itself: steps that lose nothing, and that can be taken back. */
+/** The remedies that `doctor --fix` applies by itself: steps that lose nothing, and that can be taken back. */
 export type Remedy =
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "use-passwords"; node: NodeId }
@@ -36,13 +36,13 @@ export function symptom(
   return { code, severity, node, ...told };
 }
 
-/** What a closer look adds to a finding, if anything: the end of its message, and a remedy. */
+/** The details that a closer look adds to a finding, if anything: the end of its message, and a remedy. */
 export interface Cause {
   cause?: string;
   remedy?: Remedy | null;
 }
 
-/** What only `doctor` sees, worst subjects first. As with other findings the codes are a contract. */
+/** The codes of the findings that only `doctor` sees, worst subjects first. As with other findings the codes are a contract. */
 export const DOCTOR_CODES = [
   "PLAIN_TEXT_OPEN",
   "FILES_GONE",

@@ -7,7 +7,7 @@ import type { NodeExamined, UserExamined } from "./examination.ts";
 
 type Change = (node: string) => Partial<NodeExamined>;
 
-/** What is above advice in the seed's cluster, with ACL users, when its nodes are looked at closely. */
+/** The diagnoses above advice in the seed's cluster, with ACL users, when its nodes are looked at closely. */
 function found(change: Change): Diagnosis[] {
   const built = seedCluster();
   const { topology, snapshot } = built;

@@ -47,11 +47,11 @@ function inWords(found: readonly Difference[]): string {
     .join("; ");
 }
 
-/** What a lower value of deletes keys. */
+/** The settings for which a lower value deletes keys. */
 const MEMORY = new Set(["maxmemory", "maxmemory-policy"]);
 
 interface Found {
-  /** What can be set back while the node runs, and loses nothing. */
+  /** The differences that can be set back while the node runs, without losing anything. */
   safe: Difference[];
   said: Difference[];
   usual: Difference[];
@@ -94,7 +94,7 @@ const AT_START = new Set(
   unixsocketperm`.split(/\s+/),
 );
 
-/** What has findings of its own, changes while the cluster works, or cannot be told from CONFIG GET. */
+/** The settings that have findings of their own, change while the cluster works, or cannot be told from CONFIG GET. */
 const LEFT_OUT = new Set(
   "appendonly replica-priority include loadmodule rename-command masteruser".split(" "),
 );
@@ -123,7 +123,7 @@ function wantedOf({ node, started }: NodeCase): Map<string, string[][]> {
   return wanted;
 }
 
-/** What is each node's own, and older names of what is compared under its newer one. */
+/** The settings that are each node's own, and older names of those that are compared under their newer one. */
 const OWN = /slave|^(?:replicaof|dir|port|pidfile|logfile)$|^tls-/;
 
 /** Of what the topology does not name, such as `timeout`, the others tell what is usual: at least two, and all alike. */

@@ -2,7 +2,7 @@ import type { NodeId } from "../../topology/model.ts";
 import type { Installed } from "../build.ts";
 
 /**
- * What `doctor` looks at beyond a snapshot: settings in force, logs, the host, backups. As a snapshot it is taken once and
+ * The evidence that `doctor` looks at beyond a snapshot: settings in force, logs, the host, backups. As a snapshot it is taken once and
  * judged afterwards, and what could not be seen is null. It holds no secrets: `CONFIG GET` gives them away, so they are
  * replaced when they are read.
  */
@@ -51,7 +51,7 @@ export interface NodeExamined {
   bigKeys: { sampled: number; found: BigKey[] } | null;
   /** Its users and their rights; null where it does not tell. */
   users: UserExamined[] | null;
-  /** What was refused by ACL or password, newest first. */
+  /** The refusals by ACL or password, newest first. */
   refusals: Refusal[];
   /** Clients that write to it though it is a replica. */
   astray: string[];

@@ -8,10 +8,10 @@ import type { NodeExamined, SentinelExamined } from "./examination.ts";
 /** File descriptors that Redis keeps for itself beside its clients (CONFIG_MIN_RESERVED_FDS). */
 const OWN_FILES = 32;
 const SKEW_MS = 1000;
-/** What logs, snapshots and the like may need beside the data set: bytes. */
+/** The disk space that logs, snapshots and the like may need beside the data set: bytes. */
 const SPARE_BYTES = 64 * 2 ** 20;
 
-/** What the machine does to it. What has done no harm yet is advice. */
+/** The machine's effects on the cluster. What has done no harm yet is advice. */
 export function judgeHost(given: Case): Symptom[] {
   return [
     overcommit(given),

@@ -16,9 +16,9 @@ export interface ChecklistItem {
   item: string;
   title: string;
   result: "pass" | "fail" | "unseen";
-  /** What was seen. */
+  /** The observed state. */
   seen: string;
-  /** What makes it pass, or how to check it; empty when it passed. */
+  /** The change that makes it pass, or how to check it; empty when it passed. */
   how: string;
 }
 
@@ -43,7 +43,7 @@ export function productionChecklist(given: Given): ChecklistItem[] {
   }));
 }
 
-/** What only nodes can tell. */
+/** The checklist items that only nodes can answer. */
 const AT_NODES: ReadonlySet<string> = new Set(["limits", "pooling", "memory"]);
 const NO_ANSWER: Judged = { result: "unseen", seen: "no node answers", how: "vedette up" };
 

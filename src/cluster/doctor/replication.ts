@@ -13,7 +13,7 @@ export function judgeReplication(given: Case): Symptom[] {
   );
 }
 
-/** What a replica missed and what is no longer in the backlog costs a full copy. */
+/** Writes that a replica missed and that are no longer in the backlog cost a full copy. */
 function backlog(given: Case): Symptom | null {
   const master = masterOf(given);
   if (master === null || given.topology.redis.nodes.length < 2) return null;
@@ -110,7 +110,7 @@ export function judgeCopies(given: Case): Symptom[] {
     .flatMap((node) => syncLoop(given, node) ?? []);
 }
 
-/** What a closer look tells of a replica without a link, beside its own log. */
+/** The cause that a closer look finds for a replica without a link, beside its own log. */
 export function linkCause(given: Case, { node }: Finding): Cause {
   const replica = given.nodes.find(({ id }) => id === node);
   if (replica === undefined) return {};

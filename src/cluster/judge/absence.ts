@@ -118,7 +118,7 @@ function notRunning(
 type Seen = Pick<NodeProcess, "node" | "pid" | "reason" | "failing">;
 type Verdict = Pick<Finding, "code" | "severity">;
 
-/** What ended again and again and runs now: it may end again, so that whoever was told of it is not told yet that it is over. */
+/** A node or companion that ended again and again and runs now: it may end again, so that whoever was told of it is not told yet that it is over. */
 export function judgeFailing({ topology, snapshot: { nodes, sentinels, companions } }: View): Finding[] {
   const runsAgain = ({ node, pid, failing }: Seen, verdict: Verdict): Finding[] => {
     if (pid === null || !failing) return [];

@@ -4,7 +4,7 @@ import { pauseSentence } from "../pause.ts";
 import { listed, type View } from "../view.ts";
 import { evictionPolicy } from "./nodes.ts";
 
-/** What is as configured and still worth knowing. Only the steward and a mix of versions are more than advice. */
+/** Findings about states that are as configured and still worth knowing. Only the steward and a mix of versions are more than advice. */
 export function judgeCluster(view: View): Finding[] {
   return [
     stewardDown(view),

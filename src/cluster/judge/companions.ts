@@ -8,7 +8,7 @@ import { keepsEnding, ofCompanion } from "./absence.ts";
 import { waysOf } from "../../topology/monitoring.ts";
 
 /**
- * What watches the cluster and does not run. It harms nobody now: nobody would be told of what does. A proxy is another
+ * A companion that watches the cluster and does not run. It harms nobody now: nobody would be told of what does. A proxy is another
  * matter: its clients reach nothing.
  */
 export function judgeCompanions({ topology, snapshot }: View): Finding[] {
@@ -38,7 +38,7 @@ function unserved({ running, unserved: why }: StewardSeen): Finding | null {
   });
 }
 
-/** Whoever goes where the topology has it finds nobody, or a stranger who takes what he is given. */
+/** A client that goes where the topology has the companion finds nobody, or a stranger who takes what he is given. */
 function moved(topology: Topology, seen: CompanionSeen): Finding | null {
   const { node, kind, state, url } = seen;
   const companion = companions(topology).find(({ id }) => id === node);

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { cluster, nothingSeen } from "../../../test/kit/cluster.ts";
 import { findings } from "../findings.ts";
 
-/** What is advised for a node that keeps ending with these words: of a replica beside its master, and of the only node. */
+/** The advice for a node that keeps ending with these words: of a replica beside its master, and of the only node. */
 function advised(end: string, runtime: "local" | "docker" = "local", appendOnly = true) {
   const seen = { ...nothingSeen("down"), gaveUp: true, complaints: { end } };
   const beside = cluster().master("redis-master").replica("redis-slave-1", seen, { appendOnly }).sentinels(3);

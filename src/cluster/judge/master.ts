@@ -77,7 +77,7 @@ function adopting({ topology, snapshot, reachable }: View): Finding | null {
   const copies = reachable.some(({ replicas }) =>
     replicas.some((each) => isGuest(snapshot, each) && mayCopy(each)),
   );
-  // What Sentinels know is up to ten seconds old: they may have asked while it waited for the proxy, as a master still.
+  // The Sentinels' knowledge is up to ten seconds old: they may have asked while it waited for the proxy, as a master still.
   const followers = snapshot.nodes.find(({ node }) => node === master?.node)?.connectedReplicas ?? 0;
   const isCounted =
     reachable.length > 0 &&

@@ -77,7 +77,7 @@ function nodeTable({ nodes, before }: DrillRun): Html {
 /** An event as a sentence without its node. */
 export type Told = (event: DrillEvent) => string;
 
-/** What a Sentinel says that belongs to the story of a failover; the first to say it is enough. */
+/** The Sentinel events that belong to the story of a failover; the first Sentinel to report one is enough. */
 const TURNING_POINTS = [
   "+sdown",
   "+odown",

@@ -7,7 +7,7 @@ import { WaitTeller } from "./wait-teller.ts";
 import { readUntil } from "../../clock.ts";
 
 export interface Awaited {
-  /** What a look still lacks: one sentence each, the most important first. */
+  /** The conditions that a look does not meet yet: one sentence each, the most important first. */
   missing: (snapshot: Snapshot) => string[];
   /** How long nothing may move: ms. Loading, copying and saving take as long as they come further. */
   patienceMs: number;

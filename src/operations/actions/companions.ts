@@ -98,7 +98,7 @@ const READY_PATHS: Record<Exclude<CompanionKind, "proxy">, string> = {
 /** Waits until all that run answer, and tells of those that do not, or have ended. */
 export async function awaitCompanions(ctx: Context, deadlineMs: number): Promise<void> {
   const { companions } = ctx.runtime;
-  // One that goes on as it was is not where the topology has it.
+  // A companion that goes on as it was is not where the topology has it.
   const held = (await companions.pending())
     .filter(({ blocked }) => blocked !== undefined)
     .map(({ id }) => id);

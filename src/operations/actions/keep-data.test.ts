@@ -19,12 +19,12 @@ interface Node {
   state?: NodeProcess["state"];
   /** Its persistence once it was told to append again. */
   after?: object;
-  /** What its next start reads. */
+  /** The kind of file that its next start reads. */
   reads?: "appendonly" | "rdb";
   save?: string;
 }
 
-/** What a node that says this of its persistence is told before its end. */
+/** The commands sent, before its end, to a node that says this of its persistence. */
 async function told(
   persistence: object,
   { state = "running", after = WHOLE, reads = "appendonly", save = "60 1" }: Node = {},

@@ -10,7 +10,7 @@ import { requireNode, withNode, type Context } from "../context.ts";
 import { persist, userCommand } from "./set-settings.ts";
 import { PAUSE } from "../../runtimes/notes.ts";
 
-/** What SENTINEL SET may change on a running Sentinel. */
+/** The settings that SENTINEL SET may change on a running Sentinel. */
 const SENTINEL_SET = new Map([
   ["sentinel quorum", "quorum"],
   ["sentinel down-after-milliseconds", "down-after-milliseconds"],
@@ -20,7 +20,7 @@ const SENTINEL_SET = new Map([
   ["sentinel client-reconfig-script", "client-reconfig-script"],
 ]);
 
-/** What became of one change at one node. */
+/** The outcome of one change at one node. */
 export interface Changed {
   node: NodeId;
   change: ConfChange;

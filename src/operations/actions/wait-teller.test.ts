@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { Pace, type AtWork } from "../../cluster/progress.ts";
 import { WaitTeller } from "./wait-teller.ts";
 
-/** What is said of looks that are half a second apart. */
+/** The lines reported for looks that are half a second apart. */
 function said(looks: readonly { missing: string[]; done?: number }[]): string[] {
   const lines: string[] = [];
   let now = 0;

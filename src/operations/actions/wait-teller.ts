@@ -2,7 +2,7 @@ import { Pace, workSentence, type AtWork } from "../../cluster/progress.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 
-/** What is waited for is said only when it takes this long, and then no more often: ms. */
+/** A wait is reported only when it takes this long, and then no more often: ms. */
 const PATIENCE_MS = 1_500;
 /** How often it is said how far somebody is: ms. */
 const PROGRESS_EVERY_MS = 10_000;
@@ -26,7 +26,7 @@ export class WaitTeller {
     const slowest = working.find((each) => this.pace.since(now, each) >= PATIENCE_MS);
     const [first] = missing;
     if (first === undefined || now - this.saidAt <= PATIENCE_MS) return;
-    // Who is the slowest changes all the time, and so does after how many ms a silent node was given up.
+    // The slowest node changes all the time, and so does after how many ms a silent node was given up.
     const what = slowest === undefined ? (inShort ?? first.replaceAll(/\b\d+ m?s\b/g, "")) : "progress";
     if (what === this.said && (slowest === undefined || now - this.saidAt < PROGRESS_EVERY_MS)) return;
     this.said = what;

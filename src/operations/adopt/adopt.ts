@@ -47,7 +47,7 @@ export interface AdoptRequest {
 }
 
 export interface Adopted {
-  /** Who is master now: a node, or `HOST:PORT` of the old server. */
+  /** The current master: a node, or `HOST:PORT` of the old server. */
   master: string | null;
   server: string;
   /** Null where neither copies the other any more. */
@@ -112,7 +112,7 @@ async function assertAdoptable(
           : ["is being adopted", "vedette adopt --back is the way back"];
     throw untouched(`${doing}: ${old} ${state}`, next);
   }
-  // One that was cut short leaves a cluster that is not whole, and keys in it.
+  // An adoption that was cut short leaves a cluster that is not whole, and keys in it.
   if (known === null)
     assertCan(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, doing);
   else await assertOurs(ctx, doing);
@@ -173,7 +173,7 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
       await assertOpen(ctx, guest);
     } catch (error) {
       if (known === null) {
-        // What it has taken until then it must not keep. One that refuses to be told may refuse that, too.
+        // The server must not keep what it has taken until then. One that refuses to be told may refuse that, too.
         await returnSentinels(ctx, guest, request.login).catch(() => {});
         await dismiss(ctx, redis, guest).catch(() => {});
         await forgetServer(ctx);

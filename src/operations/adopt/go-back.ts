@@ -100,7 +100,7 @@ async function enterUnlessLeft(ctx: Context, guest: Guest): Promise<RedisConnect
   }
 }
 
-/** Who goes on as master where the cluster goes on alone: all have copied the same, unless a command that was cut short has made one master. */
+/** The node that goes on as master where the cluster goes on alone: all have copied the same, unless a command that was cut short has made one master. */
 function heir({ topology }: Context, { master, nodes }: Snapshot): string {
   const up = nodes.filter(({ state }) => state === "up");
   const best = up.find(({ role }) => role === "master") ?? up.find(({ link }) => link === "up");
@@ -174,7 +174,7 @@ async function assertGone(ctx: Context, guest: Guest): Promise<void> {
   );
 }
 
-/** What was typed, or else what has opened the old server when it was adopted. */
+/** The login that was typed, or else the one that has opened the old server when it was adopted. */
 async function loginOf({ runtime }: Context, typed: Login): Promise<Login> {
   return typed.password === null ? ((await runtime.store.read(GUEST_LOGIN)) ?? typed) : typed;
 }

@@ -11,7 +11,7 @@ import { nameOf } from "./why-not.ts";
 
 /** A Sentinel that watches the server already, as it tells others of itself. */
 export interface OldSentinel extends Address {
-  /** What it calls the master. */
+  /** Its name for the master. */
   master: string;
   /** The config epoch that it knows. */
   epoch: number;
@@ -41,7 +41,7 @@ export async function hearSentinels({ clock }: Context, redis: RedisConnection):
   return [...heard.values()];
 }
 
-/** What each of them has to be given, to let ours in. */
+/** The admission that each of these Sentinels has to be given, to let ours in. */
 export async function admissionsTo(
   ctx: Context,
   sentinels: readonly Address[],

@@ -95,7 +95,7 @@ async function settingOf(redis: RedisConnection, name: string): Promise<string |
 }
 
 /**
- * What the server has to know so that our nodes and Sentinels get in, and it gets in to them once it copies them: the users of vedette.yaml
+ * The logins that the server needs so that our nodes and Sentinels get in, and it gets in to them once it copies them: the users of vedette.yaml
  * beside its own, by the hashes of their passwords. Its own users and clients notice nothing.
  */
 export async function admit(ctx: Context, redis: RedisConnection, guest: Guest): Promise<void> {

@@ -18,7 +18,7 @@ export function usersOf({ topology, secrets }: Context, kind: "redis" | "sentine
 const OWN: readonly User[] = USERS.filter((user) => user !== "application");
 
 /**
- * What it takes to be let in there. A cluster of Vedette's has users of the same names and with the same rights: those keep their
+ * The admission needed to be let in there. A cluster of Vedette's has users of the same names and with the same rights: those keep their
  * password and get another one.
  *
  * @throws VedetteError where a name belongs to somebody else, whose rights nobody knows

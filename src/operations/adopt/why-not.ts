@@ -7,9 +7,9 @@ import { isLoopback } from "../../topology/names.ts";
 export interface ServerSeen {
   version: string | null;
   isCluster: boolean;
-  /** Whom it copies; null for a master. */
+  /** The server that it copies; null for a master. */
   follows: Address | null;
-  /** What the Sentinels that watch it call it; null where none does. */
+  /** Its name among the Sentinels that watch it; null where none does. */
   watchedAs: string | null;
   /** How many do. */
   watchers: number;

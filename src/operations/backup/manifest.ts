@@ -9,7 +9,7 @@ import { jsonOrNull } from "../../runtimes/file-reads.ts";
 /** Of bytes or keys: whoever may write to a store may write any number. */
 export const count = z.number().int().nonnegative();
 const countsPerDatabase = z.record(z.string().regex(/^db\d+$/), count);
-/** What is told to people. */
+/** Text that is shown to people. */
 export const words = z.string().transform(oneLine);
 /** A server sets room aside for each that it is told to have. */
 const MOST_DATABASES = 1_000_000;
@@ -27,7 +27,7 @@ const Sample = z.object({
 });
 export type SampledKey = z.infer<typeof Sample>;
 
-/** What the source held at the very moment of the snapshot, as the source itself told it. */
+/** The contents of the source at the very moment of the snapshot, as the source itself told it. */
 const Expected = z.object({
   /** Keys per database, `db0` → n, those included whose time is over and that were not deleted yet. */
   keys: countsPerDatabase,
@@ -40,12 +40,12 @@ const Expected = z.object({
 });
 export type Expected = z.infer<typeof Expected>;
 
-/** What came of loading the backup into a server of its own. */
+/** The outcome of loading the backup into a server of its own. */
 const Verification = z.object({
   ok: z.boolean(),
   /** ISO 8601, UTC. */
   at: words,
-  /** What did not match; empty when it is good. */
+  /** The mismatches; empty when it is good. */
   problems: z.array(words),
   keys: countsPerDatabase,
   /** Sampled keys that were compared; those that have expired since cannot be. */
@@ -180,7 +180,7 @@ export function notGood(clock: Clock, begun: number, problem: string): Verificat
   return { ok: false, at, problems: [problem], keys: {}, samples: 0, digest: null, ms };
 }
 
-/** What programs are told of backups in a store. */
+/** The JSON for programs about the backups in a store. */
 export function backupsJson(backups: readonly BackupManifest[], place: string) {
   return {
     schema: 1,

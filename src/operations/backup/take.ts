@@ -33,7 +33,7 @@ export interface Job extends SaveJob {
   rdb: string;
 }
 
-/** What is in the store, under its final name. */
+/** The backup as it is in the store, under its final name. */
 type Stored = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
 
 export interface Taken {
@@ -42,7 +42,7 @@ export interface Taken {
   durationsMs: { snapshot: number; store: number };
 }
 
-/** What a node saves is stored while it is written; then the file is brought here, to be proved. */
+/** The RDB that a node saves is stored while it is written; then the file is brought here, to be proved. */
 export async function take(job: Job): Promise<Taken> {
   const { ctx, node, rdb } = job;
   const { data } = ctx.runtime;

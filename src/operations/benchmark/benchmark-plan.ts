@@ -57,7 +57,7 @@ export function keyspace({ requests }: BenchSettings): number {
   return Math.min(requests, 10_000);
 }
 
-/** What redis-benchmark sends; it replaces `__rand_int__` by twelve digits below the keyspace. */
+/** The command that redis-benchmark sends; it replaces `__rand_int__` by twelve digits below the keyspace. */
 export function commandOf(test: BenchTest, { dataSize }: BenchSettings): string[] {
   const value = "x".repeat(dataSize);
   const any = "__rand_int__";
@@ -114,7 +114,7 @@ export function estimateBytes(settings: BenchSettings): number {
 const RESP_OVERHEAD = 50;
 
 /**
- * What the master sends to its replicas meanwhile: bytes. The replication backlog takes it in until it is full, and
+ * The traffic that the master sends to its replicas meanwhile: bytes. The replication backlog takes it in until it is full, and
  * Redis counts the backlog when it decides whether to evict.
  */
 export function trafficBytes(settings: BenchSettings): number {

@@ -24,7 +24,7 @@ const QUIET_WITHIN_MS = 8_000;
 
 /** Watches during a drill for the alert that its scenario names. */
 export class AlertWatch {
-  /** What was active before the fault says nothing of it. */
+  /** An alert that was active before the fault says nothing of it. */
   private readonly known = new Set<string>();
   private firedAt: number | null = null;
 
@@ -62,7 +62,7 @@ export class AlertWatch {
     await this.look(Infinity, signal);
   }
 
-  /** What came of it; waits for it where it is still to come. */
+  /** The outcome of the watch; waits for the alert where it is still to come. */
   async outcome(
     { zeroAt, healedAt }: { zeroAt: number; healedAt: number },
     signal: AbortSignal,

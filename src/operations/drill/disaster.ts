@@ -80,7 +80,7 @@ export class Disaster {
     return new DirectoryStore(this.ctx.topology.backupDir);
   }
 
-  /** What was acknowledged so far is on every replica, whichever the backup is taken from. */
+  /** Every write acknowledged so far is on every replica, whichever the backup is taken from. */
   private async replicasCatchUp(): Promise<void> {
     const { topology } = this.ctx;
     const master = (await look(this.ctx)).master?.node;

@@ -101,7 +101,7 @@ async function proveProxy(ctx: Context, doing: string): Promise<void> {
   });
 }
 
-/** What was measured, and the verdict. */
+/** The measurements, and the verdict. */
 async function judged(
   ctx: Context,
   scenario: Scenario,
@@ -234,7 +234,7 @@ async function caughtUp(ctx: Context, key: string): Promise<Snapshot> {
 const COLLECTED_WITHIN_MS = 20_000;
 
 /**
- * What a drill has cost others: writes of theirs that its failover dropped, and that are kept. None is told when there are none.
+ * The cost of a drill to others: writes of theirs that its failover dropped, and that are kept. None is told when there are none.
  *
  * @param old the master that was replaced; null when none was
  */

@@ -2,7 +2,7 @@ import type { Address } from "../../cluster/snapshot.ts";
 import type { HeardEvent } from "../events/sentinel-events.ts";
 import type { Acknowledged } from "./writer.ts";
 
-/** What happened when: ms since the fault. Null for what did not happen, or was not heard. */
+/** The times of a failover's stages: ms since the fault. Null for a stage that did not happen, or was not heard. */
 export interface FailoverMarks {
   /** The first Sentinel held the master for down (s_down). */
   detectedMs: number | null;

@@ -57,7 +57,7 @@ export class Faults {
     return this.disaster.backUp();
   }
 
-  /** What must be there before the fault is made, so that the fault itself takes no time. */
+  /** The preparations that must be done before the fault is made, so that the fault itself takes no time. */
   async prepare(step: FaultStep): Promise<void> {
     const ends = step.do === "kill" || step.do === "stop";
     // Nobody is to bring it back as master meanwhile: the lease keeps commands and the steward away, the hold

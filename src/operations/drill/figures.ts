@@ -4,7 +4,7 @@ import { tenths } from "./failover-marks.ts";
 import type { Accepted } from "./role-timeline.ts";
 import type { RoleTimelineRecord, ObservedRole, SecondMaster, Throughput, DrillRun } from "./record.ts";
 
-/** What a run measured, computed from what was noted. Times that come in are monotonic ms. */
+/** The figures that a run measured, computed from what was noted. Times that come in are monotonic ms. */
 
 /**
  * The longest time without an acknowledged write, and when it began, from the last one before `faultAt` on. Null when
@@ -51,7 +51,7 @@ export interface Switched {
   to: NodeId;
 }
 
-/** Who was promoted, in order: as told by the Sentinel that heard of the most, since one may have been away. */
+/** The nodes that were promoted, in order: as told by the Sentinel that heard of the most, since one may have been away. */
 export function promotions(switches: readonly Switched[], before: NodeId, after: NodeId | null): NodeId[] {
   const sentinels = new Set(switches.map((each) => each.sentinel));
   const told = [...sentinels]
@@ -162,7 +162,7 @@ const figure = <Id extends string>(id: Id, name: string, of: (run: DrillRun) => 
   of,
 });
 
-/** What is told of every run. */
+/** The figures reported for every run. */
 export const FIGURES = [
   figure("writeGapMs", "no write was acknowledged for", (run) => run.writes.gapMs),
   figure("detectedMs", "a Sentinel held the master for down after", (run) => run.marks.detectedMs),

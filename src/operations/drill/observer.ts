@@ -22,12 +22,12 @@ const OUTAGE_MS = 200;
 const NOTICE_MS = 20;
 /** A drill may end a Sentinel, and what it says when it is back is part of what is seen: ms. */
 const RETRY_MS = 50;
-/** Who write to the master of old for as long as it lets them. */
+/** The number of clients that write to the master of old for as long as it lets them. */
 const STICKY_CLIENTS = 4;
 
-/** Who watches a run. */
+/** The settings of the clients that watch a run. */
 export interface Watch {
-  /** What its keys are called, behind the beginning that all tests have. */
+  /** The name of its keys, behind the beginning that all tests have. */
   keys: string;
   /**
    * Many clients write and read, also to the master of old, and every node is asked what it is. Else one client writes: it sees

@@ -20,7 +20,7 @@ export interface Practice extends Ordeal {
   lease: Lease;
 }
 
-/** What came of it, once nobody writes or watches any more. */
+/** The outcome of a practice, once nobody writes or watches any more. */
 export interface Practised extends Outcome {
   practice: Practice;
   marks: FailoverMarks;

@@ -4,10 +4,10 @@ import type { FailoverMarks } from "./failover-marks.ts";
 import type { ScenarioId } from "./scenario.ts";
 import type { RedisSeen } from "../../cluster/snapshot.ts";
 
-/** What a drill leaves behind, as values. All `ms` are since the fault; negative ones before it. */
+/** The record that a drill leaves behind, as values. All `ms` are since the fault; negative ones before it. */
 
 /**
- * What a node was at a moment. `master` took a write; `refusing` says it is master and takes none; `unlinked` a
+ * The role of a node at a moment. `master` took a write; `refusing` says it is master and takes none; `unlinked` a
  * replica without its master; `locked` wants another password; `silent` has a process that does not answer.
  */
 export type ObservedRole =
@@ -92,7 +92,7 @@ export interface NodeAudit extends Pick<RedisSeen, "node" | "role" | "link"> {
   missing: number | null;
 }
 
-/** What came of the alert that a scenario names; `unknown` where it could not be judged. */
+/** The outcome of the alert that a scenario names; `unknown` where it could not be judged. */
 export type AlertSeen = { name: AlertName } & (
   | { state: "fired"; afterMs: number }
   /** Its condition held for longer than the ms that it needs. */
@@ -138,7 +138,7 @@ export interface DrillRun {
   /** Null where the scenario names none. */
   alert: AlertSeen | null;
   checks: Check[];
-  /** What still was not back when the drill gave up waiting. */
+  /** The parts of the cluster that still were not back when the drill gave up waiting. */
   missing: string[];
   caveat: string | null;
   events: DrillEvent[];

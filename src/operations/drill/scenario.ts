@@ -2,7 +2,7 @@ import type { AlertName } from "../../topology/alerts.ts";
 import { isBridged, majority, type Topology, type NodeId } from "../../topology/model.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
-/** What a practised failure is, as data: one runner, the reports and the live tests read it. */
+/** The definition of a practised failure, as data: one runner, the reports and the live tests read it. */
 
 export type ScenarioId =
   | "kill"
@@ -25,7 +25,7 @@ export type ScenarioId =
 /** How a process is made to fail: SIGKILL, SIGTERM, SIGSTOP. */
 export type Failure = "kill" | "stop" | "hang";
 
-/** Whom a step is about. Which node that is, is decided when the drill begins. */
+/** The target of a step. Which node that is, is decided when the drill begins. */
 export type Target =
   | "master"
   | "replica"
@@ -66,7 +66,7 @@ export type DrillStep =
   /** Watches for so long: for what must not happen meanwhile. */
   | { do: "let-pass"; span: Span };
 
-/** What the place where a scenario runs must have; where it has not, the scenario is skipped and says why. */
+/** A requirement on the place where a scenario runs; where it is not met, the scenario is skipped and says why. */
 export type Need = keyof typeof MISSING;
 
 /** A figure is judged against its threshold, or only told: `told` says why it cannot be a failure. */
@@ -96,14 +96,14 @@ export interface Expectations {
 export interface Scenario {
   id: ScenarioId;
   title: string;
-  /** What one learns from it: a sentence or two for people. */
+  /** The lesson of the scenario: a sentence or two for people. */
   shows: string;
   needs: readonly Need[];
   steps: readonly DrillStep[];
   expects: Expectations;
   /** The alert that fires where monitoring watches and the condition lasts long enough; null where none should. */
   alert: AlertName | null;
-  /** What the report must say about how the fault is made; null where it is the fault itself. */
+  /** The note that the report must give on how the fault is made; null where it is the fault itself. */
   caveat: string | null;
 }
 

@@ -96,7 +96,7 @@ function confirmBy({ durability, redis }: Topology): number {
   return durability === "confirmed" ? neededReplicas(durability, redis.nodes.length - 1) : 0;
 }
 
-/** What programs are told of it: see docs/json-output.md. */
+/** The suite as JSON, for programs: see docs/json-output.md. */
 export function drillSuiteJson(suite: DrillSuite) {
   return {
     schema: 1,

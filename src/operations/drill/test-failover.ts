@@ -19,7 +19,7 @@ export interface FailoverWish {
   master: NodeId;
 }
 
-/** What a test of the failover found. */
+/** The findings of a test of the failover. */
 export interface FailoverTest {
   cluster: string;
   fault: Failure;
@@ -36,7 +36,7 @@ export interface FailoverTest {
     /** Acknowledged, and not on the master at the end. Null when they could not be read back. */
     lost: number | null;
   };
-  /** What is still missing when the old master did not come back in time. */
+  /** The parts of the cluster that are still missing when the old master did not come back in time. */
   missing: string[];
   events: { ms: number; sentinel: NodeId; event: string; message: string }[];
 }
@@ -95,7 +95,7 @@ export async function testFailover(
   const doing = `testing the failover of ${ctx.topology.name}`;
   const tell = (event: DrillEvent) => {
     if (event.kind === "sentinel") onEvent(event);
-    // Whoever interrupts it wants to know what becomes of the master.
+    // A user who interrupts the test wants to know what becomes of the master.
     if (event.kind === "heal" && signal.aborted) ctx.report(`${event.node ?? ""} ${event.text}`);
   };
   return underLease(

@@ -29,7 +29,7 @@ export function failoverDeadlineMs(ctx: Context): number {
   return downAfterMs + 3 * failoverTimeoutMs + 10_000;
 }
 
-/** What is to fail, and in which cluster. */
+/** The failure to cause, and the cluster to cause it in. */
 export interface Ordeal {
   steps: readonly DrillStep[];
   before: Snapshot;
@@ -45,7 +45,7 @@ export function troubledNodes({ nodes, sentinels }: Snapshot): NodeId[] {
   ].map(({ node }) => node);
 }
 
-/** What came of the steps. */
+/** The outcome of the steps. */
 export interface Outcome {
   completed: boolean;
   missing: string[];

@@ -64,7 +64,7 @@ export async function stepDown(ctx: Context, old: RedisNode): Promise<void> {
   }
 }
 
-/** Whom the Sentinels name, once that is another master or they have no doubt about this one; null when they do not decide in time. */
+/** The master that the Sentinels name, once that is another master or they have no doubt about this one; null when they do not decide in time. */
 async function decidedMaster(ctx: Context, old: RedisNode): Promise<Snapshot["master"]> {
   const decided = async () => {
     const snapshot = await look(ctx);

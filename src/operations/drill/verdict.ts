@@ -2,7 +2,7 @@ import type { Topology } from "../../topology/model.ts";
 import type { Check, DrillRun } from "./record.ts";
 import type { Expectations, Judged, Scenario } from "./scenario.ts";
 
-/** What the verdict is drawn from. */
+/** The evidence that the verdict is drawn from. */
 export type Evidence = Pick<
   DrillRun,
   "promoted" | "promotedUnhealed" | "writes" | "secondMaster" | "nodes" | "missing" | "after" | "alert"
@@ -75,7 +75,7 @@ function lostWrites({ expects }: Scenario, slo: Topology["slo"], { writes }: Evi
   if (lost === null || lostOnDisk === null || lostReplicated === null)
     return { ...check, expected: atMost(slo.lostWrites), measured: "they could not be read back", ok: false };
   const measured = `${lost} of ${acknowledged}`;
-  // What a majority has confirmed must survive whatever the scenario is.
+  // Writes that a majority has confirmed must survive whatever the scenario is.
   if (confirmedBy > 0) return { ...check, expected: "none: all were confirmed", measured, ok: lost === 0 };
   const judged = expects.lostWrites;
   if (typeof judged.judge === "string") {

@@ -118,7 +118,7 @@ export class Workload {
     };
   }
 
-  /** What one node lacks, and holds twice; null when it could not be asked. */
+  /** The writes that one node lacks, and holds twice; null when it could not be asked. */
   async countOn(id: NodeId): Promise<Count | null> {
     try {
       return await this.onNode(id, async (redis) => {

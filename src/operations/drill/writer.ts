@@ -97,7 +97,7 @@ export class DrillWriter {
       this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), by, key: this.key });
       this.next += 1;
     } catch (error) {
-      // Whatever it was (closed, silent, READONLY, NOREPLICAS): ask anew who is master.
+      // After any error (closed, silent, READONLY, NOREPLICAS): ask anew who is master.
       this.link.close();
       this.fail(reasonOf(error));
     }

@@ -6,7 +6,7 @@ import { eventFields } from "../history/happenings.ts";
 import { eventOfLine } from "../history/failover-logs.ts";
 import { isAboutUs } from "./sentinel-events.ts";
 
-/** What `vedette events` tells. `time` is wall clock ms. */
+/** An event that `vedette events` reports. `time` is wall clock ms. */
 export type ClusterEvent = { time: number } & (
   | { kind: "sentinel"; sentinel: NodeId; event: SentinelEvent }
   | { kind: "history"; event: HistoryEvent }
@@ -61,7 +61,7 @@ export class InOrder {
     this.waiting.push(event);
   }
 
-  /** What is old enough by now, oldest first. `now` is wall clock ms; Infinity gives everything. */
+  /** The events that are old enough by now, oldest first. `now` is wall clock ms; Infinity gives everything. */
   ripe(now: number): ClusterEvent[] {
     const isRipe = ({ time }: ClusterEvent) => time <= now - this.holdBackMs;
     const ripe = this.waiting.filter(isRipe).sort((a, b) => a.time - b.time);

@@ -16,7 +16,7 @@ const HOLD_BACK_MS = 400;
 /** Everything that happens to one cluster: what each Sentinel says, and what the history gets. */
 export class EventStream {
   private readonly history: LogReader;
-  /** What Sentinels say from then on is told by `follow`; what they said before, by `last`: wall clock ms. */
+  /** The start of the stream; Sentinel events from then on are told by `follow`, earlier ones by `last`: wall clock ms. */
   private readonly begun: number;
 
   constructor(private readonly ctx: Context) {
@@ -45,7 +45,7 @@ export class EventStream {
 
   /** Hands on what happens, in the order of time, until `signal` aborts. Throws when a log cannot be read. */
   async follow(signal: AbortSignal, use: (event: ClusterEvent) => void): Promise<void> {
-    // What one of them throws ends the others: they would keep the process alive after its last word.
+    // An error thrown by one of the tasks ends the others: they would keep the process alive after its last word.
     const end = new AbortController();
     const until = AbortSignal.any([signal, end.signal]);
     const order = new InOrder(HOLD_BACK_MS);
@@ -84,7 +84,7 @@ const RETRY_MS = 250;
  * missing and nothing is told twice.
  */
 export class GaplessSubscription {
-  /** What came between the subscription and the end of the look at the log: it may be in both. */
+  /** The events that came between the subscription and the end of the look at the log: they may be in both. */
   private seam: Set<string> | null = new Set();
   private lost = false;
 

@@ -48,7 +48,7 @@ export async function listen(
   }
 }
 
-/** What a subscriber is told. */
+/** The notifications that a subscriber gets. */
 export interface SentinelListener {
   event(heard: HeardEvent): void;
   /** It is subscribed, also after each `lost`. */
@@ -93,7 +93,7 @@ export class SentinelSubscription {
   follow({ sentinels }: Snapshot): void {
     const seen = sentinels.find(({ node, up }) => up && node === this.sentinel);
     if (seen === undefined) return;
-    // One that ended with its machine has not closed the connection, on which nothing is said any more. The next look makes another.
+    // A Sentinel that ended with its machine has not closed the connection, on which nothing is said any more. The next look makes another.
     if (seen.runId !== this.runId) this.redis?.close();
     this.runId = seen.runId;
     void this.open();

@@ -6,7 +6,7 @@ import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 import { figuresOf, clientsIn, slowOf } from "./replies.ts";
 import { HOUR_MS } from "../../topology/units.ts";
 
-/** Who writes to a replica: it keeps a connection to an old master, or asks nobody who is master. */
+/** A client that writes to a replica: it keeps a connection to an old master, or asks nobody who is master. */
 export interface Astray {
   /** `10.0.0.5:50412`, with its name where it has one. */
   client: string;
@@ -38,7 +38,7 @@ export function astrayIn(reply: unknown): Astray[] {
     }));
 }
 
-/** What counts as a refusal of somebody's command; a wrong command is its sender's own matter. */
+/** The errors that count as a refusal of somebody's command; a wrong command is its sender's own matter. */
 const REFUSALS =
   /^errorstat_(READONLY|NOREPLICAS|MISCONF|OOM|LOADING|BUSY|MASTERDOWN|NOAUTH|NOPERM|WRONGPASS)$/;
 
@@ -121,7 +121,7 @@ export interface SlowSum {
 
 const LAST = 128;
 
-/** What is in the slow logs of the last hour, what took longest in all first. */
+/** The commands in the slow logs of the last hour, those that took longest in all first. */
 export async function slowCommands(ctx: Context): Promise<SlowSum[]> {
   const { topology, clock } = ctx;
   const sums = new Map<string, SlowSum>();

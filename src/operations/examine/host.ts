@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { HostExamined } from "../../cluster/doctor/examination.ts";
 import { textOrNull } from "../../runtimes/file-reads.ts";
 
-/** What Linux says of itself; elsewhere, and where it may not be read, nothing. */
+/** The facts that Linux reports of itself; elsewhere, and where it may not be read, nothing. */
 export function examineHost(root: string): HostExamined {
   const memory = read(root, "proc/meminfo") ?? "";
   return {

@@ -99,16 +99,16 @@ export interface Prefixes {
   node: NodeId;
   /** How many keys were looked at. */
   sampled: number;
-  /** What takes most first. */
+  /** The prefix that takes most memory comes first. */
   prefixes: Prefix[];
 }
 
-/** What only few keys begin with may be a name or a token itself. */
+/** A prefix that only few keys begin with may be a name or a token itself. */
 const LEAST = 3;
 /** A sample is some hundred short questions one after the other: ms for each. */
 const ANSWER_WITHIN_MS = 5_000;
 
-/** What takes the memory, by a sample of keys from the replica that lags least, where it holds up no writes. */
+/** The key prefixes that take the memory, by a sample of keys from the replica that lags least, where it holds up no writes. */
 export async function keyPrefixes(ctx: Context): Promise<Prefixes> {
   const snapshot = await look(ctx);
   const hasReplicas = ctx.topology.redis.nodes.length > 1;

@@ -13,7 +13,7 @@ import { openLogs } from "../logs/logs.ts";
 /** For everything that one node is asked: ms. */
 const DEADLINE_MS = 5_000;
 
-/** What the snapshot between the two looks tells of it. */
+/** The facts that the snapshot between the two looks tells of the node. */
 interface Facts {
   pid: number | null;
   /** Where the host's /proc is found. */
@@ -108,7 +108,7 @@ async function closer(
   };
 }
 
-/** What a container was started with is in its volume, which is read at its start alone. */
+/** The configuration that a container was started with is in its volume, which is read at its start alone. */
 async function pendingUsers({ runtime }: Context, id: NodeId): Promise<string[]> {
   const pending = runtime.runsHere ? await runtime.pending(id) : [];
   return pending.flatMap(({ name }) => /^user (.+)$/.exec(name)?.[1] ?? []);

@@ -88,7 +88,7 @@ export function refusalsOf(reply: unknown, now: number): Refusal[] {
   });
 }
 
-/** What waits for each of a master's replicas. */
+/** The buffered output that waits for each of a master's replicas. */
 export function bufferedReplicas(reply: unknown): NodeExamined["replicaBuffers"] {
   return clientsIn(reply).flatMap(({ addr, omem }) =>
     addr === undefined || omem === undefined

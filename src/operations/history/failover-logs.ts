@@ -28,7 +28,7 @@ export interface SentinelFailover {
   namedAt: number;
 }
 
-/** What of a Sentinel's log tells of failovers. */
+/** The lines of a Sentinel's log that tell of failovers. */
 export const SENTINEL_LINE = /(?:[*#] |message=")(?:[+-][a-z]|Executing user requested FAILOVER)/;
 
 type Draft = Omit<SentinelFailover, "sentinel" | "from" | "to" | "namedAt"> & {
@@ -154,7 +154,7 @@ function empty(attempts: number): Draft {
   };
 }
 
-/** What a data node's log says of its part in a failover. Times are wall clock ms. */
+/** An event in a data node's log about its part in a failover. Times are wall clock ms. */
 export type NodeLogEvent = { node: NodeId; time: number } & Told;
 
 type Told =
@@ -166,7 +166,7 @@ type Told =
   | { what: "asks"; replId: string; offset: number }
   | { what: "linked"; to: NodeId | null };
 
-/** What of a node's log tells of failovers. Valkey says primary where Redis says master. */
+/** The lines of a node's log that tell of failovers. Valkey says primary where Redis says master. */
 export const NODE_LINE =
   /(?:MASTER|PRIMARY) MODE enabled|Setting secondary replication ID|Connection with (?:master|primary) lost|Connecting to (?:MASTER|PRIMARY)|Trying a partial resync|Successful partial resync|sync: Finished with success/;
 
@@ -176,7 +176,7 @@ const CONNECTS = /^Connecting to (?:MASTER|PRIMARY) (.+):(\d+)/;
 const LINKED =
   /^(?:Successful partial resynchronization|(?:MASTER|PRIMARY) <-> REPLICA sync: Finished with success)/;
 
-/** What all nodes log of failovers, oldest first. */
+/** The failover events that all nodes log, oldest first. */
 export function nodeLogEvents(topology: Topology, lines: readonly LogLine[]): NodeLogEvent[] {
   const connecting = new Map<NodeId, NodeId>();
   return lines

@@ -14,7 +14,7 @@ export interface Chosen {
   candidates: Candidate[] | null;
 }
 
-/** What the steward writes of a failover of which it knows no more. */
+/** The text that the steward writes for a failover of which it knows no more. */
 export const MOVED = "the Sentinels moved the master";
 
 /**
@@ -57,7 +57,7 @@ function firstLine(text: string): string {
   return text.split("\n")[0] ?? "";
 }
 
-/** What the steward or a test saw before it, else what the nodes logged. `promoted` is wall clock ms. */
+/** The choice of the new master, by what the steward or a test saw before the failover, else by what the nodes logged. `promoted` is wall clock ms. */
 export function chosenOf(evidence: Evidence, promoted: number | null): Chosen {
   const { to, events } = evidence.group;
   const knows = (event: HistoryEvent) => event.candidates?.some((each) => each.node === to) === true;
@@ -72,7 +72,7 @@ export function chosenOf(evidence: Evidence, promoted: number | null): Chosen {
   };
 }
 
-/** What the nodes say of their own offsets when they change masters; none of them tells its priority. */
+/** The candidates, by what the nodes say of their own offsets when they change masters; none of them tells its priority. */
 function candidatesOfLogs(
   { topology, group, fromNodes }: Evidence,
   promoted: number | null,

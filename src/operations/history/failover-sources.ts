@@ -2,7 +2,7 @@ import type { NodeId } from "../../topology/model.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { SentinelFailover } from "./failover-logs.ts";
 
-/** What different sources tell of one and the same failover. */
+/** The accounts that different sources give of one and the same failover. */
 export interface Gathered {
   from: NodeId | null;
   to: NodeId | null;

@@ -7,7 +7,7 @@ export interface Evidence {
   topology: Topology;
   kind: "failover" | "switchover";
   group: Gathered;
-  /** What the nodes logged between the failover before and the one after. */
+  /** The events that the nodes logged between the failover before and the one after. */
   fromNodes: readonly NodeLogEvent[];
 }
 
@@ -32,7 +32,7 @@ export interface FailoverTimes {
 }
 
 /**
- * What began when times begin: the `fault` itself, the moment it was `detected` or `asked` for where nobody saw a
+ * The event that times are counted from: the `fault` itself, the moment it was `detected` or `asked` for where nobody saw a
  * fault, or that somebody `noticed` the new master, where nothing else is known.
  */
 export type CountedFrom = "fault" | "detected" | "asked" | "noticed";
@@ -72,14 +72,14 @@ export function beginningOf(
   return { time: at.promoted ?? at.switched ?? evidence.group.at, countedFrom: "noticed" };
 }
 
-/** What the promoted node logged itself. */
+/** The promotion, as the promoted node logged it itself. */
 export function promotion({ group: { to, at }, fromNodes }: Evidence): NodeLogEvent | null {
   const ours = ({ node, what, time }: NodeLogEvent) =>
     node === to && what === "promoted" && time <= at + SLACK_MS;
   return fromNodes.findLast(ours) ?? null;
 }
 
-/** Who caused it knows; else the replicas lose their link in the moment in which the master's process ends. */
+/** The time of the fault is known to the command that caused it; else the replicas lose their link in the moment in which the master's process ends. */
 function faultOf({ topology, group, fromNodes }: Evidence, at: FailoverTimes): number | null {
   const known = earliest(group.events.map((each) => each.faultAt));
   const noticed = earliest([at.detected, at.elected, at.promoted]);

@@ -34,7 +34,7 @@ export interface Failover {
   /** For how long no write was acknowledged; known of tests, drills and switchovers. */
   writeGapMs: number | null;
   chosen: Chosen;
-  /** Who told of it: Sentinels, nodes, `steward`, commands. */
+  /** The sources that told of it: Sentinels, nodes, `steward`, commands. */
   sources: string[];
 }
 
@@ -102,7 +102,7 @@ function writeGap(events: readonly HistoryEvent[]): number | null {
   return known.find((ms) => ms !== undefined) ?? null;
 }
 
-/** What is known of a failover beside its name, each with what it tells: only what somebody knows. */
+/** The facts of a failover beside its name, each with what it tells: only those that somebody knows. */
 export function factsOf(failover: Failover): [string, string][] {
   const { chosen, writeGapMs } = failover;
   const behind = chosen.behindBytes;
@@ -133,7 +133,7 @@ const ZERO = {
   noticed: () => "a new master is noticed",
 };
 
-/** What happened one after the other: ms since it began. */
+/** The steps of a failover, one after the other: ms since it began. */
 export function stepsOf(failover: Failover): { ms: number; text: string }[] {
   const { countedFrom, durationsMs } = failover;
   const [from, to] = [failover.from ?? "the old master", failover.to ?? "the new master"];
@@ -150,7 +150,7 @@ export function stepsOf(failover: Failover): { ms: number; text: string }[] {
   };
   const marks = (Object.keys(words) as (keyof FailoverTimes)[])
     .filter((name) => name !== countedFrom)
-    // Who asks for a failover has detected what it asks for.
+    // A caller that asks for a failover has detected what it asks for.
     .filter((name) => name !== "detected" || durationsMs.detected !== durationsMs.asked)
     .flatMap((name) => {
       const ms = durationsMs[name];

@@ -73,7 +73,7 @@ export function writeGaps(
   });
   const others = united([...silent, ...seen.filter(({ toMs }) => toMs > from)]);
   const whole = moves.map((move) => {
-    // Who waited for a failover saw all of it, from the end of the old master on; and its successor may have refused writes, too.
+    // A steward that waited for a failover saw all of it, from the end of the old master on; and its successor may have refused writes, too.
     const near = others.filter((each) => isNear(each, move));
     const late = seen.filter((each) => isNear(each, move) && !isNear({ ...each, fromMs: each.toMs }, move));
     return {
@@ -109,7 +109,7 @@ function gapOf(failover: Failover): Gap | null {
     : { fromMs: time, toMs: time + ms, why: `${kind} from ${from ?? "?"} to ${to ?? "?"}` };
 }
 
-/** What no stretch covers. */
+/** The spans that no stretch covers. */
 function between(stretches: readonly Span[], from: number, to: number): Span[] {
   const gaps = [];
   let at = from;

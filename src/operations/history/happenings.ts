@@ -4,7 +4,7 @@ import { companions } from "../../topology/companions.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { withoutMoves } from "./gaps.ts";
 
-/** What `vedette history` shows: a failover is put together from many sources, the rest is as it was written down. */
+/** An entry that `vedette history` shows: a failover is put together from many sources, the rest is as it was written down. */
 export type Happening = { time: number } & ({ failover: Failover } | { event: HistoryEvent });
 
 /** All from `since` on (wall clock ms), oldest first. */
@@ -49,7 +49,7 @@ export function eventFields(event: HistoryEvent): { by: string } & Record<string
 }
 
 /**
- * What a person reads of it: without the starts that an operation has a line for, without exporters, unless one does not
+ * The events that a person reads: without the starts that an operation has a line for, without exporters, unless one does not
  * stay up, and without times without writes that a failover tells of. `--json` has everything.
  */
 export function worthReading(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {

@@ -17,7 +17,7 @@ export interface Stretch<State = Role> extends Span {
 }
 
 /**
- * What each node was since `wanted`, told backwards from what it is now: the history has what changed, and nothing of what stayed. Before
+ * The roles of each node since `wanted`, told backwards from its role now: the history has what changed, and nothing of what stayed. Before
  * it begins nothing is known.
  */
 export function lanes(
@@ -29,7 +29,7 @@ export function lanes(
   const events = history.filter(({ time }) => time <= observedAt).toSorted((a, b) => a.time - b.time);
   const moves = events.filter(isMove);
   const from = Math.max(wanted, events[0]?.time ?? observedAt);
-  // Who has never been moved began with its first node.
+  // A cluster whose master has never been moved began with its first node.
   const ledAt = (time: number) =>
     moves.findLast((move) => move.time < time)?.to ?? moves[0]?.from ?? nodes[0]?.node ?? null;
   const isDownAt = (time: number, id: NodeId) =>

@@ -5,7 +5,7 @@ import type { Failover } from "./failovers.ts";
 import { totalMs, writeGaps, outages, type Gap } from "./gaps.ts";
 import { lanes, stops, type Stretch, type Span } from "./lanes.ts";
 
-/** What a month was like, as far as the history tells. */
+/** The summary of a month, as far as the history tells. */
 export interface Month {
   cluster: string;
   /** `2026-12` */
@@ -76,7 +76,7 @@ export function judgeMonth(
       made: backups.length,
       good: backups.filter(({ cause }) => cause?.includes(", verified")).length,
     },
-    // What was put back has no epoch of its own.
+    // The event for writes that were put back has no epoch of its own.
     lostWrites: own.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,
     roles: new Map([...all].map(([node, stretches]) => [node, within(stretches)])),
   };

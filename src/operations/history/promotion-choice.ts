@@ -5,7 +5,7 @@ import type { NodeId } from "../../topology/model.ts";
 export type Rule = "only-one" | "priority" | "offset" | "run-id";
 
 export interface Choice {
-  /** What decided in sentinelSelectSlave; null when what was seen does not explain the choice. */
+  /** The rule that decided in sentinelSelectSlave; null when what was seen does not explain the choice. */
   rule: Rule | null;
   /** The same as a sentence. */
   why: string;

@@ -13,7 +13,7 @@ export interface Chosen {
   sentence: string;
 }
 
-/** Whom a person wants to speak with: a node by its name, or whoever has the role now. */
+/** The node that a person wants to speak with: by its name, or whichever has the role now. */
 export type NodeRequest = { node: NodeId } | { role: "master" | "replica" };
 
 /** Throws when nobody has that role, or when the node does not answer. */

@@ -21,7 +21,7 @@ export interface ConnectInfo {
   proxy: { write: Address; read: Address | null } | null;
 }
 
-/** What a client on this machine needs, as the Sentinels tell it now. */
+/** The connection details that a client on this machine needs, as the Sentinels tell them now. */
 export async function connectInfo(ctx: Context): Promise<ConnectInfo> {
   const book = await askAddresses(ctx);
   return {

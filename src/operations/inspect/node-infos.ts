@@ -6,7 +6,7 @@ import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 /** INFO of one node, or why there is none. */
 export interface NodeInfo {
   node: ClusterNode;
-  /** What the node says it is now, whatever its name. */
+  /** The role that the node says it has now, whatever its name. */
   role: "master" | "replica" | "sentinel" | null;
   /** The sections asked for; null when the node did not answer. */
   info: Info | null;

@@ -15,7 +15,7 @@ export async function leadsToMaster(ctx: Context): Promise<boolean> {
   return (await behindProxy(ctx))?.role === "master";
 }
 
-/** Who answers at the proxy's write port; null while nobody does. */
+/** The server that answers at the proxy's write port; null while none does. */
 export async function behindProxy(
   ctx: Context,
 ): Promise<{ runId: string | null; role: "master" | "replica" | null } | null> {

@@ -12,7 +12,7 @@ import {
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 
-/** What `vedette monitor` reports, as it happens. */
+/** An event that `vedette monitor` reports, as it happens. */
 export type SlowEvent = { node: NodeId } & Noted;
 
 type Noted =
@@ -31,7 +31,7 @@ const MORE_MEANWHILE = 64;
 /** Our own questions may be slow, too, when the threshold is low: this name tells them from others'. */
 const OWN_NAME = "vedette-monitor";
 
-/** What we remember of one server between two looks, and over a reconnection if it is still the same server. */
+/** The state that we remember of one server between two looks, and over a reconnection if it is still the same server. */
 interface Memory {
   runId: string | null;
   lastId: number;

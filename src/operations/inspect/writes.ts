@@ -56,7 +56,7 @@ export async function askWrites(ctx: Context, snapshot: Snapshot): Promise<Write
   const guest = master !== null && isGuest(snapshot, master) ? { ...master, reach: master } : null;
   const id = guest === null ? (master?.node ?? null) : `${guest.host}:${guest.port}`;
   const node = guest ?? (id === null ? null : findNode(ctx.topology, id));
-  // What answers at an address of the topology may be another node; and no password is said at one that is no node's.
+  // The server that answers at an address of the topology may be another node; and no password is said at one that is no node's.
   const elsewhere = snapshot.elsewhere ?? (master !== null && node === null ? whyNoMaster(snapshot) : null);
   if (elsewhere !== null) return notKnown(elsewhere);
   if (id === null || node === null) return notTaken(whyNoMaster(snapshot), null);
@@ -96,7 +96,7 @@ async function downSince({ runtime }: Context, id: NodeId): Promise<number | nul
   return last?.kind === "node-down" ? last.time : null;
 }
 
-/** What counts for clients: that they can write, that a failover would succeed, and that it would have somebody to promote. */
+/** The checks that count for clients: that they can write, that a failover would succeed, and that it would have somebody to promote. */
 export function servingChecks(snapshot: Snapshot, writes: Writes): HealthCheck[] {
   const { quorum, nodes, sentinels } = snapshot;
   const replicas = nodes.filter(({ node }) => node !== snapshot.master?.node);

@@ -105,7 +105,7 @@ async function matching(node: NodeId, file: string, wanted: RegExp, since: numbe
 }
 
 /**
- * What to add to the times of a log whose process has another time zone than we (cron, systemd, `TZ=`): ms.
+ * The shift to add to the times of a log whose process has another time zone than we (cron, systemd, `TZ=`): ms.
  *
  * Redis writes its own local time without saying which. Its last line was written when the file was, so a difference
  * that is a time zone's is one; any other says nothing (a copied file).

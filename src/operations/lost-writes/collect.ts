@@ -114,7 +114,7 @@ async function keep(ctx: Context, snapshot: Snapshot, remains: Remains): Promise
   return entry;
 }
 
-/** What the node has written last as master, and where in it its successor's history ends. */
+/** The node's last writes as master, and where in them its successor's history ends. */
 async function beyond(
   ctx: Context,
   remains: Remains,
@@ -213,7 +213,7 @@ async function copyFrom(
   };
 }
 
-/** What the successor has under the keys; null where it was written to since the failover, or might have been. */
+/** The states of the keys on the successor; null where it was written to since the failover, or might have been. */
 async function keysAt(
   ctx: Context,
   snapshot: Snapshot,

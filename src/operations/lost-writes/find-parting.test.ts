@@ -43,7 +43,7 @@ function parting(place: Parting["place"], ending: string[], around: Parting["aro
   };
 }
 
-/** What the old master has beyond the place that was found. */
+/** The writes that the old master has beyond the place that was found. */
 async function lost(of: Parting, ...files: string[]): Promise<string | null> {
   const found = await findParting(of, { base: BASE, increments: files.map(increment) });
   if (found === null) return null;

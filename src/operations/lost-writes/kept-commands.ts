@@ -45,7 +45,7 @@ export async function* keptCommands(
   }
 }
 
-/** What is done together: one write, or a transaction. */
+/** Commands that are run together: one write, or a transaction. */
 export interface Unit {
   commands: KeptCommand[];
   keys: string[];
@@ -75,7 +75,7 @@ function unitOf(commands: KeptCommand[], places: KeyPlaces): Unit {
   return { commands, keys: [...new Set(keys)], bytes };
 }
 
-/** What is left of kept writes while others are put back: it takes their place at the end. */
+/** The remainder of kept writes while others are put back: it takes their place at the end. */
 export class Rest {
   private readonly file: string;
   private readonly out: WriteStream;

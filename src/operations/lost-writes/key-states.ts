@@ -13,7 +13,7 @@ const DEADLINE_MS = 30_000;
 export const ABSENT = "absent";
 
 /**
- * What a server holds under each key, as a digest that is the same on every server; `absent`, or null for what is too large to
+ * The value that a server holds under each key, as a digest that is the same on every server; `absent`, or null for what is too large to
  * be read now. The connection is left in another database.
  */
 export async function statesOf(

@@ -96,7 +96,7 @@ export const forgetVerb: Verb<
   },
 };
 
-/** What `putBack` would do now. */
+/** A preview of what `putBack` would do now. */
 async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): Promise<PutBack> {
   return withNode(ctx, master, async (redis) => {
     const known = readKeyStates(ctx.topology, entry);

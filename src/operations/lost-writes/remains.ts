@@ -5,7 +5,7 @@ import { heldDir, type DataFile } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 
-/** What a node has left of its last writes as master. */
+/** The remains of a node's last writes as master. */
 export interface Remains {
   node: RedisNode;
   parting: Parting;
@@ -51,10 +51,10 @@ export async function findRemains(ctx: Context, snapshot: Snapshot): Promise<Rem
     for (const [parting, epochs] of takenBy) {
       if (own.includes(parting) && isSought(parting, ctx.clock.now())) continue;
       const isLast = parting === own.at(-1) || !own.includes(parting);
-      // One that was promoted again has followed in between, though nobody may have looked then.
+      // A node that was promoted again has followed in between, though nobody may have looked then.
       const copied = hasCopied(parting, isLast ? seen : undefined) ?? (isLast ? null : true);
       if (copied === null) continue;
-      // One that was ended before it followed was held twice: with the same files. The manifest is set aside last.
+      // A node that was ended before it followed was held twice: with the same files. The manifest is set aside last.
       const isWhole = (epoch: number) => groups.get(epoch)?.some(({ name }) => name.endsWith(".manifest"));
       const first = epochs.toSorted((a, b) => a - b).find(isWhole);
       if (first === undefined && epochs.length > 0) continue;

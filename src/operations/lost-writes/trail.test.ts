@@ -12,7 +12,7 @@ it("keeps one mark that every replica has passed, and all that came later", () =
   trail = withLook(trail, look(20, 15));
   trail = withLook(trail, look(30, 25));
   expect(offsets(trail)).toEqual([20, 30]);
-  // Whoever has no link may be promoted with what it had then.
+  // A replica that has no link may be promoted with what it had then.
   for (const at of [40, 50]) trail = withLook(trail, look(at, at, "down"));
   expect(offsets(trail)).toEqual([20, 30, 40, 50]);
   expect(offsets(withLook(trail, look(60, 60)))).toEqual([60]);

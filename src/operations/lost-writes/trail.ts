@@ -34,7 +34,7 @@ export function withLook(trail: Trail | null, { master, nodes, observedAt }: Sna
   const isSame = trail !== null && trail.master === seen.node && trail.replId === seen.replId;
   const marks = [...(isSame ? trail.marks : []), mark];
   const replicas = nodes.filter(({ node }) => node !== seen.node);
-  // Who has no link now may be promoted with what it had when that broke.
+  // A replica that has no link now may be promoted with what it had when that broke.
   const linked = replicas.every(({ link, offset }) => link === "up" && offset !== null);
   const passed = linked ? Math.min(seen.offset, ...replicas.map(({ offset }) => offset ?? 0)) : -1;
   const first = Math.max(
@@ -48,7 +48,7 @@ export function withLook(trail: Trail | null, { master, nodes, observedAt }: Sna
 const ENDING_BYTES = 4 * 1024 * 1024;
 
 /**
- * What to read of a backlog that begins at `first` to know the last commands until `offset`, and the last mark in it. Without one it is
+ * The part to read of a backlog that begins at `first` to know the last commands until `offset`, and the last mark in it. Without one it is
  * read from its beginning: a node that has copied all data since has the stream from then on, and that begins with a whole command.
  */
 export function commonPart(

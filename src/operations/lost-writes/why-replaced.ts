@@ -7,7 +7,7 @@ import { withNode, type Context } from "../context.ts";
 
 /** Nobody waits for it, and a node may be busy with the data that it copies: ms. */
 export const PATIENCE_MS = 10_000;
-/** What holds a server up for less than this is no reason to replace it: ms. */
+/** A command or latency event that holds a server up for less than this is no reason to replace it: ms. */
 const LONG_MS = 500;
 
 type Reason = Pick<LostWrites, "cause" | "advice">;

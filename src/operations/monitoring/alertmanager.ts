@@ -9,7 +9,7 @@ const ASK_MS = 5_000;
 /** At its port somebody else may listen: bytes. */
 const MOST_ANSWERED = 4 * 1024 * 1024;
 
-/** What it did on all ways of one kind since it was started. */
+/** Alertmanager's attempts on all ways of one kind since it was started. */
 export interface Attempts {
   made: number;
   failed: number;

@@ -4,7 +4,7 @@ import type { Attempts, AttemptsByKind } from "./alertmanager.ts";
 
 const NONE: Attempts = { made: 0, failed: 0, givenUp: 0 };
 
-/** What was tried on ways of a kind between two looks. Alertmanager counts anew when it is started. */
+/** The attempts made on ways of a kind between two looks. Alertmanager counts anew when it is started. */
 function since(before: AttemptsByKind, now: AttemptsByKind, kind: WayKind) {
   const last = now[kind] ?? NONE;
   const known = before[kind] ?? NONE;
@@ -37,7 +37,7 @@ export function closedKinds(
   );
 }
 
-/** What has become of one message to everybody, on one way. */
+/** The outcome of one message to everybody, on one way. */
 export type Delivery = Way & { state: "delivered" | "failed" | "open"; why: string | null };
 
 /** Alertmanager counts by kind what it hands over, and its log has by way what it does not. */

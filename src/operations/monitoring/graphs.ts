@@ -54,7 +54,7 @@ export async function graphsOfPrometheus(ctx: Context): Promise<Graph[]> {
   );
 }
 
-/** What belongs to one node is several series where another label has changed, as when the master moves. */
+/** The line of one node is several series where another label has changed, as when the master moves. */
 function joined(lines: readonly Line[]): Line[] {
   const all = new Map<string, Line>();
   for (const line of lines) {
@@ -84,7 +84,7 @@ interface Moment {
 /** By the last part of a line's name; "": the node's name says it. */
 type Values = (node: Moment["nodes"][number], isMaster: boolean) => Record<string, number | null>;
 
-/** What is looked at first, by the titles of the dashboard's own panels; who is master is drawn by the history. */
+/** The values that are looked at first, by the titles of the dashboard's own panels; who is master is drawn by the history. */
 const VALUES: Record<string, Values> = {
   "Connected clients": ({ seen }) => ({ "": seen.clients }),
   "Commands of clients, per node": ({ rates }) => ({ "": rates?.commands ?? null }),

@@ -10,7 +10,7 @@ const MEMORY_FACTOR = 1.1;
 /** The new files, and what Redis makes of them at its first rewrite; the old ones stay. */
 const DISK_FACTOR = 2;
 
-/** What a data set takes of whoever loads it. */
+/** The capacity that a data set takes of the server that loads it. */
 export interface DataSize {
   /** Of a server that has loaded it. */
   memoryBytes: number;

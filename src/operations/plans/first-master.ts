@@ -51,7 +51,7 @@ function isNew(records: Records): boolean {
   );
 }
 
-/** What the Sentinels' files say at their highest epoch, if enough of them are left or the nodes confirm it. */
+/** The master that the Sentinels' files name at their highest epoch, if enough of them are left or the nodes confirm it. */
 function bySentinels(topology: Topology, records: Records, epoch: number): InitialMaster | null {
   const last = lastNamed(records);
   if (last === null) return null;

@@ -2,7 +2,7 @@ import type { ConfLine } from "../../topology/conf-lines.ts";
 import type { RedisNode } from "../../topology/model.ts";
 
 /**
- * What of a configuration decides whether a server can load data, and how much memory it then takes: all that Redis reads
+ * The settings that decide whether a server can load data, and how much memory it then takes: all that Redis reads
  * of its own settings on the way (rdb.c: rdbLoadRio, rdbLoadObject). Whoever loads data to prove something has these.
  */
 const OF_LOADING = new Set([
@@ -16,7 +16,7 @@ const OF_LOADING = new Set([
 /** How far values stay packed: hash-max-listpack-entries, and zset-max-ziplist-value as it was called before. */
 const OF_PACKING = /^(?:hash|list|set|zset)-max-|^stream-node-max-/;
 
-/** What Redis has without a word in its configuration. */
+/** The number of databases that Redis has without a word in its configuration. */
 const DATABASES = 16;
 
 export function loadSettings(lines: readonly ConfLine[]): ConfLine[] {
@@ -25,7 +25,7 @@ export function loadSettings(lines: readonly ConfLine[]): ConfLine[] {
   return lines.filter(counts).map(({ name, args }) => ({ name, args }));
 }
 
-/** What a server must load for every one of the nodes to load it: those of the first, with the modules that all have. */
+/** The settings with which a server must load data for every one of the nodes to load it: those of the first, with the modules that all have. */
 export function sharedLoadSettings(nodes: readonly Pick<RedisNode, "directives">[]): ConfLine[] {
   const [first = [], ...others] = nodes.map(({ directives }) => loadSettings(directives));
   const has = (settings: readonly ConfLine[], { args: [path] }: ConfLine) =>

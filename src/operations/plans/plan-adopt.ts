@@ -4,7 +4,7 @@ import type { Step } from "../steps.ts";
 
 export interface AdoptPlan {
   server: string;
-  /** What the old server holds: keys of all databases, bytes of memory. Null where it is not asked. */
+  /** The size of the old server's data: keys of all databases, bytes of memory. Null where it is not asked. */
   keys: number | null;
   bytes: number | null;
   steps: Step[];

@@ -51,7 +51,7 @@ export function planDown(
 }
 
 /**
- * What a node does before it is told to end, so that it loses nothing and is not down for longer than it must. One that cannot
+ * The steps that a node takes before it is told to end, so that it loses nothing and is not down for longer than it must. A node that cannot
  * be asked does nothing: `assertKept` has made sure that nothing depends on it.
  */
 export function beforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
@@ -59,12 +59,12 @@ export function beforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
   return answers ? [{ do: "keep-data", node: id }] : [];
 }
 
-/** What has a running companion take what the topology has changed of it. */
+/** The steps that make a running companion take what the topology has changed of it. */
 export function afterChange({ id, how }: CompanionChange): Step[] {
   return how === "reload" ? [{ do: "reload-companion", node: id }] : startAnew(id);
 }
 
-/** What stands beside the cluster. Whoever is connected through the proxy stays where he is until the next one leads there. */
+/** The steps that restart a companion of the cluster. Whoever is connected through the proxy stays where he is until the next one leads there. */
 export function startAnew(node: NodeId): Step[] {
   return [
     ...(node === PROXY ? [{ do: "retire-proxy" } as const] : []),
@@ -73,12 +73,12 @@ export function startAnew(node: NodeId): Step[] {
   ];
 }
 
-/** What is left on disk of the data that was in memory, as the end of a sentence. */
+/** The data left on disk of all that was in memory, as the end of a sentence. */
 export function keptBy(topology: Topology, steps: readonly Step[]): string {
   const killed = topology.redis.nodes.filter(({ id }) =>
     steps.some((step) => step.do === "stop" && step.node === id && step.mode === "kill"),
   );
-  // What the append-only file has been written, a killed process leaves to the kernel.
+  // Data written to the append-only file stays with the kernel when the process is killed.
   if (killed.length === 0 || killed.some(({ appendOnly }) => appendOnly)) return "all data is kept";
   return killed.every(keepsNothing)
     ? "nothing was on disk, and all keys are gone"

@@ -19,7 +19,7 @@ export function withMoved(running: Topology, topology: Topology, id: NodeId): To
 }
 
 /**
- * Who moves next; null when nobody can, or is to. Sentinels are last: clients that know their old addresses alone find the master by them for
+ * The node that moves next; null when none can, or is to. Sentinels are last: clients that know their old addresses alone find the master by them for
  * as long as possible.
  */
 export function nextToMove(topology: Topology, running: Topology, snapshot: Snapshot): NodeId | null {
@@ -46,7 +46,7 @@ export function doorsLeft(topology: Topology, running: Topology): OldWay["doors"
   return nodesToMove(topology, running).flatMap((id) => {
     const node = findNode(running, id);
     if (node === null || taken.has(node.port)) return [];
-    // What is published for a container is free once that is another one.
+    // A port published for a container is free once that container is replaced.
     const hosts = isBridged(topology) ? node.bind.map(listening) : [node.host];
     return hosts.map((host) => ({ node: id, host, port: node.port, plain: false }));
   });

@@ -10,7 +10,7 @@ import { USERS } from "../../topology/users.ts";
 import type { Step } from "../steps.ts";
 import { STOP_DEADLINE_MS } from "./plan-down.ts";
 
-/** What a cluster that runs at other addresses, or lets others in otherwise, is before it does as the topology says. */
+/** The state of a cluster that runs at other addresses, or lets others in otherwise, before it does as the topology says. */
 export interface OldWayFacts {
   /** The topology with every node where it is now. */
   running: Topology;
@@ -86,7 +86,7 @@ export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | N
   const { running, tls, users, steward, before, now } = facts;
   const { security } = topology;
   const left = steward ? oldAddresses(topology, running) : [];
-  // Who comes in the way before the last one goes on, too: their users are among those of now.
+  // Clients that come in by the way before the last one go on, too: their users are among those of now.
   const kept = (before?.doors ?? []).filter((door) => isFree(topology, door));
   const why = whyNotBothTls(topology, tls, steward && before?.beforeTls ? kept : left);
   if (why !== null) return why;
@@ -148,7 +148,7 @@ function stillValid({ security }: Topology, { users, next }: OldWayFacts): OldWa
       const [name = ""] = before;
       if (OWN.has(name) || !before.includes("on")) return [];
       const then = next[kind].find((rules) => rules[0] === name);
-      // Who need not say who he is has the user `default`, which is off where there are others.
+      // A client that need not authenticate has the user `default`, which is off where there are others.
       if (then === undefined || (name === "default" && security.auth === "acl")) return [before];
       const passwords = before.filter((rule) => rule.startsWith("#") && !then.includes(rule));
       return passwords.length === 0 ? [] : [[...then, ...passwords]];

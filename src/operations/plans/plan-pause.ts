@@ -5,7 +5,7 @@ import { lasts } from "../../topology/span.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Step } from "../steps.ts";
 
-/** What a person asks for. */
+/** The pause that a person asks for. */
 export interface PauseRequest {
   /** From now on: ms. */
   forMs: number;

@@ -39,7 +39,7 @@ export function tooLittleRoom(snapshot: Snapshot, room: DataRoom, keep: boolean)
   return `a fresh copy may need ${prettyBytes(needed)} and ${prettyBytes(free)} are free`;
 }
 
-/** What the cluster goes without until the node is back, one sentence each. */
+/** The costs to the cluster until the node is back, one sentence each. */
 export function costsOfReinit(topology: Topology, snapshot: Snapshot, id: NodeId): string[] {
   const seen = snapshot.nodes.find((each) => each.node === id);
   if (seen?.link !== "up") return [];

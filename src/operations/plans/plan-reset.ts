@@ -12,7 +12,7 @@ export const RESET_SPACING_MS = 30_000;
 /** INFO every 10 s finds the replicas, and the next one their state: ms. */
 const REDISCOVERY_DEADLINE_MS = 60_000;
 
-/** What one Sentinel remembers too much. */
+/** The stale entries that one Sentinel remembers. */
 export interface Stale {
   node: NodeId;
   entries: string[];
@@ -22,7 +22,7 @@ export function staleOf(topology: Topology, snapshot: Snapshot): Stale[] {
   const count = topology.sentinel.nodes.length;
   const entriesOf = (each: SentinelSeen) => [
     ...staleEntries(topology, count, each),
-    // One that was told to forget this master lives on, and would be remembered for as long.
+    // A Sentinel that was told to forget this master lives on, and would be remembered for as long.
     ...strangerSentinels(topology, each).map(
       ({ host, port }) => `the Sentinel ${host}:${port}, which is alive`,
     ),

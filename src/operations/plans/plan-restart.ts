@@ -9,7 +9,7 @@ export interface RestartPlan {
   order: NodeId[];
   /** The master, where another node takes over before its turn; else null. */
   handsOver: NodeId | null;
-  /** What the cluster goes without meanwhile, a clause each. */
+  /** The costs to the cluster meanwhile, a clause each. */
   costs: string[];
 }
 

@@ -50,7 +50,7 @@ export function stepsInstall(
   { epoch, stamp }: Pick<RestoreRecord, "epoch" | "stamp">,
 ): Step[] {
   return [
-    // What an installation that was cut short has left; nothing otherwise.
+    // The leftovers of an installation that was cut short; nothing otherwise.
     { do: "set-aside", node: node.id, stamp },
     { do: "install-data", node: node.id, files: dataFiles(node, version, rdb) },
     ...appointments(topology, node, epoch),
@@ -77,7 +77,7 @@ export function stepsBack(
   ];
 }
 
-/** What watches the cluster goes on, so that it tells of the time in between. */
+/** The companions that watch the cluster go on, so that they tell of the time in between. */
 function stepsStop(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
   return planDown(topology, { ...snapshot, companions: [] }, droppedNodes, false);
 }

@@ -18,7 +18,7 @@ export function planAccept(topology: Topology, users: readonly User[]): Step[] {
 }
 
 /**
- * Whatever is Vedette's own goes over to the new passwords: nodes (as replicas), Sentinels, what the start script asks with,
+ * Every part that is Vedette's own goes over to the new passwords: nodes (as replicas), Sentinels, what the start script asks with,
  * exporters, the steward.
  */
 export function planUse(topology: Topology, users: readonly User[], readers: Readers): Step[] {
@@ -29,7 +29,7 @@ export function planUse(topology: Topology, users: readonly User[], readers: Rea
       { do: "accept-passwords", node, users: [...users] },
       ...settle(topology, node),
     ]),
-    // What the start script asks with.
+    // The credentials that the start script asks with.
     ...topology.redis.nodes.map(({ id }): Step => ({ do: "prepare", node: id, first: null })),
     // Redis takes one whole second from another for the age of a connection (catClientInfoString), which may be a second off
     // either way: those made from now on are plainly younger than the change.
@@ -52,7 +52,7 @@ function settle({ security, sentinel }: Topology, node: NodeId): Step[] {
 }
 
 /**
- * What the files still say, and a steward that would write the old passwords into a node's configuration again. Users are set
+ * The steps for the old passwords still in the files, and for a steward that would write them into a node's configuration again. Users are set
  * once more before that is called settled: somebody may have written another password into the application's file meanwhile.
  */
 export function planSettle(topology: Topology, steward: boolean): Step[] {
@@ -68,7 +68,7 @@ export function planSettle(topology: Topology, steward: boolean): Step[] {
   return [...nodes, ...restartSecretReaders({ companions: [], steward })];
 }
 
-/** What runs and reads secrets at its start only. */
+/** The running processes that read secrets at their start only. */
 export interface Readers {
   /** Exporters, the proxy and the console. */
   companions: readonly CompanionChange[];

@@ -53,7 +53,7 @@ export function planSwitchover(
   };
 }
 
-/** What each replica's priority must be so that a Sentinel can choose nobody but `to`: the lowest above 0 wins. */
+/** The priority that each replica must have so that a Sentinel can choose nobody but `to`: the lowest above 0 wins. */
 export function preferredPriorities(topology: Topology, snapshot: Snapshot, to: NodeId): Map<NodeId, number> {
   const others = snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && node.node !== to && node.priority === 1,

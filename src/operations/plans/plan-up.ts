@@ -10,7 +10,7 @@ import { afterChange, stopStep } from "./plan-down.ts";
 import { planReset } from "./plan-reset.ts";
 import type { Step } from "../steps.ts";
 
-/** What `up` looked at before it plans. */
+/** The facts that `up` looked at before it plans. */
 export interface UpFacts {
   processes: NodeProcess[];
   records: Records;
@@ -108,7 +108,7 @@ export function keepOthers({ force, records, now }: Pick<UpFacts, "force" | "rec
     .map(({ node }) => ({ do: "keep-aside", node, stamp: now }));
 }
 
-/** What the topology changed of a running companion has to be read by it; what is missing is started. */
+/** A running companion has to read the topology's changes to it; a missing one is started. */
 function companionSteps({ companions, companionChanges }: UpFacts): Step[] {
   if (companions.length === 0) return [];
   const stopped = companions.filter((each) => each.state === "stopped" && each.missing === null);

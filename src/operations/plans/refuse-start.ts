@@ -59,7 +59,7 @@ function cure({ setting, was, is, move }: UnreadData): string {
   }
 }
 
-/** What the server that is about to start makes of data that is there. */
+/** The server that is about to start, as a reader of the data that is there. */
 export interface Reader {
   /** Such as `7.0.15`; null when it does not tell. */
   version: string | null;
@@ -112,7 +112,7 @@ function written(reader: Reader, format: DataFormat): string {
   return by === null ? what : `${what}, by ${by}`;
 }
 
-/** Who wrote it, unless that cannot be. */
+/** The server that wrote the data, unless that cannot be. */
 function writer({ version }: Reader, { rdb, by }: DataFormat): string | null {
   if (by === null || by === version) return null;
   return `${rdb?.startsWith("VALKEY") === true ? "Valkey" : "Redis"} ${by}`;

@@ -3,13 +3,13 @@ import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 import { impaired } from "./needs.ts";
 import { END_OF_CHECK } from "./trial-conf.ts";
 
-/** What assets/rehearse.sh kept of a trial: what the server said, what its clients were told; absent = not reached. */
+/** The output that assets/rehearse.sh kept of a trial: what the server said, what its clients were told; absent = not reached. */
 export type Heard = Partial<Record<(typeof PARTS)[number], string>>;
 
 const PARTS = ["checked", "started", "stranger", "replies", "restarted", "kept"] as const;
 
 /**
- * What a configuration does that it must not, worst first:
+ * The ways in which a configuration can fail, worst first:
  * - `refused`: the server does not start with it;
  * - `open`: everybody is let in though there is a password;
  * - `locked`: Vedette, a replica or a Sentinel cannot send what it must;
@@ -45,7 +45,7 @@ export function heardIn(printed: string): Map<string, Heard> {
   return trials;
 }
 
-/** What went wrong in a trial; nothing when the configuration can be used. */
+/** The failures in a trial; none when the configuration can be used. */
 export function failuresIn(heard: Heard, hasPassword: boolean): Failure[] {
   const unread = heard.checked === undefined ? null : complaint(heard.checked);
   if (unread !== null && !(unread.line ?? "").includes(END_OF_CHECK)) return [{ kind: "refused", ...unread }];

@@ -1,6 +1,6 @@
 /**
- * What Vedette's commands send to nodes beyond what every node must take (trial.ts), with as few arguments as Redis
- * allows. Without it a cluster runs, and the command does not work.
+ * The Redis commands that Vedette's commands send to nodes beyond what every node must take (trial.ts), with as few arguments as Redis
+ * allows. Without them a cluster runs, and Vedette's command does not work.
  */
 export const NEEDS: readonly { work: string; sends: readonly string[] }[] = [
   { work: "the answer of vedette status whether clients can write", sends: ["SETRANGE k 0 v"] },
@@ -29,7 +29,7 @@ export function questionsOfNeeds(): string[][] {
 }
 
 /**
- * What would not work, and for want of which commands: `vedette flush-all (FLUSHALL)`.
+ * The features that would not work, and for want of which commands: `vedette flush-all (FLUSHALL)`.
  *
  * @param refused names of commands that a node does not know or does not allow
  */

@@ -93,7 +93,7 @@ async function play(stage: Stage, trials: readonly TrialFiles[], hasPassword: bo
   return trials.map((_, i) => failuresIn(heard.get(String(i)) ?? {}, hasPassword));
 }
 
-/** What a rehearsal depends on, as one word. */
+/** The inputs that a rehearsal depends on, as one word. */
 function markOf({ view, server }: Stage, secrets: LetIn): string {
   const outside = outsideFiles(allNodes(view).flatMap(({ directives }) => directives));
   const files = trialsOf(view, secrets).flatMap((trial) => [...trialFiles(view, trial, secrets)]);
@@ -103,7 +103,7 @@ function markOf({ view, server }: Stage, secrets: LetIn): string {
 }
 
 /**
- * What tells that files which a configuration names have not changed (users, modules, scripts, certificates): path, size,
+ * The fingerprints that tell that files which a configuration names have not changed (users, modules, scripts, certificates): path, size,
  * time and mode of each.
  */
 function outsideFiles(directives: readonly Directive[]): string[] {
@@ -114,7 +114,7 @@ function outsideFiles(directives: readonly Directive[]): string[] {
   });
 }
 
-/** What a server has shown of a setting, as every other problem of the topology file is told. */
+/** The failure that a server has shown of a setting, told as every other problem of the topology file is. */
 function problemOf(topology: Topology, { setting, failure }: Blame): Problem {
   const file = topology.file === null ? "vedette.yaml" : displayName(topology.file, process.cwd());
   const [node] = allNodes(topology).filter(({ directives }) =>
@@ -155,7 +155,7 @@ function ofApplication(file: string, { security }: Topology, failure: Failure): 
   };
 }
 
-/** What happens without any key of the file is no fault of it, and what starts in spite of it may well run. */
+/** A failure that happens without any key of the file is no fault of the file, and a server that starts in spite of it may well run. */
 function ofTheServer(file: string, failure: Failure): Problem {
   const place = { file, line: null, column: null, key: null, found: null };
   const hint = "it happens without any key of this file: Vedette needs Redis 7.0 or newer, or Valkey";

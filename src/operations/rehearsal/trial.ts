@@ -38,7 +38,7 @@ function isRename({ name, args }: Directive): boolean {
 }
 
 /**
- * What tells a setting of the topology file, or of a file that it includes, from every other; null for one of Vedette's
+ * The identifier that tells a setting of the topology file, or of a file that it includes, from every other; null for one of Vedette's
  * own.
  */
 export function settingOf({ origin }: Directive): string | null {
@@ -86,7 +86,7 @@ export function trialFiles(view: Topology, trial: Trial, secrets: LetIn): TrialF
   return files;
 }
 
-/** Whom nodes know the parties as; `default` where there is one password for all, or none. */
+/** The user names by which nodes know the parties; `default` where there is one password for all, or none. */
 interface Users {
   /** Null for who need not say it. */
   operator: string | null;
@@ -111,7 +111,7 @@ function commands(lines: readonly string[][]): string {
 }
 
 /**
- * What Vedette and replicas need of a node, before it is restarted. What would not come back, or waits for somebody, is
+ * The commands that Vedette and replicas need of a node, before it is restarted. What would not come back, or waits for somebody, is
  * only asked for permission.
  */
 function redisCommands(node: Extract<ClusterNode, { kind: "redis" }>, users: Users): string[][] {
@@ -144,7 +144,7 @@ const SENTINEL_COMMANDS = [
 ];
 
 /**
- * What every Sentinel sends, under the names that it was told (sentinelInstanceMapCommand): to nodes what a failover
+ * The commands that every Sentinel sends, under the names that it was told (sentinelInstanceMapCommand): to nodes what a failover
  * takes (sentinelSendSlaveOf), to other Sentinels the question that elects a leader.
  */
 function sentByOthers(

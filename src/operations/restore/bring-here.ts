@@ -72,7 +72,7 @@ async function fromBackup(request: SourceRequest): Promise<BroughtData> {
   };
 }
 
-/** What a server takes that has loaded it: bytes. Throws for a backup that is not good. */
+/** The memory that a server takes once it has loaded the backup: bytes. Throws for a backup that is not good. */
 async function memoryOf(
   { ctx, doing, signal }: SourceRequest,
   { id, expected, databases, memoryBytes, verified: before }: BackupManifest,
@@ -92,7 +92,7 @@ async function memoryOf(
   }
 }
 
-/** What the cluster held at a moment (wall clock ms), from the archive of append-only files. */
+/** The data that the cluster held at a moment (wall clock ms), from the archive of append-only files. */
 async function fromArchive(request: SourceRequest, time: number): Promise<BroughtData> {
   const { store, owner, doing } = request;
   const found = await chainsOf(store, owner);
@@ -103,7 +103,7 @@ async function fromArchive(request: SourceRequest, time: number): Promise<Brough
   return { ...(await loadedFrom(request, path)), what: request.what, place: store.place };
 }
 
-/** One that is damaged, or that somebody else has put there, hides none that reaches the same time. */
+/** A chain that is damaged, or that somebody else has put there, hides none that reaches the same time. */
 async function firstWhole(request: SourceRequest, chains: readonly Chain[], time: number): Promise<string> {
   const { ctx, signal } = request;
   let first: unknown = null;

@@ -15,7 +15,7 @@ export async function assertFits(
   const rooms = await Promise.all(
     nodes.map(async ({ id }) => ({ id, room: await runtime.data.room(id).catch(() => null) })),
   );
-  // Whatever runs now ends before the data is loaded.
+  // Every node that runs now ends before the data is loaded.
   const leaving = snapshot.nodes.flatMap(({ pid, memoryBytes }) =>
     pid === null || memoryBytes === null ? [] : [{ pid, bytes: memoryBytes }],
   );

@@ -28,7 +28,7 @@ export async function fromPath(request: SourceRequest): Promise<BroughtData> {
   return { ...(await loadedFrom(request, path)), what: path, place: null };
 }
 
-/** What lies at a path, as an RDB that was loaded. */
+/** The data at a path, as an RDB that was loaded. */
 export async function loadedFrom(
   request: SourceRequest,
   path: string,

@@ -3,11 +3,11 @@ import { fullerThan, isBeforeFall } from "../backup/kept/falls.ts";
 import type { Owner } from "../backup/kept/owner.ts";
 import { isGood, showKeys, type BackupManifest } from "../backup/manifest.ts";
 
-/** What `latest` stands for in a restore. */
+/** The backup that `latest` stands for in a restore. */
 interface Latest {
   /** The newest good one. */
   id: string;
-  /** What a person should know of others. */
+  /** Notes for a person about other backups. */
   notes: string[];
   /** Why it may not be the one that is meant; "" where nothing speaks against it. */
   doubts: string;

@@ -38,13 +38,13 @@ export interface RestoreResult {
   /** Per database, as the master counted them afterwards. */
   keys: Record<string, number>;
   expected: Record<string, number>;
-  /** What is missing of what was restored; empty when all is there. */
+  /** The gaps in the restored data; empty when all is there. */
   problems: string[];
   epoch: number;
   ms: number;
 }
 
-/** What a person may choose. */
+/** The options that a person may choose. */
 export interface RestoreRequest {
   /** The node that gets the data and is master then; null: the one that is. */
   node: NodeId | null;
@@ -73,7 +73,7 @@ export const resumeRestoreVerb: Verb<Omit<RestoreJob, "signal">, object, Restore
   run: (ctx, job, _, signal) => restore(ctx, { ...job, signal }),
 };
 
-/** What a restore would do: the steps, and what is in the way. Nothing is touched. */
+/** The plan of a restore: the steps, and what is in the way. Nothing is touched. */
 export async function planRestore(
   ctx: Context,
   source: RestoreSource,
@@ -146,7 +146,7 @@ export function assertResumable({ phase, what }: RestoreRecord): void {
   });
 }
 
-/** What a restore needs again to go on. */
+/** Whether a restore needs its source again to go on. */
 export function needsSource({ phase }: RestoreRecord): boolean {
   return phase === "aside" || phase === "install";
 }
@@ -197,7 +197,7 @@ function expectedAfter({ what: id, place, keys, expires }: RestoreRecord, now: n
   return isBackup ? { ...nothingKept(now), id, place, keys, expires } : nothingKept(now);
 }
 
-/** Whatever went wrong, nothing is lost. */
+/** The error with the ways to go on: whatever went wrong, nothing is lost. */
 function withWays(error: unknown): VedetteError {
   const first = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
   return new VedetteError(explain(error), { cause: error, next: `${first}${RESUME_OR_ROLL_BACK}` });

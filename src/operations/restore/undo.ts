@@ -96,7 +96,7 @@ function assertRead({ redis }: Topology, { what, kept }: RestoreRecord): void {
   );
 }
 
-/** What was set aside, of every node. */
+/** Deletes the data that was set aside, of every node. */
 export async function deleteOldData({ runtime, topology }: Context): Promise<void> {
   for (const { id } of topology.redis.nodes) await runtime.data.deleteAside(id);
   await runtime.store.write(RESTORE, null);

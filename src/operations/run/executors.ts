@@ -37,7 +37,7 @@ type Executors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<u
 /** Freed in the background (ASYNC), but the command itself still walks the keyspace once: ms. */
 const FLUSH_DEADLINE_MS = 60_000;
 
-/** Who carries out each kind of step. The compiler asks for the missing one. */
+/** The executor of each kind of step. The compiler asks for the missing one. */
 export const executors: Executors = {
   "claim-state": async (ctx) => ctx.runtime.claimState(),
   prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.first),

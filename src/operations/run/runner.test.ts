@@ -17,7 +17,7 @@ let ctx: Context;
 let notes: string[];
 /** Nodes as they were started; "bad" cannot be. */
 let started: string[];
-/** What the journal said as each node was started. */
+/** The contents of the journal as each node was started. */
 let journals: unknown[];
 
 beforeEach(() => {

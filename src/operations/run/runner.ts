@@ -23,7 +23,7 @@ export async function run(
   const { store } = ctx.runtime;
   const deletes = steps.some((step) => step.do === "delete");
   noteInterrupted(ctx, await store.read(JOURNAL));
-  // What a pause changed is put back by the first who may act after it.
+  // The changes of a pause are put back by the first operation that may act after it.
   if (operation !== "pause" && operation !== "resume") await endPause(ctx, `vedette ${operation}`);
   const journal: Journal = {
     operation,
@@ -92,7 +92,7 @@ async function attempt<K extends StepKind>(ctx: Context, operation: string, step
   }
 }
 
-/** What an operation set out to do and how far it came: for the next command, and for people. */
+/** The record of what an operation set out to do and how far it came: for the next command, and for people. */
 const journalShape = z.object({
   operation: z.string(),
   token: z.number(),

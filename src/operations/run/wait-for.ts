@@ -48,7 +48,7 @@ function missingFor(ctx: Context, condition: Condition, snapshot: Snapshot): str
 /** To look is what `LOOK_YOURSELF` says, and `up` helps nobody for whom it has just failed. */
 const NO_CURE = /^vedette (?:status --watch|logs \S+|sentinel-status|up)$/;
 
-/** What helps the nodes that are missing, and against errors, from which that may follow. */
+/** The actions that help the nodes that are missing, and against errors, from which that may follow. */
 function curesFor({ topology }: Context, snapshot: Snapshot, missing: readonly string[]): string[] {
   const actions = findings(topology, snapshot)
     .filter(
@@ -58,7 +58,7 @@ function curesFor({ topology }: Context, snapshot: Snapshot, missing: readonly s
   return [...new Set(actions.filter((action) => !NO_CURE.test(action)))];
 }
 
-/** What keeps ending is tried again too late for whoever waits; and without a data node nothing settles. */
+/** A node that keeps ending is tried again too late for whoever waits; and without a data node nothing settles. */
 function isHopeless({ nodes, sentinels }: Snapshot, missing: readonly string[]): boolean {
   const fails = ({ gaveUp, state, reason }: RedisSeen) =>
     gaveUp || (state === "down" && isUnread(troubleOf(reason)));
@@ -90,7 +90,7 @@ export async function awaitStarted(ctx: Context, id: NodeId): Promise<void> {
   });
 }
 
-/** Whoever typed `start` would take it for started. */
+/** The user who typed `start` would take a waiting node for started. */
 function tellOfWaiting(ctx: Context, snapshot: Snapshot, id: NodeId): void {
   const seen = nodeIn(snapshot, id);
   if (seen === undefined || "up" in seen || seen.state !== "waiting") return;
@@ -108,7 +108,7 @@ function nodeIn({ nodes, sentinels }: Snapshot, id: NodeId): RedisSeen | Sentine
   return [...nodes, ...sentinels].find(({ node }) => node === id);
 }
 
-/** One that waits for the Sentinels has not begun yet, and most do for a moment. */
+/** A node that waits for the Sentinels has not begun yet, and most do for a moment. */
 function isOnItsWay(seen: RedisSeen | SentinelSeen): boolean {
   return "up" in seen ? seen.up : seen.state === "up" || seen.state === "loading";
 }

@@ -17,7 +17,7 @@ export interface Permission {
 
 export interface UserReport {
   user: User;
-  /** What it is called at the servers. */
+  /** The user's name at the servers. */
   name: string;
   rules: string[];
   /** Null for those who have no business at a Sentinel. */
@@ -26,7 +26,7 @@ export interface UserReport {
   permissions: Permission[] | null;
 }
 
-/** What one wants to know of a user: what it takes to read, to lose, to spy and to take over. */
+/** The commands to ask about for a user: those that it takes to read, to lose, to spy and to take over. */
 export const QUESTIONS: readonly (readonly [string, ...string[]])[] = [
   ["GET", "key"],
   ["SET", "key", "value"],

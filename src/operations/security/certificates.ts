@@ -22,7 +22,7 @@ export async function certificateReports(ctx: Context): Promise<CertificateRepor
   return seen.map((each) => ({ ...each, shownUntil: shown.get(each.who) ?? null }));
 }
 
-/** What renewing would do now. Throws when something stands in the way; nothing was touched then. */
+/** The steps that renewing would take now. Throws when something stands in the way; nothing was touched then. */
 async function stepsRenew(ctx: Context): Promise<Step[]> {
   const doing = `renewing the certificates of ${ctx.topology.name}`;
   requireTls(ctx, doing);

@@ -23,7 +23,7 @@ import { turnedAway, usersLeft, type UserLeft } from "./users-left.ts";
 /** So long after an old password is gone somebody who still comes with it is looked for: ms. */
 const WATCH_MS = 3_000;
 
-/** Who rotates: the secrets are read anew when they have changed places. */
+/** The caller of a rotation: the secrets are read anew when they have changed places. */
 interface Rotation {
   reopen: () => Context;
   /** Take the old password away although somebody may still use it. */
@@ -87,7 +87,7 @@ function usersToRotate({ topology }: Context, asked: readonly string[]): User[] 
   });
 }
 
-/** What beginning would do. Throws when something stands in the way; nothing was touched then. */
+/** The steps that beginning a rotation would take. Throws when something stands in the way; nothing was touched then. */
 async function stepsRotate(ctx: Context, users: readonly User[]): Promise<Step[]> {
   const { topology, runtime } = ctx;
   const doing = `rotating passwords of ${topology.name}`;
@@ -172,7 +172,7 @@ async function takeOldAway(record: RotationRecord, { reopen, force }: Rotation, 
   await ctx.runtime.store.write(ROTATION, null);
 }
 
-/** One that is down would come back with the old passwords alone. */
+/** A node that is down would come back with the old passwords alone. */
 async function requireAll(ctx: Context, doing: string): Promise<void> {
   const snapshot = await look(ctx);
   const { nodes, sentinels } = snapshot;
@@ -191,7 +191,7 @@ async function requireAll(ctx: Context, doing: string): Promise<void> {
   });
 }
 
-/** Whatever asks nodes does so as `exporter`, the proxy too. */
+/** Every companion that asks nodes does so as `exporter`, the proxy too. */
 async function readersOf(ctx: Context, users: readonly User[]): Promise<Readers> {
   const { companions } = ctx.runtime;
   const [seen, steward] = await Promise.all([companions.inspect(), ctx.runtime.steward()]);

@@ -46,7 +46,7 @@ export function parseClients(node: NodeId, text: string, user: string): UserLeft
   });
 }
 
-/** Who was turned away under that name within the last `seconds`, asked for when a node has answered: by address. */
+/** The clients that were turned away under that name within the last `seconds`, asked for when a node has answered: by address. */
 export async function turnedAway(ctx: Context, user: User, seconds: () => number): Promise<string[]> {
   const name = nameOf(ctx.topology, user);
   const found = await Promise.all(
@@ -67,7 +67,7 @@ export function parseLog(reply: unknown, user: string, seconds: number): string[
   });
 }
 
-/** Who is connected as somebody who comes in only because the old way is still open, as `HOST (NAME) at NODE`. */
+/** The clients connected as a user that comes in only because the old way is still open, as `HOST (NAME) at NODE`. */
 export async function clientsOfOldUsers(ctx: Context): Promise<string[]> {
   const way = await ctx.runtime.store.read(OLD_WAY);
   if (way === null) return [];

@@ -70,7 +70,7 @@ it("leaves nothing when the process ends in the middle, as in a pipe that nobody
   expect(elsewhere('await archive.add("a.txt", Buffer.from("x")); process.exit(0);')).toBe("");
 });
 
-/** What a process says that writes an archive, on a disk that is soon full; it leaves nothing behind. */
+/** The output of a process that writes an archive, on a disk that is soon full; it leaves nothing behind. */
 function elsewhere(script: string): string {
   const bundled = join(dir, "archive-file.mjs");
   buildSync({

@@ -20,7 +20,7 @@ import { certificatesPart, hostPart, versionsPart, stateParts } from "./machine-
 import { liveConfiguration, nodeParts } from "./node-parts.ts";
 import { renderedParts, resolvedPart, writtenPart } from "./topology-parts.ts";
 
-/** What a support bundle is made of, and where. */
+/** The inputs of a support bundle, and where it is made. */
 export interface BundleRequest {
   resolved: ResolvedTopology;
   /** Absolute path of the archive; null for the default name in `dir`. */
@@ -136,7 +136,7 @@ class BundleWriter {
   }
 }
 
-/** What nodes say. The passwords that they have and no file does are `known` afterwards. */
+/** The nodes' answers. The passwords that they have and no file does are `known` afterwards. */
 async function firstLook(
   ctx: Context,
   known: KnownSecrets,

@@ -55,7 +55,7 @@ export async function seenParts(ctx: Context): Promise<Gathered & { snapshot: Sn
   return { parts, missing, snapshot };
 }
 
-/** What `vedette doctor` finds, and whether the cluster is fit for production. */
+/** The findings of `vedette doctor`, and whether the cluster is fit for production. */
 export async function examinedParts(ctx: Context): Promise<Gathered> {
   const { topology } = ctx;
   const { snapshot, examination: seen } = await examine(ctx);
@@ -79,7 +79,7 @@ export async function examinedParts(ctx: Context): Promise<Gathered> {
 
 const MOST_EVENTS = 5_000;
 
-/** What happened, as `vedette history --json`. Without logs, failovers are told by the history alone. */
+/** Past events, as `vedette history --json`. Without logs, failovers are told by the history alone. */
 export async function pastParts(ctx: Context, since: number): Promise<Gathered> {
   const events = await ctx.runtime.store.history();
   const told = await readFailovers(ctx, events, since).then(

@@ -21,7 +21,7 @@ export class KnownSecrets {
     if (known.size > 0) this.found.set(what, known);
   }
 
-  /** What there is, without the values themselves. */
+  /** The kinds of secrets that there are, without the values themselves. */
   get kinds(): { what: string; count: number }[] {
     return [...this.found].map(([what, values]) => ({ what, count: values.size }));
   }
@@ -51,7 +51,7 @@ export function knownSecrets(topology: Topology, secrets: Secrets, env: NodeJS.P
   return known;
 }
 
-/** What is not there holds no secret; what cannot be read is noted. */
+/** A place that is not there holds no secret; one that cannot be read is noted. */
 function readPlace({ what, path, names, form }: SecretPlace, known: KnownSecrets): void {
   try {
     if (names === undefined) return known.add(what, secretsOf(readFileSync(path, "utf8"), form));

@@ -132,7 +132,7 @@ const MOST_ENTRIES = 2_000;
 const NOTES =
   /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:made\.json|run\/[\w-]+\/\w+))$/;
 
-/** What Vedette itself has written down, and what lies in its directory. */
+/** The notes that Vedette itself has written down, and the files in its directory. */
 export function stateParts(stateDir: string): Gathered {
   const missing: Missing[] = [];
   const names = namesBelow(stateDir, "", missing);

@@ -13,7 +13,7 @@ export interface BundleManifest {
   parts: BundledPart[];
   missing: Missing[];
   redaction: {
-    /** What stands in the place of a secret. */
+    /** The text that stands in the place of a secret. */
     marker: string;
     /** Secrets of this cluster that were looked for by their values. */
     searched: { what: string; count: number }[];
@@ -21,10 +21,10 @@ export interface BundleManifest {
     short: number;
     /** Places whose secrets are not known, since they could not be read: they were looked for by their looks alone. */
     unread: Missing[];
-    /** What was looked for by its looks. */
+    /** The kinds of secrets that were looked for by their looks. */
     looks: string[];
     replaced: Replaced;
-    /** What never was to be in it. */
+    /** The data that was never meant to be in the bundle. */
     leftOut: readonly string[];
   };
 }
@@ -35,7 +35,7 @@ export interface BundledPart {
   bytes: number;
   /** How often something was replaced in it. */
   replaced: Replaced;
-  /** What was cut off or left out of it; null when nothing was. */
+  /** The content that was cut off or left out of the part; null when nothing was. */
   cut: string | null;
 }
 
@@ -73,7 +73,7 @@ export function bundledPart({ name, what, cut }: Part, bytes: number, replaced: 
   return { name, what, bytes, replaced, cut: cut ?? null };
 }
 
-/** What is still in a bundle that its sender may not want others to know. */
+/** The information still in a bundle that its sender may not want others to know. */
 export const CHECK_BEFORE_SENDING: readonly string[] = [
   "addresses, ports, paths, and the names of the cluster, its users and its clients are in it",
   "logs have what scripts write with redis.log(), and what others than Vedette's own programs print",

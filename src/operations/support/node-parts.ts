@@ -154,7 +154,7 @@ export function liveConfiguration(ctx: Context, node: ClusterNode, known: KnownS
   });
 }
 
-/** What stands there as a password may be an older one, or one that somebody has set by hand. */
+/** A password in the configuration may be an older one, or one that somebody has set by hand. */
 export function passwordsIn(conf: string): string[] {
   return conf.split("\n").flatMap((line) => {
     const words = splitArguments(line.trim()) ?? [];

@@ -7,11 +7,11 @@ export interface Part {
   /** For MANIFEST.json: what it holds. */
   what: string;
   content: string | Buffer;
-  /** What was cut off or left out of it, as a sentence. */
+  /** The content that was cut off or left out of the part, as a sentence. */
   cut?: string;
 }
 
-/** What could not be collected. That is an observation, never a failure. */
+/** A part that could not be collected. That is an observation, never a failure. */
 export interface Missing {
   /** The file, or the folder, that it would have been. */
   part: string;
@@ -35,7 +35,7 @@ export function lacking(part: string, why: string): Gathered {
   return { parts: [], missing: [{ part, why }] };
 }
 
-/** What there is; when that fails as a whole, why `part` is missing. */
+/** The gathered parts; when gathering fails as a whole, why `part` is missing. */
 export async function orLacking(part: string, gather: () => Promise<Gathered>): Promise<Gathered> {
   try {
     return await gather();

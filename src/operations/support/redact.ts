@@ -73,7 +73,7 @@ export const RULES: readonly Rule[] = [
     ),
     replacement: `$1"${REDACTED}"`,
   },
-  // What is left of a key whose beginning was cut off, or that came in other packing.
+  // The rest of a key whose beginning was cut off, or that came in other packing.
   {
     what: "lines of private keys",
     pattern: /^([ \t"']*)[A-Za-z0-9+/]{64}([ \t"',]*)$/g,
@@ -92,7 +92,7 @@ const PRIVATE_KEY: Rule = {
 export interface Replaced {
   /** Secrets that this cluster has. */
   known: number;
-  /** What looks like a secret. */
+  /** Text that looks like a secret. */
   looks: number;
 }
 

@@ -46,7 +46,7 @@ function withoutCommand(source: SecretSource | null): SecretSource | null {
   return source?.from === "command" ? { ...source, command: REDACTED } : source;
 }
 
-/** What Vedette makes of the topology for nodes and companions. */
+/** The files that Vedette makes of the topology for nodes and companions. */
 export async function renderedParts(topology: Topology): Promise<Part[]> {
   const files = await rendered(withoutSecrets(topology));
   const once = files.filter(({ path }, at) => files.findIndex((each) => each.path === path) === at);

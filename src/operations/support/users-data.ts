@@ -4,7 +4,7 @@ import type { Topology } from "../../topology/model.ts";
 import { USERS, userName } from "../../topology/users.ts";
 import { clientIn, clientsIn, pairs } from "../examine/replies.ts";
 
-/** What nodes tell without users' data: of a command its name and sizes, of a key nothing. */
+/** The nodes' answers without users' data: of a command its name and sizes, of a key nothing. */
 
 /** Redis shows so much of an argument, and says how much more there was. */
 const SHORTENED = /^(.*)\.\.\. \((\d+) more bytes\)$/s;
@@ -93,7 +93,7 @@ export function refusals(reply: unknown, users: readonly string[]): Record<strin
   });
 }
 
-/** What the doctor has seen: findings name the biggest key, and who was refused what. */
+/** The doctor's examination without users' data: findings name the biggest key, and who was refused what. */
 export function withoutUsersData(examination: Examination, topology: Topology): Examination {
   const users = ownUsers(topology);
   const without = (node: NodeExamined): NodeExamined => ({
@@ -112,13 +112,13 @@ export function withoutUsersData(examination: Examination, topology: Topology): 
   return { ...examination, nodes: examination.nodes.map(without) };
 }
 
-/** What somebody was refused: a command such as `get` or `config|set`, or else a key or a channel. */
+/** The target of a refusal: a command such as `get` or `config|set`, or else a key or a channel. */
 function targetOf(reason: string, target: string): string {
   const isCommand = (reason === "command" || reason === "auth") && target.split("|").every(isWord);
   return isCommand ? target : sizeOf(target);
 }
 
-/** What a client sent as a command may be anything: a name has letters. */
+/** The text that a client sent as a command may be anything: a name has letters. */
 function nameOrSize(command: string): string {
   return isWord(command) ? command : sizeOf(command);
 }

@@ -10,7 +10,7 @@ interface Address {
   port: number;
 }
 
-/** What the fakes answer; a test changes it as it goes. */
+/** The state from which the fakes answer; a test changes it as it goes. */
 interface World {
   roles: Map<string, "master" | "slave">;
   named: { master: Address; epoch: number; promoting?: Address }[];

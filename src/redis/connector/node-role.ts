@@ -7,7 +7,7 @@ import type { NodeAccess } from "./settings.ts";
 import { SharedQuestions } from "./shared-questions.ts";
 
 /**
- * What a node says of itself. `hidden` when it answers but may not tell (an ACL without ROLE, a wrong password): then
+ * The role that a node reports for itself. `hidden` when it answers but may not tell (an ACL without ROLE, a wrong password): then
  * only the Sentinels' word is left, and ioredis reports what is wrong with the credentials.
  */
 export type Role = "master" | "replica" | "hidden";

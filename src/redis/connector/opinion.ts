@@ -12,7 +12,7 @@ import { explain } from "../../errors.ts";
 import { connect, type ConnectOptions } from "../client.ts";
 import { SharedQuestions } from "./shared-questions.ts";
 
-/** What one Sentinel answered. */
+/** The answer of one Sentinel. */
 export interface Opinion {
   master: EventAddress;
   /** -1 when it did not tell. */
@@ -66,7 +66,7 @@ export function isConfirmed(address: EventAddress, opinions: readonly Opinion[],
 /** Once a majority has answered, the others get this much longer: ms. A hung one must not delay, a fresh one count. */
 const GRACE_MS = 30;
 
-/** What the Sentinels answered, and why some did not. */
+/** The Sentinels' answers, and why some gave none. */
 export interface Answers {
   opinions: Opinion[];
   failures: string[];
@@ -111,7 +111,7 @@ interface Question {
   name: string;
 }
 
-/** Whoever asks later may know more, and asks anew. */
+/** A caller that asks later may know more, and asks anew. */
 const questions = new SharedQuestions(askOne, "at-once");
 
 async function askOne({ options, name }: Question): Promise<Opinion | null> {

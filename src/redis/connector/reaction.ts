@@ -1,6 +1,6 @@
 import type { EventAddress, SentinelEvent } from "../events.ts";
 
-/** What a Sentinel's event means for a client. */
+/** The meaning of a Sentinel's event for a client. */
 export type Reaction =
   /** Sentinel has chosen this replica: the old master's days are over, watch it become master. */
   | { do: "await"; replica: EventAddress }
@@ -28,7 +28,7 @@ export const CHANNELS = [
   "-failover-abort-slave-timeout",
 ] as const;
 
-/** What to do about an event, if it is about the master of this name. */
+/** The reaction to an event, if it is about the master of this name. */
 export function reactionTo(event: SentinelEvent, name: string): Reaction | null {
   if (event.kind === "switch-master") return event.name === name ? { do: "move", master: event.to } : null;
   if (event.kind !== "instance" || event.master.name !== name) return null;

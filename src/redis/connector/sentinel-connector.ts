@@ -6,7 +6,7 @@ import { FollowingConnector } from "./connector.ts";
 import type { SentinelSettings } from "./settings.ts";
 import type { Access } from "../access.ts";
 
-/** What to spread into the options of an ioredis client. */
+/** The options to spread into those of an ioredis client. */
 export type FollowingOptions = Required<Pick<RedisOptions, "Connector" | "retryStrategy">>;
 
 /** Waits between attempts: ms. A search itself lasts up to two seconds, so there is no need to back off further. */
@@ -34,7 +34,7 @@ export function sentinelConnector(settings: SentinelSettings): FollowingOptions 
   return { Connector, retryStrategy: (times) => scattered(Math.min(times * RETRY_STEP_MS, RETRY_MOST_MS)) };
 }
 
-/** What ioredis takes to follow the master of a cluster, secrets included. */
+/** The options that ioredis takes to follow the master of a cluster, secrets included. */
 export type ClientOptions = FollowingOptions & {
   username?: string;
   password?: string;

@@ -1,7 +1,7 @@
 import type { ConnectionOptions } from "node:tls";
 import type { EventAddress } from "../events.ts";
 
-/** What `sentinelConnector` needs to know; all that concerns the Redis nodes themselves stays ioredis' own options. */
+/** The settings that `sentinelConnector` needs; all that concerns the Redis nodes themselves stays ioredis' own options. */
 export interface SentinelSettings {
   /** Where the Sentinels listen; the port is 26379 unless told otherwise. All of them, not one as a seed. */
   sentinels: readonly { host: string; port?: number }[];

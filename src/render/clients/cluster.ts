@@ -17,7 +17,7 @@ export interface ClientCluster {
   sentinels: Address[];
   /** Where it reaches the present master; null while nobody can name one. */
   master: Address | null;
-  /** What Sentinels tell of nodes and each other, with what to use in its place; empty where that is the same. */
+  /** Each address that Sentinels tell of nodes and each other, with the one to use in its place; empty where that is the same. */
   nat: { told: Address; use: Address }[];
   /** The same at nodes and Sentinels; null where nobody asks. */
   auth: Login | null;
@@ -33,7 +33,7 @@ export interface Login {
   variable: string;
   /** Where it is to be had, for people. */
   from: string;
-  /** What prints it in a shell; null where the variable has it already. */
+  /** The command that prints it in a shell; null where the variable has it already. */
   command: string | null;
 }
 
@@ -72,7 +72,7 @@ export function clientCluster(topology: Topology, standpoint: Standpoint): Clien
   };
 }
 
-/** What the topology alone tells, of a cluster that has just begun. */
+/** The standpoint that the topology alone gives, for a cluster that has just begun. */
 export function standpointOf(topology: Topology): Standpoint {
   const nodes = [...topology.redis.nodes, ...topology.sentinel.nodes];
   const elsewhere = nodes.some(({ host, port, reach }) => host !== reach.host || port !== reach.port);

@@ -1,6 +1,6 @@
 import type { Address, ClientCluster, Login } from "./cluster.ts";
 
-/** What a client that is told `host:port` looks an address up by; as Sentinel writes it. */
+/** The key by which a client that is told `host:port` looks an address up; as Sentinel writes it. */
 export function toldKey({ host, port }: Address): string {
   return `${host}:${port}`;
 }
@@ -34,12 +34,12 @@ export function seconds(ms: number): string {
   return String(ms / 1_000);
 }
 
-/** What to type before a client is started; null where nothing is to be done. */
+/** The shell line to type before a client is started; null where nothing is to be done. */
 export function exportLine(auth: Login | null): string | null {
   return auth?.command == null ? null : `export ${auth.variable}="$(${auth.command})"`;
 }
 
-/** What to type for the authority's certificate; null where it lies on this machine. */
+/** The shell line to type for the authority's certificate; null where it lies on this machine. */
 export function authorityLine(tls: ClientCluster["tls"]): string | null {
   if (tls?.secret === undefined) return null;
   return `kubectl get secret ${tls.secret} -o jsonpath='{.data.ca\\.crt}' | base64 -d >${tls.ca}`;

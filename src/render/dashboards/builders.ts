@@ -35,7 +35,7 @@ import type { Mapping, Panel, PanelKind, Query, Threshold } from "./panel.ts";
 
 export const SOURCE: DataSourceRef = { type: "prometheus", uid: "${datasource}" };
 
-/** What the builders of all kinds have in common; the SDK has no type for it. */
+/** The methods that the builders of all kinds have in common; the SDK has no type for it. */
 interface Common {
   build(): GrafanaPanel;
   id(id: number): this;

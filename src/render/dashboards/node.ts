@@ -3,7 +3,7 @@ import { NODE_PERSISTENCE, NODE_REPLICATION } from "./safety.ts";
 import { query, series, share, stat, states, type Board, type Row } from "./panel.ts";
 import { keysIn, NODE, OF_NODE, rate, ROLE, roleOf } from "./selectors.ts";
 
-/** What the steward tells of a node. */
+/** The selector of the steward's metrics about a node. */
 const OWN = '{job="vedette", cluster="$cluster", node=~"$node"}';
 
 const STATE: Row = {

@@ -5,7 +5,7 @@ export interface Query {
   legend?: string;
 }
 
-/** What a value is called, and its colour. */
+/** The display name of a value, and its colour. */
 export type Mapping = Readonly<Record<string, { text: string; color: string }>>;
 
 /** From this value on; the first one, without a value, is where everything starts. */
@@ -15,7 +15,7 @@ export type Threshold = readonly [from: number | null, color: string];
 export interface Panel {
   title: string;
   kind: PanelKind;
-  /** What it means, and what to do when it looks bad. */
+  /** The panel's meaning, and what to do when it looks bad. */
   description: string;
   /** Grafana's name of a unit. */
   unit: string;
@@ -26,7 +26,7 @@ export interface Panel {
   height: number;
   mapping?: Mapping;
   thresholds?: readonly Threshold[];
-  /** What a stat shows large: the value, or the name of the series whose value is beside the point. */
+  /** The text that a stat shows large: the value, or the name of the series whose value is beside the point. */
   show?: "value" | "name" | "value_and_name";
   /** Of a gauge, and of a graph of which nothing can be above it. */
   max?: number;

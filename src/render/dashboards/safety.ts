@@ -145,7 +145,7 @@ export const NODE_PERSISTENCE: Row = {
   ],
 };
 
-/** What only a replica tells, and 0 while the node is master. */
+/** A metric that only a replica reports, and 0 while the node is master. */
 const asReplica = (metric: string) =>
   `max by (cluster, instance) (${metric}${OF_NODE}) or max by (cluster, instance) (redis:is_master{${NODE}} == 1) * 0`;
 
@@ -230,7 +230,7 @@ function saving(data: string, height: number, legends: { rdb: string; aof: strin
   });
 }
 
-/** What a crash would lose without an append-only file. */
+/** Panels on the data that a crash would lose without an append-only file. */
 function sinceLastSave(data: string, width: number, legends: { age: string; changes: string }): Panel[] {
   return [
     series({

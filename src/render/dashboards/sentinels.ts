@@ -157,7 +157,7 @@ const HEALTH: Row = {
   ],
 };
 
-/** What each Sentinel sees, and whether they agree. */
+/** The dashboard of what each Sentinel sees, and whether they agree. */
 export const SENTINELS: Board = {
   uid: "vedette-sentinels",
   title: "Redis Sentinels",

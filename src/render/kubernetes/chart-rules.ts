@@ -4,7 +4,7 @@ import { RECIPES, REPLICAS_ONLY } from "../alert-rules.ts";
 import { asPrometheusHas } from "../prometheus.ts";
 import { promDuration, spansOf } from "../rule-spans.ts";
 
-/** What is in a template of Helm under a condition alone: `if`, `with` and so on, without braces. */
+/** Content that is in a template of Helm under a condition alone: `if`, `with` and so on, without braces. */
 export class Under {
   constructor(
     readonly condition: string,

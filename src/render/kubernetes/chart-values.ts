@@ -5,7 +5,7 @@ import { SIZES } from "../../topology/profiles.ts";
 import { nodeResources } from "./nodes.ts";
 import { passwordKeys } from "./objects.ts";
 
-/** What the Helm chart has to know of topologies: what holds where its values say nothing, and what they may say. */
+/** The Helm chart's knowledge of topologies: the defaults that hold where its values say nothing, and what they may say. */
 
 /** @param topologyOf of a topology file with these keys */
 export function chartDefaults(topologyOf: (keys: Record<string, unknown>) => Topology): string {
@@ -35,7 +35,7 @@ const TEXT = { type: "string" };
 const MAPPING = { type: "object" };
 const LIST = { type: "array", items: MAPPING };
 
-/** What values.yaml may say, for Helm, which refuses others before it touches anything, and for editors. */
+/** The schema of what values.yaml may say, for Helm, which refuses others before it touches anything, and for editors. */
 export function valuesSchema(): Schema {
   const { properties = {}, $defs } = forGo(topologyJsonSchema()) as Schema;
   const {

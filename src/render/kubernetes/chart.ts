@@ -19,7 +19,7 @@ import { TLS } from "./pod.ts";
  * Helm knows the values as `$v`, which chart/templates/_values.tpl makes.
  */
 
-/** What is no text in the objects, such as a number. */
+/** A value that is not text in the objects, such as a number. */
 const code = (expression: string) => `{{ toJson ${expression} }}` as never;
 
 /** Stands for all keys of a mapping. */
@@ -58,7 +58,7 @@ function inValues(topology: Topology): Topology {
   };
 }
 
-/** What is there only where the values say so, or once for each node. `named` stands for whatever has that name. */
+/** The parts that are there only where the values say so, or once for each node. `named` stands for whatever has that name. */
 const UNDER: [RegExp, string][] = [
   [/\$v\.storageClass/, "if $v.storageClass"],
   [/\$v\.environmentSecret/, "if $v.environmentSecret"],
@@ -184,7 +184,7 @@ function entries(value: object, pad: string, held: readonly string[]): string[] 
     const given = inside instanceof Under ? inside.inside : inside;
     const condition = inside instanceof Under ? inside.condition : conditionOf(onlyText(given));
     const head = Array.isArray(value) ? "-" : `${key}:`;
-    // What is there once for each node is an entry of a list, not the list.
+    // A part that is there once for each node is an entry of a list, not the list.
     const isList = Array.isArray(given) && condition?.startsWith("range") === true;
     if (condition === undefined || isList || held.includes(condition)) return entry(head, given, pad, held);
     const lines = entry(head, given, pad, [...held, condition]);

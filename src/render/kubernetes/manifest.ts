@@ -72,7 +72,7 @@ export function kubernetesObjects(
   return objects as KubernetesObject[];
 }
 
-/** What clients ask for the master, what leads there and to replicas, and the one that StatefulSets have to have. */
+/** The Services: the one that clients ask for the master, those that lead there and to replicas, and the one that StatefulSets have to have. */
 function sharedServices(topology: Topology): Service[] {
   const [{ port }] = topology.sentinel.nodes;
   const [redis] = topology.redis.nodes;
@@ -96,7 +96,7 @@ function sharedServices(topology: Topology): Service[] {
   ];
 }
 
-/** Who may come in: the cluster's own pods, and those that its clients' owners have marked. */
+/** The pods that may come in: the cluster's own, and those that its clients' owners have marked. */
 function entrance(topology: Topology): NetworkPolicy {
   const [[redis], [sentinel]] = [topology.redis.nodes, topology.sentinel.nodes];
   const { monitoring } = topology;

@@ -17,7 +17,7 @@ import {
   type KubernetesObject,
 } from "./objects.ts";
 
-/** What a Prometheus and a Grafana that are there already need: neither is made. */
+/** The parts that an existing Prometheus and Grafana need: neither is made. */
 
 export const EXPORTER = "exporter";
 const SECRET_DIR = EXPORTER_SECRET.file.slice(0, EXPORTER_SECRET.file.lastIndexOf("/"));
@@ -84,7 +84,7 @@ export function exporterVolumes(topology: Topology): Volume[] {
 /** The group in which Prometheus' operator has its objects: not every Kubernetes knows it. */
 export const OPERATOR = "monitoring.coreos.com/v1";
 
-/** What Prometheus' operator is to ask and to work out, and the dashboards as charts of Grafana look for them. */
+/** The targets that Prometheus' operator is to ask and the rules it is to work out, and the dashboards as charts of Grafana look for them. */
 export function monitors(topology: Topology): (KubernetesObject | ConfigMap)[] {
   const { monitoring } = topology;
   if (monitoring === null) return [];

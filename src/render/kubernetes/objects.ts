@@ -15,7 +15,7 @@ import type { Topology } from "../../topology/model.ts";
 import { secretFile } from "../../topology/security.ts";
 import { USERS } from "../../topology/users.ts";
 
-/** What all objects of a cluster have in common. */
+/** The parts that all objects of a cluster have in common. */
 
 /** As `kubectl get` takes it, and as Kubernetes has it: an object that can be sent to it. */
 export interface KubernetesObject {
@@ -24,7 +24,7 @@ export interface KubernetesObject {
   metadata: ObjectMeta;
 }
 
-/** What a pod is: a data node, a Sentinel, the steward's, or the guide's, which leads Services while there is no steward. */
+/** The kind of a pod: a data node, a Sentinel, the steward's, or the guide's, which leads Services while there is no steward. */
 export type Component = "redis" | "sentinel" | "steward" | "guide";
 
 const NAME = "app.kubernetes.io/name";
@@ -107,7 +107,7 @@ export function usersSecret({ name, kubernetes }: Topology): string {
   return kubernetes.usersSecret ?? objectName(name, "users");
 }
 
-/** What a data node is now, which the steward keeps true: Services select by it. */
+/** The label with a data node's present role, which the steward keeps true: Services select by it. */
 export const ROLE = "vedette.io/role";
 
 /** Changes with any of these texts. As an annotation of a pod it has Kubernetes replace the pod then. */
@@ -115,7 +115,7 @@ export function fingerprint(...texts: readonly string[]): string {
   return createHash("sha256").update(texts.join("\0")).digest("hex").slice(0, 16);
 }
 
-/** What the keys of the Secret with the passwords are called: as the files of a state directory. */
+/** The names of the keys of the Secret with the passwords: the same as the files of a state directory. */
 export function passwordKeys({ security }: Pick<Topology, "security">): string[] {
   const { auth, password } = security;
   if (auth === "off") return [];

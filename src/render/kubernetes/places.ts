@@ -10,7 +10,7 @@ export const POD_SHARED = "/shared";
 export const POD_PARTS = "/parts";
 /** One file for each user, with his password. */
 export const POD_SECRETS = "/secrets";
-/** What Vedette keeps: in the steward's pod for good, in others until the node starts. */
+/** The state that Vedette keeps: in the steward's pod for good, in others until the node starts. */
 export const POD_STATE = "/state";
 export { INSIDE_DATA as POD_DATA, INSIDE_NODE as POD_NODE };
 

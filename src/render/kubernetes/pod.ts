@@ -6,7 +6,7 @@ import { SERVER_USER } from "../compose-service.ts";
 import { labelsOf, usersSecret, withCommon, type Component } from "./objects.ts";
 import { POD_PARTS, POD_PROGRAM, POD_SECRETS, POD_SHARED, POD_STATE } from "./places.ts";
 
-/** What the pods of nodes and of the steward have in common. */
+/** The parts that the pods of nodes and of the steward have in common. */
 
 /** Whose pods have a volume of that name speak TLS. */
 export const TLS = "tls";
@@ -30,7 +30,7 @@ export const LINGERS: NonNullable<Container["lifecycle"]> = {
 
 const [USER, GROUP] = SERVER_USER.split(":").map(Number);
 
-/** What the pods of one component have for themselves. */
+/** The settings that the pods of one component have for themselves. */
 interface OwnSpec extends Partial<PodSpec> {
   containers: Container[];
   disk: VolumeMount[];

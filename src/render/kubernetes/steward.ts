@@ -28,7 +28,7 @@ export const OWN_POD = {
 /** Without the file it is a Vedette from before this probe, as a chart may find one. */
 const HAS_ANSWERED = '[ ! -e "$0" ] || { [ ! -s "$0" ] && echo asked >"$0"; }';
 
-/** What it may ask Kubernetes for: how pods are and what they have said, to run a command in those of the cluster's nodes, and to have them end. */
+/** The steward's rights in Kubernetes: to ask how pods are and what they have said, to run a command in those of the cluster's nodes, and to have them end. */
 export function stewardRights(topology: Topology): [ServiceAccount, Role, RoleBinding] {
   const nodes = allNodes(topology).map(({ id }) => objectName(topology.name, id));
   return rights(topology, "steward", [

@@ -52,7 +52,7 @@ export async function createServices(
   });
 }
 
-/** What Compose says when it cannot, and what can be done. */
+/** Compose's messages when it fails, and what can be done. */
 const KNOWN_FAILURES: [RegExp, string][] = [
   [
     /overlaps with other one|invalid pool request|conflicts with/i,

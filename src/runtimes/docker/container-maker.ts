@@ -88,7 +88,7 @@ export class ContainerMaker {
     });
   }
 
-  /** What keeps nodes from starting, as sentences. */
+  /** The obstacles that keep nodes from starting, as sentences. */
   async obstacles(nodes: readonly ClusterNode[]): Promise<string[]> {
     const foreign = await this.foreign(allNodes(this.topology).map(({ id }) => id));
     const guests = await guestsInTheWay(this.engine, this.topology, await this.table.all());
@@ -97,7 +97,7 @@ export class ContainerMaker {
     return [...guests, ...foreign, ...subnets, ...(foreign.length > 0 ? [] : ports.map(portSentence))];
   }
 
-  /** Who has the port of a node that is not there. */
+  /** The container or process that has the port of a node that is not there. */
   async portOwner({ id, port }: ClusterNode): Promise<string> {
     const container = await inspectContainer(this.engine, containerName(this.topology.name, id));
     if (container !== null && !this.project.isOurs(container))

@@ -79,7 +79,7 @@ export function parseContainer(answer: unknown) {
     /** Paths inside, of what is mounted. */
     mounts: Mounts.map(({ Destination }) => Destination),
     image: Config.Image,
-    /** What that name meant when it was made. */
+    /** The image that this name meant when the container was made. */
     imageId: Image ?? null,
     /** The command by which the engine finds out whether it is healthy; null when it does not. */
     healthCheck: commandOf(Config.Healthcheck?.Test ?? []),
@@ -98,7 +98,7 @@ function timeOf(text: string): number | null {
 }
 
 /**
- * What is known of a node's process without asking Redis.
+ * The state of a node's process, as far as it is known without asking Redis.
  *
  * @param waits what its start script says it waits for, also long after it has ended
  * @param ending how its last process ended, if that was seen

@@ -39,7 +39,7 @@ import type { ComposeProject } from "./project.ts";
 import { sendSignal, startContainer } from "./signals.ts";
 import { runOnVolume, volumeOf } from "./volume.ts";
 
-/** What containers of companions are made and found with. */
+/** The parts that containers of companions are made and found with. */
 interface Parts {
   engine: Engine;
   paths: StatePaths;
@@ -53,7 +53,7 @@ interface Parts {
 /** No name that Prometheus takes for one of its own. */
 const SET_ASIDE = '[ ! -e "/data/$1" ] || { mv "/data/$1" "/data/$2" && echo moved; }';
 
-/** What stands beside a cluster, as containers that Compose makes beside the nodes. */
+/** The companions of a cluster, as containers that Compose makes beside the nodes. */
 export function dockerCompanions(topology: Topology, parts: Parts): CompanionHost {
   return contained(topology).length === 0 ? NO_COMPANIONS : new DockerCompanions(topology, parts);
 }

@@ -22,7 +22,7 @@ export async function ensureImage(
   }
 }
 
-/** What tells an image from others that had the same name; null when it is not here. */
+/** The ID that tells an image from others that had the same name; null when it is not here. */
 export async function imageId(engine: Engine, image: string): Promise<string | null> {
   const asked = engine.json("GET", `/images/${image}/json`, { doing: `looking for the image ${image}` });
   return unlessMissing(asked.then((answer) => Image.parse(answer).Id));

@@ -27,7 +27,7 @@ export class NodeVolumes {
     private readonly report: (line: string) => void,
   ) {}
 
-  /** What they have written down of their own roles. */
+  /** The records that the nodes have written of their own roles. */
   async records(placed: readonly Placed[]): Promise<Omit<Records, "positions">> {
     return this.files.records((node, work) => this.within(node, work), placed);
   }
@@ -52,7 +52,7 @@ export class NodeVolumes {
   /** Has all that stopped nodes remember of one another say where they are now. */
   async readdress(placed: readonly Placed[]): Promise<void> {
     const one = async (node: ClusterNode) => {
-      // One that runs rewrites the file itself.
+      // A node that runs rewrites the file itself.
       if ((await this.containerOf(node.id))?.pid != null) return;
       await this.within(node, (disk) => this.files.readdress(disk, node, placed));
     };

@@ -36,7 +36,7 @@ export async function programInContainer(
   };
 }
 
-/** Who we are, for files that the program writes for us. A rootless engine has us as root inside. */
+/** Our user and group, for files that the program writes for us. A rootless engine has us as root inside. */
 async function ownUser(engine: Engine): Promise<string> {
   const info = (await engine.json("GET", "/info", { doing: "asking Docker how it runs" })) as {
     SecurityOptions?: string[];

@@ -66,7 +66,7 @@ export class ComposeProject {
     this.dir = join(paths.root, "docker");
   }
 
-  /** What a node and this machine have in common while it runs: why it waits, holds, orders. */
+  /** The path of a file that a node shares with this machine while it runs: why it waits, holds, orders. */
   shared(node: NodeId, name: SharedFile): string {
     return join(this.dir, "run", node, name);
   }
@@ -183,7 +183,7 @@ export class ComposeProject {
     }
   }
 
-  /** What its proxy reads the next time leads to whoever says that he is master. */
+  /** The configuration that its proxy reads the next time leads to any node that says it is master. */
   openProxyGate(): void {
     const file = join(this.dir, CONFIG_DIR, "proxy", PROXY_CONFIG);
     const config = readText(file);
@@ -220,7 +220,7 @@ export class ComposeProject {
     steps.forEach((_, i) => openDir(join(this.dir, ...steps.slice(0, i + 1)), OPEN_DIR));
   }
 
-  /** What tells one definition of a service from another. What it mounts lies below this directory, which may move. */
+  /** The hash that tells one definition of a service from another. What it mounts lies below this directory, which may move. */
   private marks(): Record<NodeId, string> {
     const [base, over] = [COMPOSE, OVERRIDE].map((file) => servicesOf(join(this.dir, file)));
     return Object.fromEntries(

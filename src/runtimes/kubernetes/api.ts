@@ -8,7 +8,7 @@ import type { Shell } from "../shell-data.ts";
 import type { Input } from "./exec.ts";
 import { jsonOrNull } from "../file-reads.ts";
 
-/** What Kubernetes gives a container that may ask it: kubernetes.io/docs, "Accessing the Kubernetes API from a Pod". */
+/** The service account files that Kubernetes gives a container that may ask it: kubernetes.io/docs, "Accessing the Kubernetes API from a Pod". */
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 const DEADLINE_MS = 10_000;
@@ -24,7 +24,7 @@ interface Ask {
   group?: string;
   /** GET unless it is given. APPLY is a PATCH that makes what is not there. */
   method?: keyof typeof BODIES;
-  /** What is sent: JSON. */
+  /** The body that is sent: JSON. */
   change?: object;
 }
 

@@ -15,7 +15,7 @@ import { VedetteError } from "../../errors.ts";
 import { dataNodesUnlessHelms } from "./data-nodes.ts";
 
 /**
- * What is done to a cluster on Kubernetes from outside: its objects are brought to what the topology says. Kubernetes does the rest: it
+ * Deploying a cluster on Kubernetes from outside: its objects are brought to what the topology says. Kubernetes does the rest: it
  * replaces pods one by one, each when the one before takes part again, and has a master hand over first.
  */
 
@@ -57,7 +57,7 @@ export async function manifestOf(
 /** In the order in which they end. */
 const KINDS = ["guide", "steward", "sentinel", "redis"] as const;
 
-/** What has pods made. */
+/** The kinds of objects that create pods. */
 const SETS = "statefulsets,deployments";
 
 /**
@@ -96,7 +96,7 @@ async function firstLife(errand: Errand): Promise<Record<string, string>> {
 /** Time to find machines and to fetch images. A master that took writes has others who follow it long before somebody deletes its disk. */
 const NEWBORN_MS = 5 * 60_000;
 
-/** What the topology no longer has: the addresses of nodes, whose disks stay, a network policy, and what a Prometheus was told. */
+/** The objects that the topology no longer has: the addresses of nodes, whose disks stay, a network policy, and what a Prometheus was told. */
 async function leftOver(errand: Errand, objects: readonly KubernetesObject[]): Promise<string[]> {
   const kinds = ["service", "configmap", "networkpolicy", ...(await kindsOfOperator(errand))].join();
   const there = await errand.names(kinds);
@@ -160,7 +160,7 @@ export async function replacePods(
   await rolledOut(errand, report);
 }
 
-/** What `deploy` would change, an object a line. */
+/** The changes that `deploy` would make, an object a line. */
 export async function changesOf(topology: Topology): Promise<string[]> {
   const errand = new Errand(topology, `comparing cluster ${topology.name} with what runs`);
   const objects = await objectsFor(errand);

@@ -2,7 +2,7 @@ import type { ClientRequestArgs } from "node:http";
 import { createWebSocketStream, WebSocket } from "ws";
 import { VedetteError } from "../../errors.ts";
 
-/** What a command in a pod reads. */
+/** The input of a command in a pod. */
 export type Input = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 const CONNECTED_WITHIN_MS = 10_000;
@@ -10,7 +10,7 @@ const CONNECTED_WITHIN_MS = 10_000;
 const SILENCE_MS = 120_000;
 
 /**
- * What a command prints that Kubernetes runs in a pod. Each message begins with a byte that tells what it is: 0 input, 1 output, 2 complaints,
+ * The output of a command that Kubernetes runs in a pod. Each message begins with a byte that tells what it is: 0 input, 1 output, 2 complaints,
  * 3 how the command has ended.
  *
  * @throws VedetteError with its complaints when it fails
@@ -30,7 +30,7 @@ export async function* outputOf(
   let [complaints, end] = ["", ""];
   if (input !== undefined)
     socket.once("open", () => {
-      // Whoever no longer reads has ended, and says below how.
+      // A command that no longer reads has ended, and says below how.
       send(socket, input, () => silent.refresh()).catch(() => socket.terminate());
     });
   try {

@@ -17,7 +17,7 @@ export function keepPod(say: (line: string) => void): void {
     every(SWEEP_EVERY_MS, () => sweep(dir, Date.now() - KEPT_MS), say);
 }
 
-/** What fails, as on a full disk, is said once, and done the next time. */
+/** Work that fails, as on a full disk, is reported once, and done the next time. */
 function every(ms: number, work: () => Promise<void>, say: (line: string) => void): void {
   let told = "";
   const attempt = () =>

@@ -38,7 +38,7 @@ export class Kubectl {
   }
 
   /**
-   * What a command prints.
+   * The output of a command.
    *
    * @param doing for errors: what it is part of
    * @param input what it reads
@@ -184,10 +184,10 @@ function endOf(child: ReturnType<typeof spawn>, doing: string): Promise<number> 
   });
 }
 
-/** What Kubernetes says of the machine of a pod: the second since kubectl speaks WebSocket (1.30). */
+/** Kubernetes' errors for a pod's lost machine: the second since kubectl speaks WebSocket (1.30). */
 const LOST = /error dialing backend|Internal error occurred: error sending request/i;
 
-/** What to do then. */
+/** The advice for a lost machine. */
 export const LOST_MACHINE =
   "clients and Sentinels go on without it. See which: kubectl get nodes, kubectl get pods -o wide";
 

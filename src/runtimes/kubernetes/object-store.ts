@@ -22,7 +22,7 @@ const OPEN = ["", "run", "plans"];
 const KEY = /^(?:(run|plans)\.)?([\w-]+\.json)$/;
 
 /**
- * What is shared, as objects of Kubernetes: a Lease says which pod may change the cluster, and a ConfigMap has the notes, so that both
+ * The shared state, as objects of Kubernetes: a Lease says which pod may change the cluster, and a ConfigMap has the notes, so that both
  * outlive the steward's machine and its disk. Within that pod all is as on any machine: notes are read from their files, and operations take
  * turns by claims. docs/decisions/lease-and-notes.md has why.
  */

@@ -10,7 +10,7 @@ function identityOf(containerId: string | undefined): number {
   return MOST_PIDS + parseInt(/[0-9a-f]{8}/.exec(containerId ?? "")?.[0] ?? "0", 16);
 }
 
-/** What Kubernetes says of a node's process; null: it has no pod. */
+/** A node's process as Kubernetes reports it; null: it has no pod. */
 export function processOfPod(node: NodeId, pod: Pod | null): NodeProcess {
   const container = pod?.status?.containerStatuses?.find(({ name }) => node.startsWith(name));
   const running = container?.state?.running;

@@ -39,7 +39,7 @@ import { diskOf, PodData } from "./pod-data.ts";
 import { Pods, refuses } from "./pods.ts";
 import { PID_INSIDE, holdLine } from "../../render/start-facts.ts";
 
-/** What a fault does to the server's process. */
+/** The signal that a fault sends to the server's process. */
 const SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "STOP", continue: "CONT" };
 
 /** Has the steward begin anew, without an end of its process. */
@@ -179,7 +179,7 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     const copy = await this.files.copy(disk, node);
     const forNow = await readForNow(this.store, this.clock.now());
     await this.files.bringUpToDate({ disk, node, copy }, first, forNow);
-    // What the start script asks with.
+    // The password that the start script asks with.
     if (this.secrets.passwords !== null) await this.tellPassword(id, this.secrets.passwords);
   }
 

@@ -12,7 +12,7 @@ import { connectError } from "../state/ports.ts";
 /** The pods of a cluster's nodes, and what runs in them, as Kubernetes tells of them. */
 export class Pods {
   private readonly api: KubernetesApi;
-  /** What the label of each node's pod says; a new pod has none. */
+  /** The value of the label of each node's pod; a new pod has none. */
   private readonly labelled = new Map<NodeId, string | null>();
 
   /** How often a node's server was seen gone in a container that stayed: another one there is another process. */
@@ -110,7 +110,7 @@ export class Pods {
     return known.listed.pods;
   }
 
-  /** What the start script has said; null when that was not the last that was said. */
+  /** The reason for waiting that the start script has given; null when that was not the last that was said. */
   private async whyWaiting(id: NodeId): Promise<string | null> {
     const query = { container: this.containerOf(id), tailLines: "1" };
     const doing = `reading the log of ${id}`;
@@ -158,7 +158,7 @@ export class Pods {
     });
   }
 
-  /** What the server says, and at first what the one before it has said, since that may be why it ended. */
+  /** The server's log, and at first that of the one before it, since that may be why it ended. */
   async readLog(id: NodeId, pod: string, since: string): Promise<string | null> {
     const doing = `reading the log of ${id}`;
     const query = {
@@ -185,7 +185,7 @@ export class Pods {
   }
 }
 
-/** What the label of each node's pod is to say, first who is no master any more: of two clients would reach either. */
+/** The role that the label of each node's pod is to say, first who is no master any more: of two clients would reach either. */
 export function rolesOf({ master, nodes }: Snapshot): [NodeId, "master" | "replica" | null][] {
   const roles = nodes.map(({ node, state, role, link }): [NodeId, "master" | "replica" | null] => {
     if (node === master?.node) return [node, role === "master" && state === "up" ? "master" : null];

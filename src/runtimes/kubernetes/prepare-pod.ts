@@ -28,7 +28,7 @@ import { readSecrets } from "../state/secrets.ts";
 import { broughtUpToDate, workingTemplate } from "../working-text.ts";
 
 /**
- * What the first container of each pod does: it puts the topology, the passwords and, for a node, its configuration where the
+ * The job of the first container of each pod: it puts the topology, the passwords and, for a node, its configuration where the
  * pod's server finds them. What the server has rewritten of that stays.
  *
  * @param pod its name

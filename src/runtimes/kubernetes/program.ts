@@ -7,7 +7,7 @@ import { pack } from "tar-stream";
 import { PROGRAM_PARTS, type Program } from "../../render/kubernetes/manifest.ts";
 import { packageFile } from "../state/package-root.ts";
 
-/** What other programs import, and nobody needs in a pod. */
+/** The files that other programs import, and nobody needs in a pod. */
 const LEFT_OUT = /^(?:index\.js|types)$|\.map$/;
 
 /**

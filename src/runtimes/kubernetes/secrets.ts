@@ -61,7 +61,7 @@ export async function keepCertificate(errand: Errand, objects: readonly Kubernet
   ]);
 }
 
-/** What a Secret has, as text; null where there is none of that name. */
+/** The content of a Secret, as text; null where there is none of that name. */
 async function secretOf(errand: Errand, name: string): Promise<Partial<Record<string, string>> | null> {
   const secret = (await errand.find("secret", name)) as Secret | null;
   if (secret === null) return null;

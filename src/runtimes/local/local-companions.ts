@@ -50,7 +50,7 @@ import { proxyFilesHere } from "./proxy-place.ts";
 import { logTail, spawnClaimed } from "./spawn-claimed.ts";
 import { stewardEnvironment } from "../state/environment.ts";
 
-/** What stands beside a cluster, as plain processes. */
+/** The companions of a cluster, as plain processes. */
 export function localCompanions(
   topology: Topology,
   paths: StatePaths,
@@ -248,7 +248,7 @@ class LocalCompanions implements CompanionHost {
     return [...files, ...this.alertmanagerLogin(companion.kind)];
   }
 
-  /** Who may ask Alertmanager, for itself, and the password for Prometheus. */
+  /** The list of users who may ask Alertmanager, for Alertmanager itself, and the password for Prometheus. */
   private alertmanagerLogin(kind: Companion["kind"]): RenderedFile[] {
     if (monitoringOf(this.topology).alertmanager === null) return [];
     const password = () => alertmanagerPassword(this.paths.root);

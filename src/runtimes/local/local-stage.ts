@@ -37,7 +37,7 @@ export function localStage(topology: Topology, { server, cli }: Binaries): Stage
   };
 }
 
-/** Whoever ends us may end all processes of our group; the script goes on for a moment, and deletes its directory. */
+/** The process that ends us may end all processes of our group; the script goes on for a moment, and deletes its directory. */
 async function printedBy(args: readonly string[]): Promise<string> {
   const child = spawnDetached("sh", args, { env: serverEnvironment(), stdio: ["ignore", "pipe", "pipe"] });
   const { stdout, stderr } = child;

@@ -19,7 +19,7 @@ interface Place extends CopyPlace {
   store: Pick<ClusterStore, "read">;
 }
 
-/** What a node's next start reads beside its configuration: whom to ask, and with which password. */
+/** The files that a node's next start reads beside its configuration: whom to ask, and with which password. */
 export async function writeStart(place: Place, node: ClusterNode): Promise<void> {
   const { topology, paths, secrets, store } = place;
   const { passwords, tls } = secrets;

@@ -61,7 +61,7 @@ export function pidFiles(paths: StatePaths): NodeId[] {
   );
 }
 
-/** What is known of a node's process without asking Redis. */
+/** The state of a node's process, as far as it is known without asking Redis. */
 export function processOf(
   node: { id: NodeId },
   paths: StatePaths,

@@ -83,7 +83,7 @@ export class LocalCopy {
     install(this.files.installed, next);
   }
 
-  /** What the node remembers, with the others where they are now. */
+  /** The node's notes, with the others where they are now. */
   readdressed(placed: readonly Placed[]): Memory {
     return readdressed(this.topology, this.memory(), placed);
   }

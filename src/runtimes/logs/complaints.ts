@@ -1,6 +1,6 @@
 import type { LogLine } from "./log-lines.ts";
 
-/** What a server says may go on for a paragraph: characters. */
+/** A server's message may go on for a paragraph: characters. */
 const LONGEST = 300;
 
 /** The first line of a server, and the last of the script that becomes one. */
@@ -55,7 +55,7 @@ export function complaintOfEnd(lines: readonly LogLine[]): LastWords | null {
   return words === null ? null : { words: brief(words), line: null };
 }
 
-/** What a companion has said last of an error: Prometheus, Alertmanager, Grafana and exporters have a form in common. */
+/** A companion's last error message: Prometheus, Alertmanager, Grafana and exporters have a form in common. */
 export function companionWords(lines: readonly LogLine[]): string | null {
   const errors = lines.filter(
     ({ message }) =>
@@ -72,7 +72,7 @@ export function companionWords(lines: readonly LogLine[]): string | null {
 }
 
 /**
- * What of its own data has ended a companion, by its last line: names below its data directory. Prometheus says which block or
+ * The parts of a companion's own data that have ended it, by its last line: names below its data directory. Prometheus says which block or
  * file it is; Alertmanager has two, and says of neither that it is the one.
  */
 export function damagedParts(lines: readonly LogLine[]): string[] {

@@ -16,7 +16,7 @@ const GIVEN_UP =
   /(\w+)\/(\w+\[\d+\]): notify retry canceled (?:due to unrecoverable error )?after \d+ attempts?: /g;
 
 /**
- * What Alertmanager's log tells of messages that reached nobody, the last of each way (`webhook[0]`).
+ * The failures in Alertmanager's log of messages that reached nobody, the last of each way (`webhook[0]`).
  *
  * @param receiver only those to one of its receivers
  */

@@ -6,7 +6,7 @@ export interface LogLine {
   /** Wall clock ms. A line that carries no time (a stack trace) has that of the line before; null before any. */
   time: number | null;
   pid: number | null;
-  /** What the process was when it wrote the line; null where the line does not say. */
+  /** The role of the process when it wrote the line; null where the line does not say. */
   role: "master" | "replica" | "sentinel" | "child" | null;
   level: "debug" | "verbose" | "notice" | "warning" | null;
   message: string;

@@ -24,7 +24,7 @@ export function assertReadable(id: NodeId, files: readonly string[]): void {
   }
 }
 
-/** What such a file holds; "" where it cannot be read, which `assertReadable` tells of. */
+/** The secret in such a file; "" where it cannot be read, which `assertReadable` tells of. */
 export function secretIn(file: string): string {
   return textOrNull(file)?.trim() ?? "";
 }

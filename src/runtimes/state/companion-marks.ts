@@ -9,7 +9,7 @@ import type { CompanionPorts } from "./companion-ports.ts";
 import type { NodeProcess, CompanionSeen } from "../../cluster/snapshot.ts";
 import { fieldsOf } from "../file-reads.ts";
 
-/** What a companion was started with: when one of them differs, it has to be told. */
+/** The settings that a companion was started with: when one of them differs, it has to be told. */
 export interface CompanionMark {
   /** Its command line, or its container's definition. */
   command: string;
@@ -34,7 +34,7 @@ export function noteReload(paths: StatePaths, id: NodeId, config: string): void 
   replaceJson(markFile(paths, id), { ...noted(paths, id), config });
 }
 
-/** What has to be done about a running companion that is to be as `mark` says. */
+/** The action needed for a running companion that is to be as `mark` says. */
 export function changeOf(paths: StatePaths, id: NodeId, mark: CompanionMark): CompanionChange | null {
   const before = noted(paths, id);
   if (before.command !== mark.command) return { id, how: "restart" };
@@ -55,7 +55,7 @@ export async function companionsSeen(
   return found.map(({ companion, process, missing }) => ({
     ...process,
     kind: companion.kind,
-    // One that runs may still be where the topology had it when it was started.
+    // A companion that runs may still be where the topology had it when it was started.
     url: (process.pid === null ? null : noted(paths, companion.id).url) ?? urlOf(topology, companion),
     missing,
     blocked: blocked.get(companion.id) ?? null,

@@ -55,7 +55,7 @@ export class CompanionPorts {
 }
 
 /**
- * Who has a port that answers; null once it does not. A companion that was killed is gone a moment before its sockets are,
+ * The holder of a port that answers; null once it does not. A companion that was killed is gone a moment before its sockets are,
  * which belong to no process then.
  */
 async function holderOf(address: Address): Promise<Pick<Holder, "process" | "cluster"> | null> {

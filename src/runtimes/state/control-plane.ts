@@ -48,7 +48,7 @@ import { packageFile } from "./package-root.ts";
 import { spawnLogged } from "./detached-process.ts";
 
 /**
- * What every runtime keeps on the machine where its commands are typed, wherever the nodes themselves run: who holds
+ * The state that every runtime keeps on the machine where its commands are typed, wherever the nodes themselves run: who holds
  * the cluster, which nodes are meant to be up, a pause, the steward.
  */
 export abstract class ControlPlane {

@@ -26,7 +26,7 @@ export function spawnDetached(command: string, args: readonly string[], options:
 
 /** Where a process writes, and what else it is started with. */
 interface Logged extends Pick<SpawnOptions, "cwd" | "env"> {
-  /** What it says is appended to this file. */
+  /** Its output is appended to this file. */
   log: string;
   stdin?: "ignore" | "pipe";
 }

@@ -6,14 +6,14 @@ import type { Topology } from "../../topology/model.ts";
  */
 const PASSED_ON = ["PATH", "HOME", "LANG", "LC_ALL", "TZ", "TMPDIR", "USER", "OPENSSL_CONF"];
 
-/** What the docker programs find their engine by; a Redis server has no use for it. */
+/** The variables by which the docker programs find their engine; a Redis server has no use for them. */
 const FOR_DOCKER = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "XDG_RUNTIME_DIR"];
 
 export function serverEnvironment(): Record<string, string> {
   return only(PASSED_ON);
 }
 
-/** What a program finds its engine by, and which time a schedule means: it has to be replaced when they change. */
+/** The variables that tell a program where its engine is, and which time a schedule means: it has to be replaced when they change. */
 export function lastingEnvironment(isDocker: boolean): Record<string, string> {
   return only([...(isDocker ? FOR_DOCKER : []), "TZ"]);
 }
@@ -23,7 +23,7 @@ export function helperEnvironment(): Record<string, string> {
   return only([...PASSED_ON, ...FOR_DOCKER]);
 }
 
-/** What it takes to make backups into a bucket, and to reach it and people who get alerts, where the topology has such. */
+/** The variables needed to make backups into a bucket, and to reach it and people who get alerts, where the topology has such. */
 export function outwardEnvironment({ backup, monitoring }: Topology): Record<string, string> {
   const [bucket, people] = [backup.s3 !== null, monitoring?.alertmanager != null];
   return only(

@@ -30,7 +30,7 @@ interface Operation {
   kind: OperationKind;
 }
 
-/** What is shared, in files below the state directory: for all who work on the cluster from this machine. */
+/** The shared state, in files below the state directory: for all who work on the cluster from this machine. */
 export class FileStore implements ClusterStore {
   constructor(
     protected readonly topology: Topology,

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { textOrNull } from "../file-reads.ts";
 
 /**
- * What tells one process from a later one that got the same pid: its start time (clock ticks since boot on
+ * The identity that tells one process from a later one that got the same pid: its start time (clock ticks since boot on
  * Linux, `ps -o lstart` elsewhere) and the boot it belongs to.
  */
 export interface ProcessIdentity {

@@ -28,7 +28,7 @@ export function readInForce(
   return { nodes: new Map(nodes), access, tls: files && tlsSettings(topology, files, conf) };
 }
 
-/** What the topology file said of TLS, by the files with which Vedette comes in. */
+/** The TLS settings that the topology file had, by the files with which Vedette comes in. */
 function tlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
   const asked = parseConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
   const clients = CLIENT_CERTIFICATES.find((each) => ASKED[each] === asked) ?? "required";

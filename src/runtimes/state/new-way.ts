@@ -5,7 +5,7 @@ import { packageFile } from "./package-root.ts";
 import type { StatePaths } from "./paths.ts";
 import { spawnLogged } from "./detached-process.ts";
 
-// What all runtimes have in common of a `NewWay`.
+// The parts of a `NewWay` that all runtimes have in common.
 
 /** Rendering what four nodes are to take is a tenth of a second, and reading it out of containers more: none in which Sentinels are to rest. */
 export function foreseeing(toTake: NewWay["toTake"]): Pick<NewWay, "foresee" | "toTake"> {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { clusterAround } from "./other-clusters.ts";
 
-/** Whoever has taken a port of ours says by his output where we look for whose he is: what lies there is his. */
+/** A process that has taken a port of ours says by its output where we look for whose it is: what lies there is its own. */
 it.each<[string, (file: string) => void]>([
   ["a pipe, at which one waits for good", (file) => execFileSync("mkfifo", [file])],
   ["a link to what has no end", (file) => symlinkSync("/dev/zero", file)],

@@ -80,7 +80,7 @@ export function adoptedFiles(topology: Topology, users: readonly User[]): Record
   return Object.fromEntries(files) as Record<string, string>;
 }
 
-/** What else lets users in while a rotation is under way; what one that never began has left lets nobody in. */
+/** The other passwords that let users in while a rotation is under way; those left by one that never began let nobody in. */
 export function readAlso(topology: Topology): Partial<Passwords> {
   const underWay = existsSync(statePaths(topology).rotation);
   if (topology.security.auth === "off" || !underWay) return {};

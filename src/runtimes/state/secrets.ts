@@ -102,7 +102,7 @@ export function makePasswords(topology: Topology): void {
   }
 }
 
-/** What a container has, which knows Vedette's own password alone: as the start script is told, by environment variables. */
+/** The secrets of a container, which knows Vedette's own password alone: as the start script is told, by environment variables. */
 export function mountedSecrets(env: NodeJS.ProcessEnv): Secrets {
   const { SECRET_FILE: file, TLS_CA: ca, TLS_CERT: cert, TLS_KEY: key } = env;
   const password = file === undefined ? null : (readText(file)?.trim() ?? null);
@@ -129,7 +129,7 @@ export function tlsFrom(files: TlsFiles): NonNullable<Secrets["tls"]> {
 }
 
 /**
- * Who shows the certificate of these files, or the one before it, is one of ours also at an address that is not in it: a renewal may
+ * A peer that shows the certificate of these files, or the one before it, is one of ours also at an address that is not in it: a renewal may
  * have lost that.
  */
 function knownOrNamed(own: X509Certificate): ConnectionOptions["checkServerIdentity"] {

@@ -163,7 +163,7 @@ export function isBelow(path: string, dir: string): boolean {
 }
 
 /**
- * What has another address than this cluster was started with, as `redis-master 6379 → 7000`: nodes, else their network. One that got wider
+ * The parts of this cluster that have another address than it was started with, as `redis-master 6379 → 7000`: nodes, else their network. One that got wider
  * cannot be had while the cluster runs, and Compose stops all that is in a network whose definition has changed.
  */
 export function movedNodes(topology: Topology, paths: StatePaths): string[] {
@@ -206,7 +206,7 @@ function topologyKey(topology: Topology, paths: StatePaths): string {
   return relative(realPath(paths.root), usualName(realPath(topologyFile(topology))));
 }
 
-/** What the markers of all versions have. */
+/** The fields that the markers of all versions have. */
 const Marked = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
 
 export function isMarker(value: unknown): value is StateMarker {

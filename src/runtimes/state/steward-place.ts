@@ -10,7 +10,7 @@ import { readPositions, forgetNote, readSupervision, STEWARD } from "./supervisi
 /** Some tens of thousands of events, and as many again in the file before: bytes. */
 const HISTORY_MAX_BYTES = 10_000_000;
 
-/** What a runtime can tell its steward beside its interface. */
+/** The facts that a runtime can tell its steward beside its interface. */
 export interface StewardSource {
   readonly paths: StatePaths;
   /** How the node's last process ended, as far as the runtime saw it. */

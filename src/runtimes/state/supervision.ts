@@ -10,7 +10,7 @@ import type { Positions } from "../records.ts";
 /** Under this name the steward notes what is wrong with itself. */
 export const STEWARD = "steward";
 
-/** What the steward has written down of nodes it restarts: read by whoever looks at the cluster. */
+/** The steward's record of nodes it restarts: read by whoever looks at the cluster. */
 const Supervision = z.record(
   z.string(),
   // `gaveUp`: it ends again and again; it is tried again at `nextTryAt` (wall clock ms), null while it runs.
@@ -18,7 +18,7 @@ const Supervision = z.record(
 );
 export type Supervision = z.infer<typeof Supervision>;
 
-/** What a look at a process tells of that. */
+/** The part of that record that a look at a process reports. */
 export function failingIn(
   noted: Supervision[string] | undefined,
   pid: number | null,

@@ -68,10 +68,10 @@ export function someoneCanBePromoted(topology: Topology, { problems }: Report): 
 
 /** Beside Sentinels and replicas: the steward, an exporter, and commands that look at every node. */
 const OWN_CLIENTS = 8;
-/** What an idle connection takes: bytes. */
+/** The memory that an idle connection takes: bytes. */
 const CLIENT_BYTES = 64 * 1024;
 
-/** Who comes too late is refused, be it the Sentinel that would promote the node. */
+/** A client that comes too late is refused, be it the Sentinel that would promote the node. */
 export function sentinelsFindRoom(topology: Topology, { once }: Report): void {
   const least = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + OWN_CLIENTS;
   const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [

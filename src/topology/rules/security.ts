@@ -24,7 +24,7 @@ const OWNED = new Set([
   "tls-auth-clients",
 ]);
 
-/** Who may publish there can send a hello of a Sentinel's, which moves the master. */
+/** A client that may publish there can send a hello of a Sentinel's, which moves the master. */
 export const helloIsClosed: Rule = ({ security }, { problems, source }) => {
   if (security.auth !== "acl") return;
   const open = security.application.channels.find((pattern) => covers(pattern, "__sentinel__:hello"));

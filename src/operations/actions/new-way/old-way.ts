@@ -27,7 +27,7 @@ export async function usersNow(ctx: Context, kind: ClusterNode["kind"]): Promise
 export async function endOldWay(ctx: Context): Promise<void> {
   const { store } = ctx.runtime;
   const way = closed(await store.read(OLD_WAY));
-  // Whoever is killed on the way has decided it.
+  // The decision stands even if the command is killed on the way.
   await store.write(OLD_WAY, way);
   for (const node of allNodes(ctx.topology)) {
     const names = (way?.users[node.kind] ?? []).map(([name]) => name);

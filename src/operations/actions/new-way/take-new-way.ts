@@ -20,7 +20,7 @@ type Command = [string, ...RedisArgument[]];
 /** Nothing is copied anew: a replica goes on where it was (PSYNC). ms. */
 const LINK_DEADLINE_MS = 30_000;
 
-/** What Redis has where a configuration says nothing of it. */
+/** Redis' defaults for settings that a configuration does not mention. */
 const UNSAID: Record<string, string> = {
   "tls-port": "0",
   "tls-replication": "no",

@@ -6,12 +6,12 @@ import { RedisError } from "../../../redis/redis-error.ts";
 import { dial, type RedisNode, type NodeId } from "../../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../../context.ts";
 
-/** What `CLIENT LIST` calls a connection that is kept for this. */
+/** The name in `CLIENT LIST` of a connection that is kept for this. */
 export const PENDING_DEMOTION_NAME = "vedette-standing-order";
 
 type Order = [string, ...RedisArgument[]][];
 
-/** What Sentinel itself sends to a master that is one no longer (sentinelSendSlaveOf). */
+/** The commands that Sentinel itself sends to a master that is one no longer (sentinelSendSlaveOf). */
 export function demotionCommands({ host, port }: Address, fenced = false): Order {
   return [
     ["MULTI"],
@@ -93,7 +93,7 @@ export class PendingDemotion {
   }
 
   private async send(order: Order): Promise<{ obeyed: Promise<void> }> {
-    // Whoever cannot answer cannot confirm a password either: it goes ahead of the order.
+    // A node that cannot answer cannot confirm a password either: it goes ahead of the order.
     const login = this.line === null ? loginOf(this.ctx.access) : [];
     const { tls, owners } = this.ctx.access;
     const way = { ...this.way(), tls, ...(owners && { owners }), guarded: true };

@@ -8,7 +8,7 @@ import type { ClusterNode, NodeId, RedisNode } from "../../../topology/model.ts"
 import { RoleWatch, COMMAND_DEADLINE_MS, spread } from "./spread.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 
-/** What a hastened failover did: times are ms since it was asked for. */
+/** The outcome of a hastened failover: times are ms since it was asked for. */
 export interface Promotion {
   promoted: NodeId;
   epoch: number;

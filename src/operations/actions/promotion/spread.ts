@@ -6,7 +6,7 @@ import type { RedisConnection } from "../../../redis/client.ts";
 /** One command to one node, which is up or refuses at once: ms. */
 export const COMMAND_DEADLINE_MS = 500;
 
-/** What a leading Sentinel has decided, and who has not heard of it yet. */
+/** The decision of a leading Sentinel, and the nodes that have not heard of it yet. */
 export interface FailoverDecision {
   leader: ClusterNode;
   id: string;
@@ -37,7 +37,7 @@ export async function spread(
   await Promise.all([...told, ...pointed]);
 }
 
-/** One that does not answer hears of it from Sentinel, as it would have anyway. */
+/** A node that does not answer hears of it from Sentinel, as it would have anyway. */
 async function tell(ctx: Context, node: ClusterNode, commands: [string, ...string[]][]): Promise<void> {
   try {
     await withNode(ctx, node, (redis) => redis.callAll(commands), COMMAND_DEADLINE_MS);

@@ -17,7 +17,7 @@ import { PAUSE } from "../../../runtimes/notes.ts";
 /** Sentinel polls a node's INFO every 10 s; while a cluster starts, each poll it has not made yet is a wait: ms. */
 const HURRIED_INFO_MS = 500;
 
-/** One that has just been started answers soon, or is a finding of `status`: ms. */
+/** A Sentinel that has just been started answers soon, or is a finding of `status`: ms. */
 const ANSWER_WITHIN_MS = 2_000;
 
 /** Periods, then the down-after, then nothing: if there is still something, somebody else is setting it, too. */
@@ -44,7 +44,7 @@ export async function setPeriods(ctx: Context): Promise<void> {
   const running = ctx.topology.sentinel.nodes.filter((node) =>
     processes.some((each) => each.node === node.id && each.state !== "stopped"),
   );
-  // One that does not answer is a finding of `status`, not a reason to stop here.
+  // A Sentinel that does not answer is a finding of `status`, not a reason to stop here.
   await Promise.all(running.map((node) => setWhenItAnswers(ctx, node)));
 }
 
@@ -59,7 +59,7 @@ async function setWhenItAnswers(ctx: Context, node: SentinelNode): Promise<void>
  */
 export async function applyTiming(ctx: Context, node: SentinelNode): Promise<TimingStep[]> {
   const pause = await ctx.runtime.store.read(PAUSE);
-  // Whoever ends a pause sets the timing back, in an order of its own: the master may have died in it.
+  // Ending a pause restores the timing, in an order of its own: the master may have died in it.
   if (pause !== null && !lasts(pause, ctx.clock.now())) return [];
   return setTiming(ctx, node, timingNow(ctx.topology.sentinel, pause, ctx.clock.now()));
 }

@@ -126,7 +126,7 @@ export async function restoreSettings(ctx: Context): Promise<void> {
       else ctx.report(explain(error)); // it may never come back, and has its own settings if it does
     });
   }
-  // One that does not answer must not keep the others from their settings.
+  // A node that does not answer must not keep the others from their settings.
   const left = record.changed.filter(({ node }) => failures.some(({ id }) => id === node));
   await ctx.runtime.store.write(SWITCHOVER, { ...record, changed: left });
   if (failures[0] !== undefined) throw failures[0].error;
@@ -148,7 +148,7 @@ async function restoreServer(ctx: Context, id: string, changed: readonly Changed
 }
 
 /**
- * What has become of a switchover that is under way, or was cut short:
+ * The verdict on a switchover that is under way, or was cut short:
  *
  * `undo` the master has not moved and nothing is under way: everything goes back to what it was;
  * `finish` the Sentinels have moved it: the old master follows the new one, settings go back;

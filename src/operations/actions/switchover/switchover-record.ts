@@ -32,7 +32,7 @@ export interface SwitchoverRecord {
   moved: Moved | null;
 }
 
-/** What the move itself has shown. */
+/** The facts that the move itself has shown. */
 export interface Moved extends Promotion {
   candidates: Candidate[];
   /** How long the old master held writes back, ms. */
@@ -46,7 +46,7 @@ export interface Moved extends Promotion {
   durationsMs: { caughtUp: number } & Promotion["durationsMs"];
 }
 
-/** What it takes to end one: a record that lacks anything else still has settings to give back. */
+/** The fields needed to end a switchover: a record that lacks anything else still has settings to give back. */
 const ESSENTIALS = z.object({
   from: z.string(),
   to: z.string(),

@@ -30,7 +30,7 @@ export async function preferReplica(ctx: Context, to: NodeId): Promise<void> {
   });
 }
 
-// What keeps a master that is being replaced from taking writes that would be lost.
+// The settings that keep a master that is being replaced from taking writes that would be lost.
 
 /** Redis' own default: s. */
 const OWN_MAX_LAG = 10;

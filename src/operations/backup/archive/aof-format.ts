@@ -22,7 +22,7 @@ export function nameOf({ words: [name] }: Pick<ScannedCommand, "words">): string
   return name?.toString("latin1").toLowerCase() ?? "";
 }
 
-/** What is told of each command, and how much of each of its words: bytes. */
+/** The listener that is told of each command, and how much of each of the command's words it gets: bytes. */
 export interface Listener {
   keep: number;
   command(found: ScannedCommand): void;
@@ -125,7 +125,7 @@ export class AofScan {
   }
 }
 
-/** What Redis says of its append-only files: which of them make up the data set. */
+/** Redis' list of its append-only files: which of them make up the data set. */
 export interface AofFiles {
   /** Null before the first one was written. */
   base: string | null;

@@ -106,7 +106,7 @@ async function knownChain(job: ArchiveJob, id: string): Promise<Chain | null> {
   }
 }
 
-/** One that was begun before archives said whose they are is ours; what a copied note tells of is the original's. */
+/** A chain that was begun before archives said whose they are is ours; what a copied note tells of is the original's. */
 function oursOf({ origin }: ArchiveJob, noted: Chain | null): Chain | null {
   if (noted === null || (noted.origin !== null && noted.origin.id !== origin?.id)) return null;
   return { ...noted, origin };
@@ -147,7 +147,7 @@ async function fresh(job: ArchiveJob, why: string): Promise<Passed> {
 async function begun(job: ArchiveJob, chain: Chain, why: string, { position }: AofSeen): Promise<Passed> {
   const { topology, runtime } = job.ctx;
   await forgetOutlived(job);
-  // What we held of another node would stay on its disk for good. One that is out of reach has its turn another time.
+  // The files that we held of another node would stay on its disk for good. One that is out of reach has its turn another time.
   for (const { id } of topology.redis.nodes.filter((each) => each.id !== chain.node))
     await runtime.data.release(id, "archive", null).catch(() => {});
   return { chain, added: bytesOf(chain), began: why, position };

@@ -4,7 +4,7 @@ import type { ArchivePosition } from "../../../runtimes/notes.ts";
 import type { AofFiles } from "./aof-format.ts";
 import type { Chain } from "./chain.ts";
 
-/** What a node told of its append-only files. */
+/** A node's report on its append-only files. */
 export interface AofSeen {
   runId: string;
   version: string | null;
@@ -34,7 +34,7 @@ export function reasonToEnd(
   last: ArchivePosition,
   seen: AofSeen,
 ): string | null {
-  // What a crash of the machine took from the end of a file we may have, and what was written in its place, not.
+  // A crash of the machine can cut the end off a file: we may have that end, and not what was written in its place.
   if (seen.runId !== chain.runId) return `${chain.node} was started again`;
   return isContinuous(last, seen.position) ? null : `${chain.node} may have copied its master anew`;
 }

@@ -22,7 +22,7 @@ export interface Shelf {
   owner: Owner;
 }
 
-/** What a store holds. A backup is there when its manifest and its data are. */
+/** The contents of a store. A backup is there when its manifest and its data are. */
 export async function catalogOf(store: BackupStore, owner: Owner): Promise<Catalog> {
   const files = await store.list();
   const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));
@@ -112,7 +112,7 @@ export function refuseOthers(owner: Owner, going: readonly BackupManifest[], doi
   );
 }
 
-/** What there is in place of what was looked for, and how to get at it. */
+/** The backups that exist in place of the one that was looked for, and how to get at them. */
 function elsewhere(owner: Owner, { backups, others, unread }: Catalog): { said: string; next: string } {
   const { cluster } = owner;
   if (backups[0] !== undefined && isAhead(owner, backups[0]))

@@ -15,7 +15,7 @@ function keysOf({ id, time, expected }: BackupManifest, place: string): KeysKept
   return { id, place, time: Date.parse(time), keys, expires, ends, fell: null };
 }
 
-/** What a later backup lacks of an earlier one; null when it is about as many keys, or more. */
+/** The fall in keys from an earlier backup to a later one; null when it is about as many keys, or more. */
 export function fallBetween(before: BackupManifest, after: BackupManifest): KeyFall | null {
   return keyFall(keysOf(before, ""), after.expected.keys, Date.parse(after.time));
 }
@@ -81,7 +81,7 @@ async function keep(
   );
 }
 
-/** What was known before, as long as most of that is missing, and else what there is now. */
+/** The keys known before, as long as most of them are missing, and else the keys that are there now. */
 function stillExpected(known: KeysKept | null, made: KeysKept): KeysKept {
   return known !== null && keyFall(known, made.keys, made.time) !== null ? known : made;
 }
@@ -101,7 +101,7 @@ export const releaseVerb: Verb<
 > = {
   propose: async (ctx, { store, owner, ids }) => {
     const catalog = await catalogOf(store, owner);
-    // One that somebody has deleted may be missed all the same.
+    // A backup that somebody has deleted may be missed all the same.
     const missed = (await ctx.runtime.store.read(KEYS))?.id;
     const there = ids.filter((id) => id !== missed || catalog.backups.some((each) => each.id === id));
     const chosen = chosenToChange({ store, owner }, catalog, there, "letting backups go");

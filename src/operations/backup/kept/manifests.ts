@@ -18,7 +18,7 @@ export interface Manifests<T> {
 }
 
 interface Kind<T> {
-  /** What the names of their files begin with, before `-`. */
+  /** The prefix of their file names, before `-`. */
   name: string;
   /** A larger one is not read. */
   mostBytes: number;

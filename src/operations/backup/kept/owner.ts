@@ -2,7 +2,7 @@ import type { Adopted, Origin, OwnOrigin } from "../../../runtimes/origin.ts";
 import type { Context } from "../../context.ts";
 import { ADOPTED } from "../../../runtimes/notes.ts";
 
-/** What says whose something in a store is. */
+/** The mark that says whose something in a store is. */
 interface Mark {
   cluster: string;
   origin: Origin | null;
@@ -39,7 +39,7 @@ export async function ownerOf({ topology, runtime, clock }: Context): Promise<Ow
   return { cluster: topology.name, origin, adopted, remembers, now: clock.now() };
 }
 
-/** What a cluster writes into all that it keeps. */
+/** The mark that a cluster writes into all that it keeps. */
 export async function ownMark({ runtime }: Context): Promise<Origin | null> {
   const origin = await runtime.origin();
   return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
@@ -65,13 +65,13 @@ export function isOwn(owner: Owner, kept: Kept): boolean {
   return given || (cluster === owner.cluster && owner.remembers(kept));
 }
 
-/** What people call the one who made something: clusters of one name differ in it. */
+/** The name, for people, of the cluster that made something: clusters of one name differ in it. */
 export function nameOfOrigin({ cluster, origin }: Mark): string {
   return `${cluster}-${origin === null ? "unknown" : origin.id.slice(0, 8)}`;
 }
 
 /**
- * What is meant by "the newest", of what is the owner's and of what is not. A cluster that was never brought up may be a lost one
+ * The candidates for "the newest", among the owner's items and those of others. A cluster that was never brought up may be a lost one
  * on a new machine: then that is all that one single other of its name has left.
  */
 export function meant<T extends Mark>(owner: Owner, own: readonly T[], others: readonly T[]): readonly T[] {
@@ -107,7 +107,7 @@ export function leftBy(things: readonly Kept[]): Left[] {
   return [...found.values()];
 }
 
-/** What programs are told of them. */
+/** The JSON for programs about what other clusters have left. */
 export function othersJson(left: readonly Left[]) {
   return left.map(({ name, cluster, origin, count, bytes, newest }) => ({
     name,

@@ -66,7 +66,7 @@ it("the newest backup is told whatever others put beside it", async () => {
   put("dump-3", "2099-01-02T00:00:00.000Z");
   writeFileSync(join(backupDir, "dump-4.json"), "{");
   symlinkSync(join(backupDir, "dump-3.json"), join(backupDir, "dump-5.json"));
-  // Whoever opened this would wait until somebody writes to it: the steward for good.
+  // A process that opened this pipe would wait until somebody writes to it: the steward for good.
   execFileSync("mkfifo", [join(backupDir, "dump-6.json")]);
   const now = Date.parse("2026-01-03T00:00:00Z");
   expect(await newestBackup(topology, [], now)).toEqual({ time: Date.parse("2026-01-01"), bytes: 7 });

@@ -7,7 +7,7 @@ import { readPlain } from "../store/plain-file.ts";
 import { MANIFEST_BYTES } from "../store/store.ts";
 import { unless } from "../../../errors.ts";
 
-/** What there is to go back to. Times are wall clock ms. */
+/** The backups that there are to go back to. Times are wall clock ms. */
 export interface BackupsKept {
   count: number;
   /** The newest one that was loaded and was whole, and the oldest; null: there is none. */
@@ -19,7 +19,7 @@ export interface BackupsKept {
 }
 
 const Time = z.string().transform((text) => Date.parse(text));
-/** What is needed here of `vedette backup list --json`. */
+/** The fields of `vedette backup list --json` that are needed here. */
 const Listed = z.object({
   backups: z.array(z.object({ time: Time, verified: z.boolean().nullable() })),
   archive: z.object({ spans: z.array(z.object({ from: Time, until: Time })) }),
@@ -46,7 +46,7 @@ export interface NewestBackup {
   bytes: number;
 }
 
-/** What is asked of a manifest here; whoever reads a backup itself asks for more. */
+/** The fields asked of a manifest here; whoever reads a backup itself asks for more. */
 const Manifest = z.object({
   cluster: z.string(),
   origin: z.object({ id: z.string() }).nullish(),
@@ -55,7 +55,7 @@ const Manifest = z.object({
   verified: z.object({ ok: z.boolean() }).nullish(),
 });
 
-/** Who shares the directory may fill it with manifests, and the steward has other things to do: so many are read. */
+/** Another user of the directory may fill it with manifests, and the steward has other things to do: so many are read. */
 const MOST_READ = 1_000;
 
 /**

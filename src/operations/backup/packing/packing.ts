@@ -83,7 +83,7 @@ async function decrypt(stored: Readable, file: string, identities: readonly stri
   }
 }
 
-/** What follows it is read as it comes, but the library holds the header of age until that ends, however long it is. */
+/** The data after the header of age is read as it comes, but the library holds the header until it ends, however long it is. */
 async function* withHeader(stored: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let header: Buffer | null = Buffer.alloc(0);
   for await (const chunk of stored) {

@@ -17,7 +17,7 @@ export interface Fetch {
   onBytes?: (done: number) => void;
 }
 
-/** What is stored is not what was stored. */
+/** The backup in the store is no longer as it was stored. */
 export class DamagedBackup extends VedetteError {}
 
 const NEXT = "it is damaged: take another backup (vedette backup list), and look at that disk";

@@ -36,7 +36,7 @@ export async function prove(job: Job, { snapshot, stored }: Taken): Promise<Prov
   return offset !== null && told !== null && offset !== told ? null : proved;
 }
 
-/** What a server says that has loaded it, or where this machine has no room for a second copy, redis-check-rdb. */
+/** The verdict of a server that has loaded the RDB or, where this machine has no room for a second copy, of redis-check-rdb. */
 async function examine(
   job: Job,
   { expected, memoryBytes, databases }: Snapshot,
@@ -54,7 +54,7 @@ async function examine(
   }
 }
 
-/** What the source would load its data with at its next start. */
+/** The settings that the source would load its data with at its next start. */
 async function settingsOf({ ctx, node }: Job): Promise<ConfLine[]> {
   const written = await ctx.runtime.data.configuration(node);
   return loadSettings(written === null ? node.directives : parseConf(written));

@@ -36,7 +36,7 @@ export interface ScratchUse {
   /** Absolute path of a plain RDB; its directory is written to. */
   rdb: string;
   databases: number;
-  /** What the nodes load data with (plans/load-settings.ts); without it, what the topology has for all of them. */
+  /** The settings that the nodes load data with (plans/load-settings.ts); if absent, those that the topology has for all of them. */
   settings?: readonly ConfLine[];
   /**
    * Reads the append-only files of this directory (Redis 7), which lies beside the RDB, and no RDB; without a directory a
@@ -89,7 +89,7 @@ export async function withScratch<T>(
 const SOCKET = "scratch.sock";
 
 /**
- * What no server writes into its append-only file, and every server carries out that finds it there, past all that refuses it to
+ * Commands that no server writes into its append-only file, and every server carries out that finds them there, past all that refuses them to
  * clients (aof.c, loadSingleAppendOnlyFile): `MODULE LOAD` runs the code of whoever has written the file.
  */
 const NEVER_WRITTEN = new Set(
@@ -159,7 +159,7 @@ export function endOf(
   return new VedetteError(`${doing}: the server for it did not stay${quoted(said)}`, { cause });
 }
 
-/** What it complained of last, a line each. */
+/** The server's last complaints, a line each. */
 function quoted(said: string): string {
   return said
     .split("\n")

@@ -25,7 +25,7 @@ export interface Verified {
   verified: Verification;
   /** Where the source was in the stream of writes, as the data itself tells; null when it does not. */
   offset: number | null;
-  /** What a server takes that has loaded it: bytes; 0 when none could. */
+  /** The memory taken by a server that has loaded the RDB: bytes; 0 when none could. */
   memoryBytes: number;
 }
 

@@ -5,7 +5,7 @@ import { NotOurs, textWithin } from "../../../runtimes/text-within.ts";
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
 
-/** What the system says of a link that we do not follow, and of a socket. */
+/** The system's error codes for a link that we do not follow, and for a socket. */
 const NOT_PLAIN = new Set(["ELOOP", "EMLINK", "ENXIO"]);
 
 /**

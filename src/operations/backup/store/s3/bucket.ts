@@ -15,7 +15,7 @@ const SILENCE_MS = 60_000;
 /** Of an answer that is no file, such as a page of a thousand names: bytes. */
 const MOST_ANSWERED = 16 * 1024 * 1024;
 
-/** What every request is sent with. */
+/** The options that every request is sent with. */
 export interface Sending {
   abortSignal?: AbortSignal;
 }
@@ -25,7 +25,7 @@ export class Bucket {
   readonly name: string;
   /** For people. */
   readonly place: string;
-  /** What the keys of all files begin with. */
+  /** The prefix of the keys of all files. */
   readonly prefix: string;
 
   private constructor(
@@ -50,7 +50,7 @@ export class Bucket {
     return new Bucket(newClient(settings, region), settings, answerMs);
   }
 
-  /** What names a file in a request. */
+  /** The parameters that name a file in a request. */
   object(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.name, Key: this.prefix + name };
   }
@@ -89,7 +89,7 @@ export class Bucket {
 }
 
 /**
- * What a body is sent with. Buckets whose files are locked take none without a checksum, and this one is as old as S3: other servers
+ * The checksum that a body is sent with. Buckets whose files are locked take none without a checksum, and this one is as old as S3: other servers
  * know it, too. A machine that is kept to FIPS has none.
  */
 export function checksumOf(body: Buffer): { ContentMD5?: string } {

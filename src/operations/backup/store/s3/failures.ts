@@ -1,7 +1,7 @@
 import { errorCode, oneLine, VedetteError } from "../../../../errors.ts";
 import type { S3Settings } from "../../../../topology/s3-url.ts";
 
-/** What an error of the S3 client says, as far as it says it. */
+/** The details in an error of the S3 client, as far as it gives them. */
 interface Said {
   /** S3's own code (`NoSuchBucket`) or the class of the client's error. */
   name: string;
@@ -23,7 +23,7 @@ const REFUSED =
   /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|ExpiredToken|TokenRefreshRequired|AuthFailure)$/;
 const ELSEWHERE =
   /^(PermanentRedirect|TemporaryRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException)$/;
-/** What the client makes of an answer without a body, as one to HEAD is, or of one that names no cause. */
+/** The error names that the client gives to an answer without a body, as one to HEAD is, or to one that names no cause. */
 const NAMELESS = /^(|Error|Unknown|UnknownError|Forbidden|Unauthorized|\d+)$/;
 const LOCKED = /\b(lock(ed)?|retention|legal hold|worm|immutable)\b/i;
 /** Of a server's own words: characters. */

@@ -51,7 +51,7 @@ export class S3Store implements BackupStore {
     await this.page({ MaxKeys: 1 });
     // Proves that we may write, and leaves less than an object would: servers without it cannot take backups anyway.
     await abandon(this.bucket, await begin(this.bucket, PROBE));
-    // Who may not do that may back up all the same, and the bucket's own rules are a second net.
+    // A user who may not abandon old uploads may back up all the same, and the bucket's own rules are a second net.
     await this.abandonOld().catch(() => {});
   }
 

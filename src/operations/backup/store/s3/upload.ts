@@ -29,7 +29,7 @@ export async function upload(
   content: Readable,
   { signal, partBytes }: { signal: AbortSignal; partBytes: number },
 ): Promise<boolean> {
-  // What fails while nobody reads it yet would end the process; who reads it later is told all the same.
+  // A stream that fails while nobody reads it yet would end the process; whoever reads it later is told all the same.
   content.on("error", () => {});
   const target = await begin(bucket, name);
   // `content` may never be done with being destroyed (a generator that waits, say); a stream of ours is at once.
@@ -45,7 +45,7 @@ export async function upload(
     if (!stored) await abandon(bucket, target);
     return stored;
   } catch (error) {
-    // What went wrong first is worth more than that the bucket is gone for this too.
+    // The first error is worth more than the news that the bucket is gone for this too.
     await abandon(bucket, target).catch(() => {});
     signal.throwIfAborted();
     throw error;
