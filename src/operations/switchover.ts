@@ -13,7 +13,7 @@ import { run } from "./run/runner.ts";
 import type { Verb } from "./verb.ts";
 import { SWITCHOVER, type Moved, type SwitchoverRecord } from "./actions/switchover/switchover-record.ts";
 
-export interface SwitchoverWish {
+export interface SwitchoverRequest {
   /** Null: the best replica. */
   to: NodeId | null;
   reason: string | null;
@@ -35,7 +35,7 @@ export interface SwitchoverResult extends Moved {
 
 /** Of those who ask whether a switchover is allowed. */
 interface Asker {
-  expect?: SwitchoverWish["expect"];
+  expect?: SwitchoverRequest["expect"];
   /** The operation that is under way is their own. */
   leased?: boolean;
   /** They do not mean to move anything now: how long ago the last move was does not matter. */
@@ -66,7 +66,11 @@ export async function beforeSwitchover(
   return plan;
 }
 
-export const switchoverVerb: Verb<Pick<SwitchoverWish, "to" | "reason">, SwitchoverPlan, SwitchoverResult> = {
+export const switchoverVerb: Verb<
+  Pick<SwitchoverRequest, "to" | "reason">,
+  SwitchoverPlan,
+  SwitchoverResult
+> = {
   propose: async (ctx, { to }, isShown) => {
     const plan = isShown ? await beforeSwitchover(ctx, to, { onlyAsks: true }) : await planOnceCalm(ctx, to);
     const text = `Move the master of ${ctx.topology.name} from ${plan.from} to ${plan.to}?`;
@@ -85,7 +89,7 @@ export const switchoverVerb: Verb<Pick<SwitchoverWish, "to" | "reason">, Switcho
  */
 export async function switchover(
   ctx: Context,
-  wish: SwitchoverWish,
+  wish: SwitchoverRequest,
   signal: AbortSignal,
 ): Promise<SwitchoverResult> {
   const move = (lease: Lease) => switchoverLeased(ctx, wish, lease, signal);
@@ -95,7 +99,7 @@ export async function switchover(
 /** As `switchover`, for whoever holds the lease already. */
 export async function switchoverLeased(
   own: Context,
-  wish: SwitchoverWish,
+  wish: SwitchoverRequest,
   lease: Lease,
   signal: AbortSignal,
 ): Promise<SwitchoverResult> {

@@ -29,7 +29,7 @@ import { NO_DATA } from "../../runtimes/node-data.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { collectLostWrites, hasHeldWrites } from "../lost-writes/collect.ts";
 
-export interface DrillWish {
+export interface RunRequest {
   scenario: Scenario;
   /** Counted from 0: another run takes other nodes in turn. */
   run: number;
@@ -57,7 +57,7 @@ const CATCH_UP_MS = 10_000;
  */
 export async function drill(
   ctx: Context,
-  { scenario, run, confirmBy, through = "sentinels" }: DrillWish,
+  { scenario, run, confirmBy, through = "sentinels" }: RunRequest,
   onEvent: (event: DrillEvent) => void,
   signal: AbortSignal,
 ): Promise<DrillRun> {

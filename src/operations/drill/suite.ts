@@ -37,7 +37,7 @@ export interface DrillSuite {
   scenarios: ScenarioResult[];
 }
 
-export interface SuiteWish {
+export interface SuiteRequest {
   scenarios: readonly Scenario[];
   runs: number;
   place: Place;
@@ -56,7 +56,7 @@ export interface SuiteEvents {
   fails(scenario: Scenario, why: string): void;
 }
 
-export interface DrillRequest extends Pick<SuiteWish, "scenarios" | "runs"> {
+export interface DrillRequest extends Pick<SuiteRequest, "scenarios" | "runs"> {
   through: Through;
   /** The place, where it is a copy of which nothing is to be kept. */
   copy: Place | null;
@@ -118,7 +118,7 @@ const HEALED_WITHIN_MS = 60_000;
  */
 export async function runDrills(
   ctx: Context,
-  wish: SuiteWish,
+  wish: SuiteRequest,
   events: SuiteEvents,
   signal: AbortSignal,
 ): Promise<DrillSuite> {
@@ -154,7 +154,7 @@ export async function runDrills(
 async function runAll(
   ctx: Context,
   scenario: Scenario,
-  { runs: count, confirmBy, through = "sentinels" }: SuiteWish,
+  { runs: count, confirmBy, through = "sentinels" }: SuiteRequest,
   events: SuiteEvents,
   signal: AbortSignal,
 ): Promise<{ runs: DrillRun[]; failed: string | null }> {

@@ -13,7 +13,7 @@ import { practise, type Practised } from "./practise.ts";
 import type { DrillEvent } from "./record.ts";
 import { masterFails, type Failure } from "./scenario.ts";
 
-export interface FailoverWish {
+export interface FailoverRequest {
   fault: Failure;
   /** The master that the user was shown: if another one is named by now, the test is refused. */
   master: NodeId;
@@ -88,7 +88,7 @@ export function failoverTestVerb(
  */
 export async function testFailover(
   ctx: Context,
-  { fault, master: shown }: FailoverWish,
+  { fault, master: shown }: FailoverRequest,
   onEvent: (event: DrillEvent) => void,
   signal: AbortSignal,
 ): Promise<FailoverTest> {
