@@ -1,38 +1,32 @@
-import { mkdtempSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { setImmediate } from "node:timers/promises";
+import { expect, it } from "vitest";
 import { seedCluster } from "../../test/kit/cluster.ts";
-import { parseTopology } from "../topology/load.ts";
 import { freePorts } from "../../test/kit/live-cluster.ts";
+import { parseTopology } from "../topology/load.ts";
 import { stewardFigures } from "./steward-figures.ts";
 
-let dir: string;
-beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-figures-"))));
-afterEach(() => rmSync(dir, { recursive: true }));
+const topologyOf = (text: string) => parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;
+const emptyHistory = () => ({ tail: async () => [], fresh: async () => [] });
 
 it("lets the steward go on when its figures cannot be had, and says so once", async () => {
-  const text = `monitoring: { steward: { port: ${await freePorts(1)} } }`;
-  const { topology } = parseTopology(text, join(dir, "vedette.yaml"), "vedette.yaml");
-  const history = join(dir, "history.jsonl");
+  const topology = topologyOf(`monitoring: { steward: { port: ${await freePorts(1)} } }`);
+  const history = emptyHistory();
   const told: string[] = [];
-  const figures = stewardFigures(topology, history, false, (line) => told.push(line));
+  const figures = await stewardFigures(topology, history, false, (line) => told.push(line));
   if (figures === null) throw new Error("it is watched");
+  const look = () => setImmediate(figures.looked(seedCluster().snapshot));
   try {
-    figures.looked(seedCluster().snapshot);
+    await look();
     expect(told).toEqual([]);
-    // Something that can be looked at and not read, whoever we are.
-    mkdirSync(history);
-    writeFileSync(join(history, "in the way"), "");
-    figures.looked(seedCluster().snapshot);
-    figures.looked(seedCluster().snapshot);
-    expect(told).toEqual([expect.stringContaining("could not take its own figures")]);
+    history.fresh = () => Promise.reject(new Error("input/output error"));
+    await look();
+    await look();
+    expect(told).toEqual(["could not take its own figures: input/output error"]);
   } finally {
     figures.close();
   }
 });
 
-it("has none where nothing is to watch", () => {
-  const { topology } = parseTopology("monitoring: off", join(dir, "vedette.yaml"), "vedette.yaml");
-  expect(stewardFigures(topology, join(dir, "history.jsonl"), false, () => {})).toBeNull();
+it("has none where nothing is to watch", async () => {
+  expect(await stewardFigures(topologyOf("monitoring: off"), emptyHistory(), false, () => {})).toBeNull();
 });

@@ -5,15 +5,15 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import { periodOf } from "../operations/backup/scheduled.ts";
 import { newestBackup, type NewestBackup } from "../operations/backup/kept/safety.ts";
+import type { HistoryReader } from "../runtimes/cluster-store.ts";
 import { ownAddressIn } from "../runtimes/own-addresses.ts";
 import { statePaths } from "../runtimes/state/paths.ts";
 import { portOwner } from "../runtimes/state/ports.ts";
 import { ADOPTED, TEST_ALERT } from "../runtimes/notes.ts";
 import { readNote } from "../runtimes/state/file-store.ts";
 import { ownOrigin } from "../runtimes/state/state-dir.ts";
-import { HistoryTail, lastMove } from "../steward/history-tail.ts";
 import { MetricsServer, type Audience } from "../steward/metrics-server.ts";
-import { StewardMetrics } from "../steward/metrics.ts";
+import { lastMove, StewardMetrics } from "../steward/metrics.ts";
 import { isBridged, type Topology } from "../topology/model.ts";
 import { COMPANION_HOST } from "../topology/companions.ts";
 import { VERSION } from "./version.ts";
@@ -27,6 +27,9 @@ const BACKUP_EVERY_MS = 30_000;
 /** A process and some requests each time: ms. */
 const BUCKET_EVERY_MS = 600_000;
 
+/** The last move of the master is looked for among so many. */
+const LAST_EVENTS = 500;
+
 /** The steward's figures and where they are served. */
 export interface StewardFigures {
   looked(snapshot: Snapshot): void;
@@ -39,18 +42,17 @@ export interface StewardFigures {
  * @param everywhere in a container of its own everybody in its network asks, and nobody else can
  * @param noteUnserved told when it changes why nobody can ask for them; null: everybody can
  */
-export function stewardFigures(
+export async function stewardFigures(
   topology: Topology,
-  history: string,
+  history: HistoryReader,
   everywhere: boolean,
   report: (line: string) => void,
   noteUnserved: (why: string | null) => void = () => {},
-): StewardFigures | null {
+): Promise<StewardFigures | null> {
   const { monitoring } = topology;
   if (monitoring === null) return null;
   const metrics = new StewardMetrics(VERSION, topology.runtime);
-  const tail = new HistoryTail(history);
-  metrics.begin(lastMove(history));
+  metrics.begin(lastMove(await history.tail(LAST_EVENTS)));
   const audience = audienceOf(topology, monitoring.stewardPort, everywhere);
   const server = new MetricsServer(audience, () => metrics.registry.metrics(), report, portOwner);
   server.retry();
@@ -60,9 +62,9 @@ export function stewardFigures(
   let backupLookedAt = -Infinity;
   const trouble = new Trouble((why) => report(`could not take its own figures: ${why}`));
   let unserved: string | null | undefined;
-  const note = (snapshot: Snapshot) => {
+  const note = async (snapshot: Snapshot) => {
     metrics.note(snapshot, findings(topology, snapshot));
-    metrics.noteEvents(tail.read());
+    metrics.noteEvents(await history.fresh());
     metrics.noteMemory(freemem(), totalmem());
     const test = readNote(topology.stateDir, TEST_ALERT);
     metrics.noteTest(test !== null && test.until > snapshot.observedAt ? test.id : null);
@@ -81,12 +83,10 @@ export function stewardFigures(
   return {
     looked(snapshot) {
       // Figures that cannot be had must not keep the steward from what it does for the cluster.
-      try {
-        note(snapshot);
-        trouble.over();
-      } catch (error) {
-        trouble.tell(explain(error));
-      }
+      note(snapshot).then(
+        () => trouble.over(),
+        (error: unknown) => trouble.tell(explain(error)),
+      );
     },
     close: () => server.close(),
   };

@@ -1,4 +1,3 @@
-import { statSync } from "node:fs";
 import type { Context } from "../operations/context.ts";
 import type { ClusterEvent } from "../operations/events/cluster-event.ts";
 import { EventStream } from "../operations/events/event-stream.ts";
@@ -6,7 +5,7 @@ import { keyPrefixes, type Prefixes } from "../operations/examine/key-sample.ts"
 import { judgeMonth, monthOf, monthSpan, type Month } from "../operations/history/month.ts";
 import { readFailovers } from "../operations/history/read-failovers.ts";
 import { ConnectionPool } from "../redis/pool.ts";
-import { historyFile, type HistoryEvent } from "../runtimes/history.ts";
+import type { HistoryEvent } from "../runtimes/history.ts";
 import type { Topology } from "../topology/model.ts";
 import { Beside, type Ask, type BesideSeen } from "./beside.ts";
 import { Clusters, type ClusterHere } from "./still-pages.ts";
@@ -125,10 +124,9 @@ export class Watch {
 
   /** It may be long, and is read again only when something was added to it. */
   private async history(): Promise<HistoryEvent[]> {
-    const { topology, runtime } = this.ctx;
-    const { size = 0, mtimeMs = 0 } = statSync(historyFile(topology), { throwIfNoEntry: false }) ?? {};
-    const mark = `${size} ${mtimeMs}`;
-    if (this.told.mark !== mark) this.told = { mark, events: await runtime.store.history() };
+    const { store } = this.ctx.runtime;
+    const mark = JSON.stringify(await store.followHistory().tail(1));
+    if (this.told.mark !== mark) this.told = { mark, events: await store.history() };
     return this.told.events;
   }
 

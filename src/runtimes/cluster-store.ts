@@ -64,4 +64,14 @@ export interface ClusterStore {
   tell(event: HistoryEvent): Promise<void>;
   /** The history, oldest first. */
   history(): Promise<HistoryEvent[]>;
+  /** A reader of the history's end, for faces that follow it: all of it may be long. */
+  followHistory(): HistoryReader;
+}
+
+/** A place in the history. Events are oldest first, whoever has told them. */
+export interface HistoryReader {
+  /** The last `count` events at most; from now on `fresh` gives those that follow them. */
+  tail(count: number): Promise<HistoryEvent[]>;
+  /** The events since the last call of either. */
+  fresh(): Promise<HistoryEvent[]>;
 }

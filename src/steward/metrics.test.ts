@@ -1,13 +1,10 @@
-import { mkdtempSync, rmSync, appendFileSync, writeFileSync } from "node:fs";
-import { networkInterfaces, tmpdir } from "node:os";
-import { join } from "node:path";
+import { networkInterfaces } from "node:os";
 import { setImmediate } from "node:timers/promises";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it } from "vitest";
 import { cluster } from "../../test/kit/cluster.ts";
-import { appendHistory, type HistoryEvent } from "../runtimes/history.ts";
-import { HistoryTail, lastMove } from "./history-tail.ts";
+import type { HistoryEvent } from "../runtimes/history.ts";
 import { MetricsServer } from "./metrics-server.ts";
-import { StewardMetrics } from "./metrics.ts";
+import { lastMove, StewardMetrics } from "./metrics.ts";
 
 const move = (
   kind: "failover" | "switchover",
@@ -121,31 +118,11 @@ describe("the steward's figures", () => {
   });
 });
 
-describe("the tail of a history", () => {
-  let dir: string;
-  beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-tail-"))));
-  afterEach(() => rmSync(dir, { recursive: true }));
-
-  it("begins with what comes, waits for whole lines, and survives that the file is moved aside", () => {
-    const file = join(dir, "history.jsonl");
-    appendHistory(file, move("failover", 1));
-    const tail = new HistoryTail(file);
-    expect(tail.read()).toEqual([]);
-    const text = JSON.stringify(move("failover", 2, { cause: "Überlast" }));
-    appendFileSync(file, text.slice(0, 30));
-    expect(tail.read()).toEqual([]);
-    appendFileSync(file, `${text.slice(30)}\n`);
-    expect(tail.read()).toMatchObject([{ epoch: 2, cause: "Überlast" }]);
-    expect(lastMove(file)).toMatchObject({ epoch: 2 });
-    appendHistory(file, { time: 1, kind: "node-up", node: "a", by: "steward" });
-    appendHistory(file, move("switchover", 3, { to: null }));
-    expect(lastMove(file)).toMatchObject({ epoch: 2 });
-    writeFileSync(file, "");
-    expect(lastMove(file)).toBeNull();
-    expect(tail.read()).toEqual([]);
-    appendHistory(file, move("failover", 3));
-    expect(tail.read()).toMatchObject([{ epoch: 3 }]);
-  });
+it("the last move is the last one that has led to a master", () => {
+  const up: HistoryEvent = { time: 1, kind: "node-up", node: "a", to: "b", by: "steward" };
+  const events = [move("failover", 1), move("failover", 2), up, move("switchover", 3, { to: null })];
+  expect(lastMove(events)).toMatchObject({ epoch: 2 });
+  expect(lastMove([up])).toBeNull();
 });
 
 describe("serving them", () => {

@@ -232,3 +232,10 @@ export class StewardMetrics {
 function kindOf({ kind, onRequest }: HistoryEvent): HistoryEvent["kind"] {
   return onRequest === true ? "switchover" : kind;
 }
+
+/** The last failover or switchover among these events that has led to a master. */
+export function lastMove(events: readonly HistoryEvent[]): HistoryEvent | null {
+  return (
+    events.findLast(({ kind, to }) => to != null && (kind === "failover" || kind === "switchover")) ?? null
+  );
+}

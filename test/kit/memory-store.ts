@@ -17,6 +17,11 @@ export function memoryStore(
     change: async (note, change) => store.write(note, change(await store.read(note))),
     tell: async (event) => void events.push(event),
     history: async () => events,
+    followHistory: () => {
+      let at = 0;
+      const from = async (first: number) => events.slice(first, (at = events.length));
+      return { tail: (count) => from(Math.max(0, events.length - count)), fresh: () => from(at) };
+    },
     ...own,
   };
   return store;

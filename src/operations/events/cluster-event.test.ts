@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
-import { InOrder, ofHistory, ofSentinelLog, type ClusterEvent } from "./cluster-event.ts";
+import { InOrder, ofSentinelLog, type ClusterEvent } from "./cluster-event.ts";
 import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 
 const back = (time: number): ClusterEvent => ({ time, kind: "back", sentinel: "redis-sentinel-1" });
@@ -34,11 +34,4 @@ describe("an event from a file", () => {
     "is not there in: %s",
     (message) => expect(ofSentinelLog(topology, line(message))).toEqual([]),
   );
-
-  it("of the history is what was written, and nothing where that is damaged", () => {
-    const event = { time: 5, kind: "steward", cause: "started", by: "steward" };
-    const read = (text: string) => ofHistory(parseLogLine("history", text, null));
-    expect(read(JSON.stringify(event))).toEqual([{ time: 5, kind: "history", event }]);
-    expect(read('{"time":5')).toEqual([]);
-  });
 });

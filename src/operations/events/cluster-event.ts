@@ -1,6 +1,6 @@
 import type { SentinelEvent } from "../../redis/events.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { parseHistoryLine, type HistoryEvent } from "../../runtimes/history.ts";
+import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 import { eventFields } from "../history/happenings.ts";
 import { eventOfLine } from "../history/failover-logs.ts";
@@ -15,10 +15,8 @@ export type ClusterEvent = { time: number } & (
   | { kind: "back"; sentinel: NodeId }
 );
 
-/** The event in a line of history.jsonl, or nothing. */
-export function ofHistory({ message }: LogLine): ClusterEvent[] {
-  const event = parseHistoryLine(message);
-  return event === null ? [] : [{ time: event.time, kind: "history", event }];
+export function ofHistory(event: HistoryEvent): ClusterEvent {
+  return { time: event.time, kind: "history", event };
 }
 
 /** The event in a line of a Sentinel's log, or nothing. */

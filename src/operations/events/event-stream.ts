@@ -1,27 +1,25 @@
 import { InOrder, ofHistory, ofSentinelLog, type ClusterEvent } from "./cluster-event.ts";
 import type { Context } from "../context.ts";
-import { readLines, follow } from "../logs/logs.ts";
-import { historyFile, historyFiles } from "../../runtimes/history.ts";
-import { LogReader } from "../../runtimes/logs/log-reader.ts";
+import { readLines } from "../logs/logs.ts";
+import type { HistoryReader } from "../../runtimes/cluster-store.ts";
 import { SENTINEL_LINE } from "../history/failover-logs.ts";
 import type { SentinelEvent } from "../../redis/events.ts";
 import type { SentinelNode } from "../../topology/model.ts";
 import { isAboutUs, SentinelSubscription, type HeardEvent } from "./sentinel-events.ts";
-import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 
 const FLUSH_EVERY_MS = 50;
+const HISTORY_EVERY_MS = 250;
 /** The history is looked at less often than the Sentinels speak: what is this old can be put into order. */
 const HOLD_BACK_MS = 400;
 
 /** Everything that happens to one cluster: what each Sentinel says, and what the history gets. */
 export class EventStream {
-  private readonly history: LogReader;
+  private readonly history: HistoryReader;
   /** The start of the stream; Sentinel events from then on are told by `follow`, earlier ones by `last`: wall clock ms. */
   private readonly begun: number;
 
   constructor(private readonly ctx: Context) {
-    const file = historyFile(ctx.topology);
-    this.history = new LogReader("history", async () => historyFiles(file));
+    this.history = ctx.runtime.store.followHistory();
     this.begun = ctx.clock.now();
   }
 
@@ -31,7 +29,7 @@ export class EventStream {
    */
   async last(count: number, wanted: (event: ClusterEvent) => boolean): Promise<ClusterEvent[]> {
     const { topology } = this.ctx;
-    const told = (await this.history.tail(count)).flatMap(ofHistory);
+    const told = (await this.history.tail(count)).map(ofHistory);
     const sentinels = topology.sentinel.nodes.map(({ id }) => id);
     const said = (await readLines(this.ctx, sentinels, SENTINEL_LINE)).flatMap((line) =>
       ofSentinelLog(topology, line),
@@ -71,9 +69,12 @@ export class EventStream {
   }
 
   private async followHistory(signal: AbortSignal, tell: (event: ClusterEvent) => void): Promise<void> {
-    const use = (lines: LogLine[]) => lines.flatMap(ofHistory).forEach(tell);
-    await follow(this.ctx, [this.history], signal, use);
-    use(await this.history.fresh());
+    const read = async () => (await this.history.fresh()).map(ofHistory).forEach(tell);
+    while (!signal.aborted) {
+      await read();
+      await this.ctx.clock.sleep(HISTORY_EVERY_MS, signal);
+    }
+    await read();
   }
 }
 

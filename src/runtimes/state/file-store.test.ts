@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, mkdirSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempSync, renameSync, rmSync, mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
@@ -29,6 +29,27 @@ it("changes a note after whoever is changing it, and loses nothing of what he ha
   if (isClaim(other)) other.release();
   await changed;
   expect(await store.read(COUNTS)).toEqual({ theirs: 1, ours: 1 });
+});
+
+it("follows its history: whole lines, none that is damaged, and none lost when the file is moved aside", async () => {
+  const topology = { ...seedCluster().topology, stateDir };
+  const paths = statePaths(topology);
+  const store = new FileStore(topology, paths, systemClock);
+  const event = (time: number) => ({ time, kind: "steward", cause: "Überlast", by: "steward" }) as const;
+  expect(await store.followHistory().tail(5)).toEqual([]);
+  for (const time of [1, 2]) await store.tell(event(time));
+  const reader = store.followHistory();
+  expect(await reader.tail(1)).toEqual([event(2)]);
+  const text = JSON.stringify(event(3));
+  appendFileSync(paths.history, text.slice(0, 30));
+  expect(await reader.fresh()).toEqual([]);
+  appendFileSync(paths.history, `${text.slice(30)}\n{"time":4`);
+  expect(await reader.fresh()).toEqual([event(3)]);
+  await store.tell(event(5));
+  renameSync(paths.history, `${paths.history}.1`);
+  await store.tell(event(6));
+  expect(await reader.fresh()).toEqual([event(5), event(6)]);
+  expect(await reader.fresh()).toEqual([]);
 });
 
 describe("the lease", () => {

@@ -1,12 +1,30 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { until, type Clock } from "../../clock.ts";
-import { appendHistory, readHistory, behalfIn, onBehalf, type HistoryEvent } from "../history.ts";
+import {
+  appendHistory,
+  historyFiles,
+  parseHistoryLine,
+  readHistory,
+  behalfIn,
+  onBehalf,
+  type HistoryEvent,
+} from "../history.ts";
 import type { OperationKind, OperationSeen } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { ClusterStore, Exclusive, Lease, LeaseWait, Note, SideWork } from "../cluster-store.ts";
+import type {
+  ClusterStore,
+  Exclusive,
+  HistoryReader,
+  Lease,
+  LeaseWait,
+  Note,
+  SideWork,
+} from "../cluster-store.ts";
 import { jsonOrNull } from "../file-reads.ts";
+import type { LogLine } from "../logs/log-lines.ts";
+import { LogReader } from "../logs/log-reader.ts";
 import { claim, claimInTurn, currentClaim, isClaim, type Claim, type ClaimRecord } from "./claims.ts";
 import { readText, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
@@ -106,6 +124,15 @@ export class FileStore implements ClusterStore {
 
   async history(): Promise<HistoryEvent[]> {
     return readHistory(this.paths.history);
+  }
+
+  followHistory(): HistoryReader {
+    const reader = new LogReader("history", async () => historyFiles(this.paths.history));
+    const events = (lines: LogLine[]) => lines.flatMap(({ message }) => parseHistoryLine(message) ?? []);
+    return {
+      tail: async (count) => events(await reader.tail(count)),
+      fresh: async () => events(await reader.fresh()),
+    };
   }
 }
 

@@ -22,7 +22,6 @@ export function stewardPlace(topology: Topology, runtime: StewardSource, token: 
   const { paths } = runtime;
   const stillOurs = () => currentClaim(paths.claims("steward"))?.token === token;
   return {
-    history: paths.history,
     stillOurs,
     endingOf: (node: NodeId, pid: number | null) => runtime.endingOf(node, pid),
     readPositions: () => readPositions(paths),
