@@ -60,8 +60,10 @@ export const stopVerb: Verb<OneNode, { isMaster: boolean }, { node: NodeId; stat
   propose: async (ctx, { node }) => {
     const snapshot = await look(await asItRuns(ctx));
     const text = `${node} is the master: ${writesWithout(ctx.topology, snapshot, node)}. Stop it?`;
-    const isMaster = snapshot.master?.node === node;
-    return { plan: { isMaster }, question: isMaster ? { text, answer: "yes" } : null };
+    return {
+      plan: { isMaster: actsAsMaster(snapshot, node) },
+      question: snapshot.master?.node === node ? { text, answer: "yes" } : null,
+    };
   },
   run: async (ctx, { node, force }, { isMaster }) => {
     await stopNode(ctx, node, force, isMaster);
@@ -78,7 +80,7 @@ export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMa
   await underLease(ctx, `stop ${id}`, "stop", async (lease) => {
     const snapshot = await lookToStop(ctx);
     assertOursToStop(ctx, snapshot, id);
-    if (!mayBeMaster && snapshot.master?.node === id)
+    if (!mayBeMaster && actsAsMaster(snapshot, id))
       throw untouched(
         `stopping ${id}: it has become the master meanwhile`,
         `vedette stop ${id} again tells what that costs`,
@@ -86,6 +88,11 @@ export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMa
     const steps = await planStop(ctx, snapshot, id, force);
     await run(ctx, `stop ${id}`, lease, steps);
   });
+}
+
+/** By the Sentinels' word or its own: right after a promotion, or while they restart, no majority names it. */
+function actsAsMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
+  return master?.node === id || nodes.some(({ node, role }) => node === id && role === "master");
 }
 
 /** Stops and starts one node under one lease, so that nothing comes between. */

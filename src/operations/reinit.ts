@@ -47,7 +47,7 @@ export async function reinit(ctx: Context, request: ReinitRequest, shown?: reado
     const unshown = costs.find((cost) => shown?.includes(cost) === false);
     if (unshown !== undefined)
       throw untouched(
-        `rebuilding ${request.node} costs more than was shown: ${unshown}`,
+        `rebuilding ${request.node} has a cost that was not shown: ${unshown}`,
         `vedette status, then vedette reinit ${request.node} again`,
       );
     try {

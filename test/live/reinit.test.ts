@@ -67,7 +67,7 @@ describe("reinit", () => {
     const before = await dataId();
     await cluster.kill("redis-slave-2");
     await expect(reinitVerb.run(cluster.ctx, request, plan, new AbortController().signal)).rejects.toThrow(
-      /costs more than was shown: no other replica could be promoted/,
+      /has a cost that was not shown: no other replica could be promoted/,
     );
     expect(await dataId()).toBe(before);
   });

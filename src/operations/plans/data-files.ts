@@ -22,7 +22,7 @@ export function dataFiles(node: RedisNode, version: string | null, rdb: string):
   ];
 }
 
-/** The file that a node with these settings reads at its start, and nothing else, as a path below its data directory. */
+/** The data that a node with these settings reads at its start, as a path below its data directory: its RDB, or the stem of its append-only files. */
 export function readBy(settings: readonly ConfLine[]): string {
   const { file, dir } = dataPlace(settings);
   return dir === null ? file : `${dir}/${file}`;
