@@ -1,21 +1,18 @@
 import { execFile } from "node:child_process";
-import { existsSync, readFileSync, closeSync, openSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import * as z from "zod";
 import type { House } from "../console/app.ts";
-import type { Desk, Order, OrderSeen, Proposed } from "../console/orders.ts";
+import type { Desk, Order, Proposed } from "../console/orders.ts";
 import { VedetteError } from "../errors.ts";
 import { consolePassword } from "../runtimes/state/companion-files.ts";
-import { spawnDetached } from "../runtimes/state/detached-process.ts";
-import { readText, makeDir, readJson, replaceJson } from "../runtimes/state/files.ts";
-import { identify, isAlive } from "../runtimes/state/identity.ts";
+import { OrderFiles } from "../runtimes/order-files.ts";
+import { readText } from "../runtimes/state/files.ts";
 import { packageFile } from "../runtimes/state/package-root.ts";
 import { CONSOLE, isPrivate, type ConsoleSettings } from "../topology/console.ts";
 import type { Topology } from "../topology/model.ts";
 import { tlsFilesOf } from "../topology/security.ts";
 import { askVedette, commandLine } from "./steward-child.ts";
-import { namesIn } from "../runtimes/file-reads.ts";
 
 /** The surroundings that a console of this cluster works with, wherever it listens. */
 export function houseOf(topology: Topology, place: ConsoleSettings): House {
@@ -44,38 +41,13 @@ function certificateOf({ name, security: { tls } }: Topology): { cert: string; k
   });
 }
 
-/** Orders whose end can still be read. */
-const KEPT = 50;
-/** Of what a command has said: characters. */
-const SHOWN = 20_000;
-
-/** Runs a command, and writes down how it ended for whoever comes to ask. */
-const RUN = 'end=$0; "$@"; echo $? >"$end.new" && mv -f "$end.new" "$end"';
-
-const Written = z.object({
-  words: z.array(z.string()),
-  by: z.string(),
-  reason: z.string(),
-  at: z.number(),
-  process: z.object({ pid: z.number(), start: z.string(), boot: z.string() }),
-});
-
 const Answer = z.object({
   words: z.string(),
   question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-by-hand"]) }).nullable(),
 });
 
-/**
- * Orders as files: `ID.json` is what was ordered, `ID.log` what its command says, `ID.end` its exit code. The command belongs to nobody:
- * a console that ends, or is started again, finds it here.
- */
-export class OrderDesk implements Desk {
-  private readonly dir: string;
-
-  constructor(private readonly topology: Topology) {
-    this.dir = join(topology.stateDir, "console", "orders");
-  }
-
+/** Has `vedette` itself propose and carry out what a page orders. */
+export class OrderDesk extends OrderFiles implements Desk {
   async propose({ words }: Order): Promise<Proposed> {
     const { topology } = this;
     const command = commandLine(topology, [...words, "--dry-run", "--json"]);
@@ -91,52 +63,9 @@ export class OrderDesk implements Desk {
   }
 
   begin({ words, reason }: Order, by: string, isSure: boolean): string {
-    const { topology, dir } = this;
-    makeDir(dir);
-    this.forgetOld();
-    const at = Date.now();
-    const id = `${at}-${words[0]}`;
-    const file = join(dir, id);
-    const log = openSync(`${file}.log`, "wx", 0o600);
-    const command = commandLine(topology, [...words, ...(isSure ? ["--yes"] : [])]);
+    const command = commandLine(this.topology, [...words, ...(isSure ? ["--yes"] : [])]);
     const isTold = words.some((word) => word.startsWith("--reason="));
-    const child = spawnDetached("sh", ["-c", RUN, `${file}.end`, process.execPath, ...command], {
-      cwd: topology.baseDir,
-      stdio: ["ignore", log, log],
-      env: { ...process.env, VEDETTE_FOR: by, ...(!isTold && reason !== "" && { VEDETTE_REASON: reason }) },
-    });
-    closeSync(log);
-    child.on("error", () => {}); // there is no sh: the order is one that was cut short
-    child.unref();
-    const own = identify(child.pid ?? 0) ?? { pid: 0, start: "", boot: "" };
-    replaceJson(`${file}.json`, { words, by, reason, at, process: own } satisfies z.infer<typeof Written>);
-    return id;
-  }
-
-  find(id: string): OrderSeen | null {
-    if (!/^\d+-[a-z]+$/.test(id)) return null;
-    const file = join(this.dir, id);
-    const written = Written.safeParse(readJson(`${file}.json`)).data;
-    if (written === undefined) return null;
-    const { process: own, ...order } = written;
-    const runs = isAlive(own); // before its end is looked for, which it writes before it goes
-    const end = readText(`${file}.end`)?.trim() ?? null;
-    const state = end === null ? (runs ? "running" : "cut") : end === "0" ? "done" : "failed";
-    return { id, ...order, state, said: (readText(`${file}.log`) ?? "").slice(-SHOWN) };
-  }
-
-  last(): OrderSeen[] {
-    return this.ids().flatMap((id) => this.find(id) ?? []);
-  }
-
-  /** The newest first. */
-  private ids(): string[] {
-    const names = namesIn(this.dir).filter((name) => name.endsWith(".json"));
-    return names.map((name) => name.slice(0, -".json".length)).toSorted((a, b) => (a < b ? 1 : -1));
-  }
-
-  private forgetOld(): void {
-    for (const id of this.ids().slice(KEPT - 1))
-      for (const part of ["json", "log", "end"]) rmSync(join(this.dir, `${id}.${part}`), { force: true });
+    const env = { VEDETTE_FOR: by, ...(!isTold && reason !== "" && { VEDETTE_REASON: reason }) };
+    return this.spawn({ words, by, reason }, command, env);
   }
 }

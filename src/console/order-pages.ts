@@ -1,14 +1,7 @@
+import type { OrderSeen } from "../runtimes/order-files.ts";
 import { html } from "hono/html";
 import { allNodes, type Topology } from "../topology/model.ts";
-import {
-  kindOf,
-  orderLink,
-  ORDERS,
-  type Given,
-  type OrderName,
-  type OrderSeen,
-  type Proposed,
-} from "./orders.ts";
+import { kindOf, orderLink, ORDERS, type Given, type OrderName, type Proposed } from "./orders.ts";
 import { FOLLOWS, htmlPage, plainPage, type Html } from "./html.ts";
 import { stamp } from "./times.ts";
 

@@ -1,5 +1,6 @@
 import { findNode, type Topology } from "../topology/model.ts";
 import { parseDuration } from "../topology/units.ts";
+import type { OrderSeen } from "../runtimes/order-files.ts";
 import type { Question } from "../operations/verb.ts";
 
 /** The fields that a page asks for an order. */
@@ -124,21 +125,6 @@ export interface Proposed {
   words: string;
   /** Null where nobody loses anything by it. */
   question: Question | null;
-}
-
-/** An order that was given, whether its command still runs or not. */
-export interface OrderSeen {
-  id: string;
-  /** The arguments that stood behind `vedette`. */
-  words: string[];
-  by: string;
-  reason: string;
-  /** Wall clock ms. */
-  at: number;
-  /** `cut`: its command was killed, or the machine went. */
-  state: "running" | "done" | "failed" | "cut";
-  /** The end of what the command has said. */
-  said: string;
 }
 
 /** Has orders carried out by commands of their own, which go on whatever becomes of the console. */

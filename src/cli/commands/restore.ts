@@ -4,7 +4,7 @@ import { moment } from "../../operations/backup/archive/chain.ts";
 import type { Shelf } from "../../operations/backup/kept/catalog.ts";
 import { readIdentities } from "../../operations/backup/packing/packing.ts";
 import { withScratch } from "../../operations/backup/proof/scratch-server.ts";
-import { withWorkDir } from "../../operations/backup/room.ts";
+import { withWorkDir } from "../../runtimes/work-dir.ts";
 import { exclusively, type Context } from "../../operations/context.ts";
 import { bringHere } from "../../operations/restore/bring-here.ts";
 import { latestBackup } from "../../operations/restore/latest.ts";
@@ -133,7 +133,9 @@ async function withSource(asked: Asked, use: (source: RestoreSource) => Promise<
     signal.throwIfAborted();
     return use(source);
   };
-  return exclusively(ctx, "backup", () => withWorkDir(ctx, "backup", bringAndUse).finally(() => line.end()));
+  return exclusively(ctx, "backup", () =>
+    withWorkDir(ctx.topology, "backup", bringAndUse).finally(() => line.end()),
+  );
 }
 
 /** The id that `latest` stands for. @param looks nothing is replaced: the newest will do, and the others are told of */

@@ -13,7 +13,8 @@ import { compareWithLast } from "./kept/falls.ts";
 import { nameOfOrigin, ownMark } from "./kept/owner.ts";
 import { totalOf, manifestText, type BackupManifest } from "./manifest.ts";
 import { prove, type Proved } from "./proof/prove.ts";
-import { assertRoom, withWorkDir } from "./room.ts";
+import { assertRoom } from "./room.ts";
+import { withWorkDir } from "../../runtimes/work-dir.ts";
 import { askedSource, chooseSource } from "./source.ts";
 import type { BackupStore } from "./store/store.ts";
 
@@ -43,7 +44,7 @@ export async function backup(
   return exclusively(ctx, "backup", async () => {
     const origin = await ownMark(ctx);
     await request.store.prepare(nameOfOrigin({ cluster: ctx.topology.name, origin }));
-    return withWorkDir(ctx, "backup", async (dir) => {
+    return withWorkDir(ctx.topology, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;
       const job = { ctx, doing, origin, node, source, epoch, request, rdb, signal, onProgress };

@@ -1,5 +1,4 @@
-import { statfs, mkdir, mkdtemp, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { statfs } from "node:fs/promises";
 import prettyBytes from "pretty-bytes";
 import { VedetteError } from "../../errors.ts";
 import { memoryInfo } from "../../redis/info.ts";
@@ -46,24 +45,4 @@ function refuse(doing: string, place: string, free: number | null, needed: numbe
     `${doing}: ${place} has ${prettyBytes(free)} free, and the backup may take ${prettyBytes(needed)} and is to leave ${prettyBytes(RESERVE)}`,
     { next: "make room (vedette backup prune), or back up to another place with --to" },
   );
-}
-
-/**
- * A private directory for plain data, beside the nodes' own so that a file of theirs can be had as a link; what an earlier
- * one that was killed has left goes first. Only for whoever holds `claim`.
- */
-export async function withWorkDir<T>(
-  ctx: Context,
-  claim: "backup" | "archive",
-  work: (dir: string) => Promise<T>,
-): Promise<T> {
-  const root = join(ctx.topology.stateDir, claim === "archive" ? "archive-work" : "work");
-  await rm(root, { recursive: true, force: true });
-  await mkdir(root, { recursive: true, mode: 0o700 });
-  const dir = await mkdtemp(join(root, "rdb-"));
-  try {
-    return await work(dir);
-  } finally {
-    await rm(root, { recursive: true, force: true });
-  }
 }

@@ -3,7 +3,7 @@ import { explain } from "../../errors.ts";
 import { exclusively, type Context } from "../context.ts";
 import { notGood, manifestText, type BackupManifest, type Verification } from "./manifest.ts";
 import type { BackupStore } from "./store/store.ts";
-import { withWorkDir } from "./room.ts";
+import { withWorkDir } from "../../runtimes/work-dir.ts";
 import { DamagedBackup, fetchRdb, type Fetch } from "./proof/fetch-rdb.ts";
 import { verifyRdb } from "./proof/verify.ts";
 import { withoutIdentity } from "./packing/packing.ts";
@@ -34,7 +34,7 @@ export async function verifyBackups(
       const fetch = { store, manifest, identities, doing: `verifying ${manifest.id}`, signal };
       const verify = (dir: string) => verifyStored(ctx, fetch, join(dir, "dump.rdb"), full);
       try {
-        done.push(await withWorkDir(ctx, "backup", verify));
+        done.push(await withWorkDir(ctx.topology, "backup", verify));
       } catch (error) {
         if (signal.aborted || backups.length === 1) throw error;
         ctx.report(explain(error));

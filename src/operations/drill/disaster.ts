@@ -6,7 +6,7 @@ import { ownerOf } from "../backup/kept/owner.ts";
 import { isGood } from "../backup/manifest.ts";
 import { readIdentities } from "../backup/packing/packing.ts";
 import { DirectoryStore } from "../backup/store/directory-store.ts";
-import { withWorkDir } from "../backup/room.ts";
+import { withWorkDir } from "../../runtimes/work-dir.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { bringHere } from "../restore/bring-here.ts";
@@ -54,7 +54,7 @@ export class Disaster {
     const { signal, lease } = this.under;
     if (id === null) throw new VedetteError("restoring: nothing was backed up");
     const doing = `restoring ${id}`;
-    await withWorkDir(ctx, "backup", async (dir) => {
+    await withWorkDir(ctx.topology, "backup", async (dir) => {
       const source = await bringHere({
         ctx,
         store: this.store(),

@@ -16,7 +16,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../topology/model.ts";
 import { nameOfTime } from "../manifest.ts";
 import { beginningIn, isWell } from "../proof/check-rdb.ts";
-import { withWorkDir } from "../room.ts";
+import { withWorkDir } from "../../../runtimes/work-dir.ts";
 import { runProgram } from "../../programs.ts";
 import { Meter, through } from "../packing/meter.ts";
 import { pack, suffix } from "../packing/packing.ts";
@@ -146,7 +146,7 @@ export async function beginChain(job: ArchiveJob, place: AofPlace, seen: AofSeen
   const { data } = ctx.runtime;
   const lookedAt = ctx.clock.now();
   for (const name of seen.files.increments) await hold(job, node, `${place.dir}/${name}`);
-  return withWorkDir(ctx, "archive", async (dir) => {
+  return withWorkDir(ctx.topology, "archive", async (dir) => {
     const rdb = join(dir, "base.rdb");
     await data.fetch(node.id, `${place.dir}/${seen.base.name}`, rdb);
     // Commands without a time before them in the first increment are of that same second: Redis writes one with the first
