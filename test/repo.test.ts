@@ -20,6 +20,7 @@ import {
   operationsAnswer,
   purity,
   roomDirections,
+  runtimesWriteState,
   type Source,
   verbsAsk,
 } from "./source-rules.ts";
@@ -94,6 +95,12 @@ describe("the rules see what they forbid", () => {
       operationsAnswer,
       "src/cli/commands/a.ts",
       "json(io, { names: all.map(({ id }) => id) });",
+    ],
+    [
+      "a file in the state directory, past the store",
+      runtimesWriteState,
+      "src/operations/a.ts",
+      'import { readFileSync, writeFileSync } from "node:fs"; writeFileSync(`${topology.stateDir}/a`, "");',
     ],
     ["the console", noOtherWayOut, "src/steward/a.ts", "console.log(theirs);"],
     ["a replaced module", noReplacedModule, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
@@ -171,6 +178,8 @@ describe("sources", () => {
   test("say nothing past what cleans it", () => expect(product.flatMap(noOtherWayOut)).toEqual([]));
   test("ask what a verb proposes", () => expect(product.flatMap(verbsAsk)).toEqual([]));
   test("answer programs as any face could", () => expect(product.flatMap(operationsAnswer)).toEqual([]));
+  test("leave the state directory to the runtimes", () =>
+    expect(product.flatMap(runtimesWriteState)).toEqual([]));
   test("are tested as they are", () => expect(sources.flatMap(noReplacedModule)).toEqual([]));
 });
 

@@ -383,6 +383,29 @@ export function operationsAnswer(source: Source): string[] {
   return complaints;
 }
 
+const writingModules = /^(node:fs(\/promises)?|write-file-atomic|.*\/state\/files\.ts)$/;
+const readingNames = /^(read\w*|stat\w*|existsSync|createReadStream)$/;
+
+/**
+ * The state directory is the runtime's: what others must know goes through its store, and could lie elsewhere. A file above the runtimes
+ * may know where that directory is, or write files, but not both.
+ */
+export function runtimesWriteState(source: Source): string[] {
+  if (partOf(source.path) === "runtimes" || !/\b(stateDir|statePaths)\b/.test(source.text)) return [];
+  return source.tree.statements.filter(ts.isImportDeclaration).flatMap((node) => {
+    if (!writingModules.test(node.moduleSpecifier.getText().slice(1, -1))) return [];
+    const bindings = node.importClause?.namedBindings;
+    const names =
+      bindings && ts.isNamedImports(bindings) ? bindings.elements.map((each) => each.getText()) : ["*"];
+    return names
+      .filter((name) => !readingNames.test(name))
+      .map(
+        (name) =>
+          `${source.path}:${lineOf(source, node)}: ${name} beside the state directory: use ctx.runtime.store`,
+      );
+  });
+}
+
 /** Test files of one worker share their modules: one that `vi.mock` replaces stays so for the files that come after. */
 export function noReplacedModule(source: Source): string[] {
   const complaints: string[] = [];

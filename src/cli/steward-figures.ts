@@ -5,12 +5,11 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import { periodOf } from "../operations/backup/scheduled.ts";
 import { newestBackup, type NewestBackup } from "../operations/backup/kept/safety.ts";
-import type { HistoryReader } from "../runtimes/cluster-store.ts";
+import type { ClusterStore } from "../runtimes/cluster-store.ts";
 import { ownAddressIn } from "../runtimes/own-addresses.ts";
 import { statePaths } from "../runtimes/state/paths.ts";
 import { portOwner } from "../runtimes/state/ports.ts";
 import { ADOPTED, TEST_ALERT } from "../runtimes/notes.ts";
-import { readNote } from "../runtimes/state/file-store.ts";
 import { ownOrigin } from "../runtimes/state/state-dir.ts";
 import { MetricsServer, type Audience } from "../steward/metrics-server.ts";
 import { lastMove, StewardMetrics } from "../steward/metrics.ts";
@@ -44,7 +43,7 @@ export interface StewardFigures {
  */
 export async function stewardFigures(
   topology: Topology,
-  history: HistoryReader,
+  store: ClusterStore,
   everywhere: boolean,
   report: (line: string) => void,
   noteUnserved: (why: string | null) => void = () => {},
@@ -52,6 +51,7 @@ export async function stewardFigures(
   const { monitoring } = topology;
   if (monitoring === null) return null;
   const metrics = new StewardMetrics(VERSION, topology.runtime);
+  const history = store.followHistory();
   metrics.begin(lastMove(await history.tail(LAST_EVENTS)));
   const audience = audienceOf(topology, monitoring.stewardPort, everywhere);
   const server = new MetricsServer(audience, () => metrics.registry.metrics(), report, portOwner);
@@ -66,7 +66,7 @@ export async function stewardFigures(
     metrics.note(snapshot, findings(topology, snapshot));
     metrics.noteEvents(await history.fresh());
     metrics.noteMemory(freemem(), totalmem());
-    const test = readNote(topology.stateDir, TEST_ALERT);
+    const test = await store.read(TEST_ALERT);
     metrics.noteTest(test !== null && test.until > snapshot.observedAt ? test.id : null);
     server.retry();
     if (server.trouble() !== unserved) noteUnserved((unserved = server.trouble()));
@@ -75,7 +75,7 @@ export async function stewardFigures(
     metrics.notePeriod(periodOf(schedule, timeZone, snapshot.observedAt));
     const newest = inBucket
       ? newestInBucket(topology)
-      : newestBackup(topology, originsOf(topology), snapshot.observedAt);
+      : newestBackup(topology, await originsOf(topology, store), snapshot.observedAt);
     newest
       .then((found) => metrics.noteBackup(found))
       .catch((error: unknown) => report(`could not read the list of backups: ${explain(error)}`));
@@ -92,12 +92,9 @@ export async function stewardFigures(
   };
 }
 
-function originsOf(topology: Topology): (string | null)[] {
-  const paths = statePaths(topology);
-  return [
-    ownOrigin(topology, paths)?.id ?? null,
-    ...(readNote(paths.root, ADOPTED) ?? []).map(({ id }) => id),
-  ];
+async function originsOf(topology: Topology, store: ClusterStore): Promise<(string | null)[]> {
+  const adopted = (await store.read(ADOPTED)) ?? [];
+  return [ownOrigin(topology, statePaths(topology))?.id ?? null, ...adopted.map(({ id }) => id)];
 }
 
 const ANYBODY = "0.0.0.0";

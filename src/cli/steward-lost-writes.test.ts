@@ -1,19 +1,15 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { seedCluster } from "../../test/kit/cluster.ts";
+import { memoryStore } from "../../test/kit/memory-store.ts";
 import { until } from "../clock.ts";
 import type { Context } from "../operations/context.ts";
-import { notePartings } from "../runtimes/lost-writes.ts";
+import { changePartings } from "../runtimes/lost-writes.ts";
 import type { OwnRuntime } from "./open-runtime.ts";
 import { StewardLostWrites } from "./steward-lost-writes.ts";
 
 it("has what an old master left read until nothing of it is left, though it is set aside late and one command misses it", async () => {
-  const stateDir = mkdtempSync(join(tmpdir(), "vedette-lost-"));
-  onTestFinished(() => rmSync(stateDir, { recursive: true }));
   const { topology, snapshot } = seedCluster();
-  const here = { ...topology, stateDir };
+  const store = memoryStore();
   const master = snapshot.master?.node ?? "";
   const from = "redis-slave-1";
   const parting = {
@@ -26,19 +22,19 @@ it("has what an old master left read until nothing of it is left, though it is s
     replId: "a",
     copied: true,
   };
-  notePartings(here, [{ epoch: 1, from, to: master, at: 1, ...parting }]);
+  await changePartings(store, () => [{ epoch: 1, from, to: master, at: 1, ...parting }]);
 
   let held: string[] = [];
   const list = async (id: string) =>
     id === from ? held.map((name) => ({ name, bytes: 1, changedMs: 0 })) : [];
-  const runtime = { paths: { logs: "/nowhere" }, data: { list } } as unknown as OwnRuntime;
+  const runtime = { paths: { logs: "/nowhere" }, data: { list }, store } as unknown as OwnRuntime;
   let commands = 0;
   const run = async () => {
     commands += 1;
     if (commands === 2) held = [];
     return null;
   };
-  const ctx = { topology: here, runtime, clock: { now: () => 0 } } as unknown as Context;
+  const ctx = { topology, runtime, clock: { now: () => 0 } } as unknown as Context;
   const steward = new StewardLostWrites(ctx, runtime, () => {}, run);
   let now = snapshot.observedAt;
   const look = async () => {

@@ -40,7 +40,7 @@ export class StewardLostWrites {
   looked(snapshot: Snapshot): void {
     if (this.busy || snapshot.observedAt < this.restsUntil) return;
     const open = snapshot.nodes.flatMap((seen) => this.openOf(seen, snapshot.observedAt));
-    if (open.length === 0 || !this.isNoted(snapshot)) return;
+    if (open.length === 0) return;
     this.busy = true;
     this.collect(snapshot)
       .then((isAll) => {
@@ -63,8 +63,8 @@ export class StewardLostWrites {
   }
 
   /** Whether it is written down where the history of this master begins, or will not be any more. */
-  private isNoted({ master, epoch, observedAt }: Snapshot): boolean {
-    const last = readPartings(this.ctx.topology).at(-1);
+  private async isNoted({ master, epoch, observedAt }: Snapshot): Promise<boolean> {
+    const last = (await readPartings(this.runtime.store)).at(-1);
     if (last === undefined ? epoch === 0 : last.to === master?.node) {
       this.waitingSince = null;
       return true;
@@ -75,6 +75,7 @@ export class StewardLostWrites {
 
   /** Whether there was nothing to be read. */
   private async collect(snapshot: Snapshot): Promise<boolean> {
+    if (!(await this.isNoted(snapshot))) return false;
     if ((await findRemains(this.ctx, snapshot)).length === 0) return true;
     const log = `${this.runtime.paths.logs}/lost-writes.log`;
     const failed = await this.run(this.ctx.topology, log, "lost-writes", "--json");

@@ -82,9 +82,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
   const ctx = { ...context(topology, runtime, secrets, log), pool };
   const gate = new SentinelGate(ctx);
   try {
-    figures = await stewardFigures(topology, runtime.store.followHistory(), watchOnly, log, (why) =>
-      place.noteUnserved(why),
-    );
+    figures = await stewardFigures(topology, runtime.store, watchOnly, log, (why) => place.noteUnserved(why));
     // Where no node can be started or stopped there are no files of theirs to be had either.
     const works = watchOnly
       ? []

@@ -123,7 +123,7 @@ async function factsOf(ctx: Context): Promise<RuntimeFacts> {
     scriptsRefused: runtime.store.read(SCRIPTS_REFUSED),
     guest: runtime.store.read(GUEST),
     oldWay: readOldWay(runtime.store),
-    lostWrites: Promise.resolve(readLostWrites(ctx.topology)),
+    lostWrites: readLostWrites(runtime.store),
     backup: runtime.store.read(scheduled("backup")),
     prune: runtime.store.read(scheduled("prune")),
     drill: runtime.store.read(scheduled("drill")),

@@ -38,8 +38,18 @@ export interface Note<T> {
   guards?: { tells: string; next: string };
 }
 
+/** Bytes that are too many for a note, and may be users' data: the writes that a failover has dropped. */
+export interface StoredBytes {
+  exists(): Promise<boolean>;
+  /** Fails where there are none. */
+  read(): AsyncIterable<Buffer>;
+  /** Takes the place of those before once `chunks` has ended; until then, and when it throws, they stay. `synced`: as of a note. */
+  write(chunks: AsyncIterable<Buffer>, options?: { synced: boolean }): Promise<void>;
+  delete(): Promise<void>;
+}
+
 /**
- * The state shared by all who work on a cluster, wherever its nodes run: who may change it, and notes of what is under way. Values are
+ * The state shared by all who work on a cluster, wherever its nodes run: who may change it, and notes of what is under way. Notes are
  * JSON, so that they may be kept anywhere.
  */
 export interface ClusterStore {
@@ -60,6 +70,10 @@ export interface ClusterStore {
   write<T>(note: Note<T>, value: T | null, options?: { synced: boolean }): Promise<void>;
   /** Writes down what `change` makes of a note, for those that several may change at once: nobody else changes it in between. */
   change<T>(note: Note<T>, change: (before: T | null) => T | null): Promise<void>;
+  /** The names of the notes in a folder, without that of the folder: for those of which there may be any number. */
+  notesIn(folder: string): Promise<string[]>;
+  /** @param name their path below the state directory */
+  bytes(name: string): StoredBytes;
   /** Adds to the history. */
   tell(event: HistoryEvent): Promise<void>;
   /** The history, oldest first. */

@@ -1,9 +1,5 @@
-import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
-import { join, basename } from "node:path";
-import writeFileAtomic from "write-file-atomic";
 import * as z from "zod";
-import type { Topology } from "../topology/model.ts";
-import { textOrNull, jsonOrNull } from "./file-reads.ts";
+import type { ClusterStore, Note, StoredBytes } from "./cluster-store.ts";
 
 /** Two looks at a master, with a place in its replication stream between them: how far its append-only files went at the first. */
 const Around = z.object({
@@ -89,82 +85,71 @@ const KeyStates = z.record(z.string(), z.string().nullable());
 export type KeyStates = z.infer<typeof KeyStates>;
 
 /** More moves of the master than anybody comes back after. */
-const PARTINGS = 50;
+const MOST_PARTINGS = 50;
 
-const dirOf = ({ stateDir }: Topology) => join(stateDir, "lost-writes");
+/** Keys and values of users are in it: on Kubernetes nothing of it goes into the ConfigMap. */
+const FOLDER = "lost-writes";
 
-export function readPartings(topology: Topology): Parting[] {
-  return read(topology, "partings", z.array(Parting)) ?? [];
+const PARTINGS: Note<Parting[]> = { name: `${FOLDER}/partings`, shape: z.array(Parting) };
+/** A note of its own: the steward writes to the partings at any time. */
+const TOLD: Note<string[]> = { name: `${FOLDER}/told`, shape: z.array(z.string()) };
+
+type Named = Pick<LostWrites, "id">;
+const entryOf = ({ id }: Named): Note<LostWrites> => ({ name: `${FOLDER}/${id}`, shape: LostWrites });
+const statesOf = ({ id }: Named): Note<KeyStates> => ({ name: `${FOLDER}/${id}.keys`, shape: KeyStates });
+
+export async function readPartings(store: ClusterStore): Promise<Parting[]> {
+  return (await store.read(PARTINGS)) ?? [];
 }
 
-export function notePartings(topology: Topology, partings: readonly Parting[]): void {
-  write(topology, "partings", partings.slice(-PARTINGS));
+export function changePartings(store: ClusterStore, change: (before: Parting[]) => Parting[]): Promise<void> {
+  return store.change(PARTINGS, (before) => change(before ?? []).slice(-MOST_PARTINGS));
 }
 
-/** Everything kept, oldest first. */
-export function readLostWrites(topology: Topology): LostWrites[] {
-  const dir = dirOf(topology);
-  const names = existsSync(dir) ? readdirSync(dir) : [];
-  return names
-    .filter((name) => /^\d{8}-.*(?<!\.keys)\.json$/.test(name))
-    .flatMap((name) => read(topology, basename(name, ".json"), LostWrites) ?? [])
-    .toSorted((a, b) => a.at - b.at);
+/** Everything kept, oldest first. One that is damaged is left out: the others count all the same. */
+export async function readLostWrites(store: ClusterStore): Promise<LostWrites[]> {
+  const ids = (await store.notesIn(FOLDER)).filter((name) => /^\d{8}-[\w-]+$/.test(name));
+  const entries = await Promise.all(ids.map(async (id) => store.read(entryOf({ id }))));
+  return entries.flatMap((entry) => entry ?? []).toSorted((a, b) => a.at - b.at);
 }
 
-export function noteLostWrites(topology: Topology, entry: LostWrites): void {
-  write(topology, entry.id, entry);
+export function noteLostWrites(store: ClusterStore, entry: LostWrites): Promise<void> {
+  return store.write(entryOf(entry), entry);
 }
 
-export function noteKeyStates(topology: Topology, { id }: Pick<LostWrites, "id">, states: KeyStates): void {
-  write(topology, `${id}.keys`, states);
+export function noteKeyStates(store: ClusterStore, entry: Named, states: KeyStates): Promise<void> {
+  return store.write(statesOf(entry), states);
 }
 
 /** None where nobody knows what has become of them. */
-export function readKeyStates(topology: Topology, { id }: Pick<LostWrites, "id">): KeyStates {
-  return read(topology, `${id}.keys`, KeyStates) ?? {};
+export async function readKeyStates(store: ClusterStore, entry: Named): Promise<KeyStates> {
+  return (await store.read(statesOf(entry))) ?? {};
 }
 
-export function forgetLostWrites(topology: Topology, { id }: Pick<LostWrites, "id">): void {
-  for (const end of ["json", "keys.json", "aof"])
-    rmSync(join(dirOf(topology), `${id}.${end}`), { force: true });
+export async function forgetLostWrites(store: ClusterStore, entry: Named): Promise<void> {
+  await store.write(entryOf(entry), null);
+  await store.write(statesOf(entry), null);
+  await commandsOf(store, entry).delete();
 }
 
 /** The commands themselves, in the form of an append-only file, which `redis-cli --pipe` takes. */
-export function commandsFile(topology: Topology, { id }: Pick<LostWrites, "id">): string {
-  return join(madeDir(topology), `${id}.aof`);
+export function commandsOf(store: ClusterStore, { id }: Named): StoredBytes {
+  return store.bytes(`${FOLDER}/${id}.aof`);
 }
 
-const readTold = (topology: Topology) => read(topology, "told", z.array(z.string())) ?? [];
 const keyOf = ({ epoch, from }: Parting) => `${epoch} ${from}`;
 
 /** Whether all was done about what this master has left. */
-export function isTold(topology: Topology, parting: Parting): boolean {
-  return readTold(topology).includes(keyOf(parting));
+export async function isTold(store: ClusterStore, parting: Parting): Promise<boolean> {
+  return (await store.read(TOLD))?.includes(keyOf(parting)) === true;
 }
 
-/** In a file of its own: the steward writes to the partings at any time. */
-export function noteTold(topology: Topology, parting: Parting): void {
-  rmSync(streamFile(topology, parting), { force: true });
-  const told = new Set(readTold(topology)).add(keyOf(parting));
-  write(topology, "told", [...told].slice(-PARTINGS));
+export async function noteTold(store: ClusterStore, parting: Parting): Promise<void> {
+  await streamOf(store, parting).delete();
+  await store.change(TOLD, (told) => [...new Set(told).add(keyOf(parting))].slice(-MOST_PARTINGS));
 }
 
-/** The file for the stream that a master without an append-only file had in memory alone, until it is read. */
-export function streamFile(topology: Topology, { epoch, from }: Pick<Parting, "epoch" | "from">): string {
-  return join(madeDir(topology), `${epoch}.${from}.stream`);
-}
-
-function madeDir(topology: Topology): string {
-  mkdirSync(dirOf(topology), { recursive: true, mode: 0o700 });
-  return dirOf(topology);
-}
-
-function write(topology: Topology, name: string, value: unknown): void {
-  const file = join(madeDir(topology), `${name}.json`);
-  writeFileAtomic.sync(file, `${JSON.stringify(value)}\n`, { mode: 0o600 });
-}
-
-/** Nothing of one that is not there yet, or damaged: what else is kept counts all the same. */
-function read<T>(topology: Topology, name: string, shape: z.ZodType<T>): T | undefined {
-  return shape.safeParse(jsonOrNull(textOrNull(join(dirOf(topology), `${name}.json`)))).data;
+/** The stream that a master without an append-only file had in memory alone, until it is read. */
+export function streamOf(store: ClusterStore, { epoch, from }: Parting): StoredBytes {
+  return store.bytes(`${FOLDER}/${epoch}.${from}.stream`);
 }

@@ -6,7 +6,7 @@ import { noteParting } from "../operations/lost-writes/parting.ts";
 import { hasCopied } from "../operations/lost-writes/remains.ts";
 import { takeFromMemory } from "../operations/lost-writes/take-from-memory.ts";
 import { withLook, type Trail } from "../operations/lost-writes/trail.ts";
-import { notePartings, readPartings } from "../runtimes/lost-writes.ts";
+import { changePartings, readPartings, type Parting } from "../runtimes/lost-writes.ts";
 import { NO_DATA } from "../runtimes/node-data.ts";
 import type { Positions } from "../runtimes/records.ts";
 import type { NodeId, RedisNode } from "../topology/model.ts";
@@ -31,6 +31,10 @@ export class LostWritesKeeper {
     this.ctx.report(`keeping the writes that a failover dropped: ${why}`),
   );
   private readonly noting = new Chore((why) => this.trouble.tell(why));
+  private readonly watching = new Chore((why) => {
+    this.awaitsReturn = true;
+    this.trouble.tell(why);
+  });
 
   constructor(
     private readonly ctx: Context,
@@ -50,7 +54,7 @@ export class LostWritesKeeper {
   looked(snapshot: Snapshot): void {
     for (const { node, role, persistence } of snapshot.nodes)
       if (role === "master" && persistence !== null) this.appends.set(node, persistence.aofEnabled);
-    if (this.awaitsReturn) this.noteCopied(snapshot);
+    if (this.awaitsReturn) void this.watching.run(async () => this.noteCopied(snapshot));
     const before = this.trail;
     this.trail = withLook(before, snapshot);
     if (this.trail?.master !== before?.master) this.left = before;
@@ -64,15 +68,19 @@ export class LostWritesKeeper {
   }
 
   /** With the first look at an old master that follows: after the next failover nobody could tell. */
-  private noteCopied({ nodes }: Snapshot): void {
-    const partings = readPartings(this.ctx.topology);
-    const next = partings.map((each, at) => {
-      const isLast = !partings.slice(at + 1).some(({ from, to }) => from === each.from || to === each.from);
-      const seen = isLast ? nodes.find(({ node }) => node === each.from) : undefined;
-      return { ...each, copied: hasCopied(each, seen) };
-    });
-    if (next.some(({ copied }, at) => copied !== partings[at]?.copied)) notePartings(this.ctx.topology, next);
-    this.awaitsReturn = next.some(({ copied }) => copied === null);
+  private async noteCopied({ nodes }: Snapshot): Promise<void> {
+    const { store } = this.ctx.runtime;
+    const judged = (partings: Parting[]) =>
+      partings.map((each, at) => {
+        const isLast = !partings.slice(at + 1).some(({ from, to }) => from === each.from || to === each.from);
+        const seen = isLast ? nodes.find(({ node }) => node === each.from) : undefined;
+        return { ...each, copied: hasCopied(each, seen) };
+      });
+    this.awaitsReturn = false; // first: a parting that is noted meanwhile sets it again
+    const partings = await readPartings(store);
+    const next = judged(partings);
+    if (next.some(({ copied }, at) => copied !== partings[at]?.copied)) await changePartings(store, judged);
+    this.awaitsReturn ||= next.some(({ copied }) => copied === null);
   }
 
   /**

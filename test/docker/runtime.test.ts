@@ -142,7 +142,7 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
       await cluster.runtime.fault(old, fault);
       await cluster.movedFrom(old);
       if (fault === "hang") await cluster.runtime.fault(old, "continue");
-      const kept = async () => readLostWrites(cluster.topology).find(({ node }) => node === old);
+      const kept = async () => (await readLostWrites(cluster.runtime.store)).find(({ node }) => node === old);
       expect(await until(kept, { deadlineMs: 60_000 })).toMatchObject({ commands: 1, missing: null });
       await well("lost-writes", "--apply", "--yes");
       expect(await cluster.call(await cluster.master(), "GET", fault)).toBe("alone");

@@ -54,7 +54,7 @@ export async function keepingSoak(options: {
   } catch (error) {
     const { faults } = soaking.result;
     throw new Error(
-      `replay with SOAK_SEED=${options.seed}; faults so far: ${faults.join("; ")}\n${soaking.logs()}`,
+      `replay with SOAK_SEED=${options.seed}; faults so far: ${faults.join("; ")}\n${await soaking.logs()}`,
       {
         cause: error,
       },
@@ -91,12 +91,12 @@ class Keeping {
     private readonly random: () => number,
   ) {}
 
-  logs(): string {
+  async logs(): Promise<string> {
     const { topology, runtime } = this.cluster;
-    const partings = readPartings(topology).map((each) =>
+    const partings = (await readPartings(runtime.store)).map((each) =>
       JSON.stringify({ ...each, ending: each.ending.length }),
     );
-    const kept = readLostWrites(topology).map((each) => JSON.stringify(each));
+    const kept = (await readLostWrites(runtime.store)).map((each) => JSON.stringify(each));
     const collected = join(runtime.paths.logs, "lost-writes.log");
     const said = existsSync(collected) ? readFileSync(collected, "utf8").slice(-3_000) : "";
     const held = topology.redis.nodes.flatMap(({ id, dataDir }) => {
@@ -286,10 +286,10 @@ class Keeping {
   }
 
   private async keptNumbers(): Promise<Set<number>> {
-    const { topology } = this.cluster;
+    const { store } = this.cluster.runtime;
     const kept = new Set<number>();
-    for (const entry of readLostWrites(topology))
-      for await (const { words } of keptCommands(topology, entry, 64))
+    for (const entry of await readLostWrites(store))
+      for await (const { words } of keptCommands(store, entry, 64))
         kept.add(Number(String(words[1]).slice(2)));
     return kept;
   }

@@ -1,3 +1,5 @@
+import { basename, dirname } from "node:path/posix";
+import { buffer } from "node:stream/consumers";
 import type { HistoryEvent } from "../../src/runtimes/history.ts";
 import type { ClusterStore, Note } from "../../src/runtimes/cluster-store.ts";
 import { leaseOf } from "./lease.ts";
@@ -8,6 +10,7 @@ export function memoryStore(
   notes = new Map<string, unknown>(),
 ): ClusterStore {
   const events: HistoryEvent[] = [];
+  const stored = new Map<string, Buffer>();
   const store: ClusterStore = {
     lease: async (name) => leaseOf(name),
     exclusive: async (work) => leaseOf(work),
@@ -15,6 +18,18 @@ export function memoryStore(
     read: async <T>({ name, shape }: Note<T>) => (notes.has(name) ? shape.parse(notes.get(name)) : null),
     write: async ({ name }, value) => void (value === null ? notes.delete(name) : notes.set(name, value)),
     change: async (note, change) => store.write(note, change(await store.read(note))),
+    notesIn: async (folder) =>
+      [...notes.keys()].flatMap((name) => (dirname(name) === folder ? [basename(name)] : [])),
+    bytes: (name) => ({
+      exists: async () => stored.has(name),
+      async *read() {
+        const bytes = stored.get(name);
+        if (bytes === undefined) throw new Error(`there is no ${name}`);
+        yield bytes;
+      },
+      write: async (chunks) => void stored.set(name, await buffer(chunks)),
+      delete: async () => void stored.delete(name),
+    }),
     tell: async (event) => void events.push(event),
     history: async () => events,
     followHistory: () => {

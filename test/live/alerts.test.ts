@@ -297,7 +297,7 @@ describe.skipIf(lacks("exporter", "prometheus"))("each alert, from a condition t
     await proves(
       ["VedetteWritesDropped"],
       async () =>
-        noteLostWrites(cluster.topology, { schema: 1, id: "20260101-000000-a", ...dropped, ...words }),
+        noteLostWrites(cluster.runtime.store, { schema: 1, id: "20260101-000000-a", ...dropped, ...words }),
       forget,
     );
   });

@@ -49,7 +49,9 @@ const known = new Set<string>();
 
 async function kept(node: NodeId) {
   const found = async () =>
-    readLostWrites(cluster().topology).findLast((each) => each.node === node && !known.has(each.id));
+    (await readLostWrites(cluster().runtime.store)).findLast(
+      (each) => each.node === node && !known.has(each.id),
+    );
   const entry = await until(found, { deadlineMs: 60_000 });
   if (entry === null) throw new Error(`nothing was kept of ${node}\n${cluster().logs()}`);
   known.add(entry.id);

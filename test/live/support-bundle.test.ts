@@ -11,12 +11,13 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { BundleManifest } from "../../src/operations/support/manifest.ts";
 import { connect } from "../../src/redis/client.ts";
 import { allNodes, dial } from "../../src/topology/model.ts";
 import { passwordHash } from "../../src/runtimes/auth-lines.ts";
-import { commandsFile } from "../../src/runtimes/lost-writes.ts";
+import { commandsOf, noteKeyStates } from "../../src/runtimes/lost-writes.ts";
 import { vedette, vedetteRunning } from "../kit/cli.ts";
 import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
 import { answerTo, secretsOf } from "../kit/secured.ts";
@@ -73,9 +74,9 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     expect(await answerTo(master, { tls, username: TYPED_FOR_A_NAME, password: "x" })).toMatch(/WRONGPASS/);
     const log = join(cluster.topology.stateDir, "log", "redis-slave-1.log");
     // The writes that a failover has dropped are users' data, too.
-    const lost = commandsFile(cluster.topology, { id: "20260101-000000-a" });
-    writeFileSync(lost, `${KEY} ${VALUE}`);
-    writeFileSync(lost.replace(/aof$/, "keys.json"), JSON.stringify({ [`0:${KEY}`]: VALUE }));
+    const lost = { id: "20260101-000000-a" };
+    await commandsOf(cluster.runtime.store, lost).write(Readable.from([Buffer.from(`${KEY} ${VALUE}`)]));
+    await noteKeyStates(cluster.runtime.store, lost, { [`0:${KEY}`]: VALUE });
     const stamp = "7:S 23 Nov 2026 09:00:00.000 #";
     const quoted = `Query buffer during protocol error: 'SET ${KEY} ${VALUE}'`;
     appendFileSync(log, `${stamp} ${quoted}\n${KEY}\n`);

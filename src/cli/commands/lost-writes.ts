@@ -1,4 +1,4 @@
-import { createReadStream, createWriteStream, existsSync } from "node:fs";
+import { createWriteStream, existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { explain, UsageError } from "../../errors.ts";
@@ -9,7 +9,7 @@ import { collectLostWrites } from "../../operations/lost-writes/collect.ts";
 import { lostWritesJson, keptCommands, type ShownEntry } from "../../operations/lost-writes/kept-commands.ts";
 import { backIn, forgetVerb, putBackVerb } from "../../operations/lost-writes/put-back.ts";
 import { keyPlaces, keysOf, type KeyPlaces } from "../../operations/lost-writes/written-keys.ts";
-import { commandsFile, readLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
+import { commandsOf, readLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json, type Io } from "../io.ts";
@@ -28,7 +28,7 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = options.apply ? open(io, options) : openAnyway(io, options);
   const [id] = args;
   const isWhole = await collect(io, ctx);
-  const entries = chosen(ctx, id);
+  const entries = await chosen(ctx, id);
   const request = { entries };
   if (options.apply)
     return carryOut(invocation, ctx, putBackVerb, request, {
@@ -62,8 +62,8 @@ async function collect(io: Io, ctx: Context): Promise<boolean> {
 }
 
 /** The writes that one failover has dropped, or those of all failovers. */
-function chosen({ topology }: Context, id: string | undefined): LostWrites[] {
-  const all = readLostWrites(topology);
+async function chosen({ runtime }: Context, id: string | undefined): Promise<LostWrites[]> {
+  const all = await readLostWrites(runtime.store);
   const found = all.filter((each) => id === undefined || each.id === id);
   if (id === undefined || found.length > 0) return found;
   throw new UsageError(`looking for the lost writes ${id}: there are none of that name`, {
@@ -78,13 +78,13 @@ async function placesOf(ctx: Context): Promise<KeyPlaces | null> {
 }
 
 async function read(
-  { topology }: Context,
+  { runtime }: Context,
   entry: LostWrites,
   places: KeyPlaces | null,
   limit: number,
 ): Promise<ShownEntry> {
   const commands: ShownEntry["commands"] = [];
-  for await (const { db, time, words } of keptCommands(topology, entry, SHOWN_BYTES)) {
+  for await (const { db, time, words } of keptCommands(runtime.store, entry, SHOWN_BYTES)) {
     if (commands.length >= limit) break;
     const name = nameOf({ words });
     if (name === "multi" || name === "exec") continue;
@@ -106,7 +106,7 @@ async function exportTo(io: Io, ctx: Context, entries: LostWrites[], file: strin
   if (existsSync(file))
     throw new UsageError(`writing ${file}: it is there already`, { next: "choose another name" });
   async function* all() {
-    for (const entry of kept) yield* createReadStream(commandsFile(ctx.topology, entry));
+    for (const entry of kept) yield* commandsOf(ctx.runtime.store, entry).read();
   }
   await pipeline(all, createWriteStream(file, { mode: 0o600, flags: "wx" }));
   io.out(`${file} has them as Redis reads them: redis-cli --pipe < ${file} does all of them again`);

@@ -255,7 +255,7 @@ export async function droppedOfOthers(
     (last) => last === null,
     { deadlineMs: COLLECTED_WITHIN_MS, everyMs: 200, clock: ctx.clock },
   );
-  const kept = readLostWrites(ctx.topology)
+  const kept = (await readLostWrites(ctx.runtime.store))
     .filter(({ at }) => at >= since)
     .map(({ id, node, ...lost }) =>
       dropped(

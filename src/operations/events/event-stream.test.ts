@@ -2,7 +2,7 @@ import { NO_SECRETS } from "../../runtimes/secrets.ts";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import { FakeRedis } from "../../../test/kit/fake-redis.ts";
-import type { ClusterStore, HistoryReader } from "../../runtimes/cluster-store.ts";
+import { memoryStore } from "../../../test/kit/memory-store.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import type { SentinelNode, Topology } from "../../topology/model.ts";
 import { context } from "../context.ts";
@@ -24,8 +24,7 @@ it("ends as a whole when one log cannot be read, so that the command ends, too",
     await vi.waitFor(() => expect(redis.listeners).toBe(sentinel.nodes.length));
     throw new Error("the engine is away");
   };
-  const quiet: HistoryReader = { tail: async () => [], fresh: async () => [] };
-  const runtime: Partial<Runtime> = { logFiles, store: { followHistory: () => quiet } as ClusterStore };
+  const runtime: Partial<Runtime> = { logFiles, store: memoryStore() };
   const ctx = context({ ...topology, sentinel } as Topology, runtime as Runtime, NO_SECRETS);
   await expect(new EventStream(ctx).follow(new AbortController().signal, () => {})).rejects.toThrow("away");
   await vi.waitFor(() => expect(redis.listeners).toBe(0));

@@ -1,19 +1,16 @@
-import { createReadStream, createWriteStream, existsSync } from "node:fs";
-import { truncate } from "node:fs/promises";
 import { dirname } from "node:path/posix";
 import { buffer } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
 import { explain } from "../../errors.ts";
 import { lostSentence } from "../../cluster/judge/lost-writes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import {
-  commandsFile,
+  commandsOf,
   forgetLostWrites,
   noteKeyStates,
   noteLostWrites,
   noteTold,
   readLostWrites,
-  streamFile,
+  streamOf,
   type KeyStates,
   type LostWrites,
   type Parting,
@@ -26,6 +23,7 @@ import { look } from "../look.ts";
 import { readBy } from "../plans/data-files.ts";
 import { findParting, type Increment, type Place, type Layout } from "./find-parting.ts";
 import { statesOf, writtenSince } from "./key-states.ts";
+import { wholeCommands } from "./kept-commands.ts";
 import { isData, readerOf } from "./parting.ts";
 import { findRemains, type Remains } from "./remains.ts";
 import { PATIENCE_MS, whyReplaced } from "./why-replaced.ts";
@@ -57,11 +55,11 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
     for (const remains of await findRemains(ctx, snapshot)) {
       const found = remains.copied ? await keep(ctx, snapshot, remains) : null;
       if (remains.held.length > 0) await ctx.runtime.data.release(remains.node.id, WORK, remains.held);
-      noteTold(ctx.topology, remains.parting);
+      await noteTold(ctx.runtime.store, remains.parting);
       if (found !== null) await remember(ctx, found, by);
     }
   });
-  prune(ctx);
+  await prune(ctx);
 }
 
 /** Whether files of a node are set aside that `collectLostWrites` has not come to yet. */
@@ -105,12 +103,12 @@ async function keep(ctx: Context, snapshot: Snapshot, remains: Remains): Promise
       kept = await copyFrom(ctx, snapshot, entry, parting, place, increments);
     } finally {
       // Half a copy is of no use, and on a full disk it would keep the nodes from writing.
-      if (kept === null) forgetLostWrites(ctx.topology, entry);
+      if (kept === null) await forgetLostWrites(ctx.runtime.store, entry);
     }
     if (kept === null) return null;
     Object.assign(entry, kept);
   }
-  noteLostWrites(ctx.topology, entry);
+  await noteLostWrites(ctx.runtime.store, entry);
   return entry;
 }
 
@@ -119,9 +117,9 @@ async function beyond(
   ctx: Context,
   remains: Remains,
 ): Promise<{ increments: Increment[]; place: Place | null }> {
-  const stream = streamFile(ctx.topology, remains.parting);
-  if (existsSync(stream)) {
-    const read = async () => createReadStream(stream);
+  const stream = streamOf(ctx.runtime.store, remains.parting);
+  if (await stream.exists()) {
+    const read = async () => stream.read();
     return { increments: [{ bytes: 0, read }], place: { file: 0, at: 0, db: 0 } };
   }
   const layout = await layoutOf(ctx, remains);
@@ -152,9 +150,8 @@ async function copyFrom(
   place: Place,
   increments: readonly Increment[],
 ): Promise<Partial<LostWrites> | null> {
-  const { topology } = ctx;
+  const { topology, runtime } = ctx;
   const successor = topology.redis.nodes.find(({ id }) => id === snapshot.master?.node);
-  const file = commandsFile(topology, entry);
   const places =
     successor === undefined
       ? new Map<never, never>()
@@ -179,9 +176,7 @@ async function copyFrom(
   const room = topology.lostWrites.maxBytes;
   let bytes = 0;
   async function* lost(): AsyncGenerator<Buffer> {
-    const select = encoded(["SELECT", String(place.db)]);
-    scan.push(select);
-    yield select;
+    yield encoded(["SELECT", String(place.db)]);
     for (const [at, increment] of increments.entries()) {
       let skip = at === place.file ? place.at : 0;
       if (at < place.file) continue;
@@ -190,18 +185,16 @@ async function copyFrom(
         skip -= chunk.length - part.length;
         if (part.length === 0 || bytes > room) continue;
         bytes += part.length;
-        scan.push(part);
         yield part;
       }
     }
   }
-  await pipeline(lost, createWriteStream(file, { mode: 0o600 }));
+  await commandsOf(runtime.store, entry).write(wholeCommands(lost(), scan));
   if (commands === 0) return null;
-  await truncate(file, scan.whole); // the last one may be half: its process was killed
   if (successor !== undefined) {
     const states = await keysAt(ctx, snapshot, parting, successor, [...keys], places);
     for (const key of doubtful) states[key] = null; // done twice, an INCR would count twice
-    noteKeyStates(topology, entry, states);
+    await noteKeyStates(runtime.store, entry, states);
   }
   return {
     commands,
@@ -235,11 +228,11 @@ async function keysAt(
 }
 
 /** Deletes what is older than the topology keeps, and the oldest of what is more. */
-function prune({ topology, clock }: Context): void {
+async function prune({ topology, runtime: { store }, clock }: Context): Promise<void> {
   const { maxBytes, keepMs } = topology.lostWrites;
   let bytes = 0;
-  for (const entry of readLostWrites(topology).toReversed()) {
+  for (const entry of (await readLostWrites(store)).toReversed()) {
     bytes += entry.bytes;
-    if (bytes > maxBytes || entry.at < clock.now() - keepMs) forgetLostWrites(topology, entry);
+    if (bytes > maxBytes || entry.at < clock.now() - keepMs) await forgetLostWrites(store, entry);
   }
 }

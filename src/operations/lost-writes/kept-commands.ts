@@ -1,13 +1,5 @@
-import { createReadStream, createWriteStream, renameSync, type WriteStream } from "node:fs";
-import { once } from "node:events";
-import { finished } from "node:stream/promises";
-import {
-  commandsFile,
-  forgetLostWrites,
-  noteLostWrites,
-  type LostWrites,
-} from "../../runtimes/lost-writes.ts";
-import type { Topology } from "../../topology/model.ts";
+import type { ClusterStore } from "../../runtimes/cluster-store.ts";
+import { commandsOf, forgetLostWrites, noteLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
 import { AofScan, nameOf } from "../backup/archive/aof-format.ts";
 import { isData } from "./parting.ts";
 import { isPractice, keyId, keysOf, type KeyPlaces } from "./written-keys.ts";
@@ -24,7 +16,7 @@ export interface KeptCommand {
 
 /** Without what drills have written. @param keep of each word: bytes */
 export async function* keptCommands(
-  topology: Topology,
+  store: ClusterStore,
   entry: Pick<LostWrites, "id" | "commands">,
   keep: number,
 ): AsyncGenerator<KeptCommand> {
@@ -38,10 +30,24 @@ export async function* keptCommands(
         found.push({ db: db ?? 0, words, time: time === null ? null : time * 1000 });
     },
   });
-  for await (const chunk of createReadStream(commandsFile(topology, entry), { highWaterMark: 1024 * 1024 })) {
-    scan.push(chunk as Buffer);
+  for await (const chunk of commandsOf(store, entry).read()) {
+    scan.push(chunk);
     yield* found;
     found = [];
+  }
+}
+
+/** Has `scan` read `chunks`, and hands them on but for a last command that is half (its process was killed) and for what is damaged. */
+export async function* wholeCommands(chunks: AsyncIterable<Buffer>, scan: AofScan): AsyncGenerator<Buffer> {
+  const begun: Buffer[] = [];
+  let before = 0;
+  for await (const chunk of chunks) {
+    scan.push(chunk);
+    const whole = Math.max(0, scan.whole - before);
+    before += chunk.length;
+    if (whole > 0) yield* [...begun.splice(0), chunk.subarray(0, whole)];
+    if (scan.damage !== null) return;
+    begun.push(chunk.subarray(whole));
   }
 }
 
@@ -75,39 +81,26 @@ function unitOf(commands: KeptCommand[], places: KeyPlaces): Unit {
   return { commands, keys: [...new Set(keys)], bytes };
 }
 
-/** The remainder of kept writes while others are put back: it takes their place at the end. */
-export class Rest {
-  private readonly file: string;
-  private readonly out: WriteStream;
-  private commands = 0;
-
-  constructor(
-    private readonly topology: Topology,
-    private readonly entry: LostWrites,
-  ) {
-    this.file = commandsFile(topology, entry);
-    this.out = createWriteStream(`${this.file}.rest`, { mode: 0o600 });
+/** Keeps no more than `units` of the writes of `entry`, from when they have ended. */
+export async function keepOnly(
+  store: ClusterStore,
+  entry: LostWrites,
+  units: AsyncIterable<Unit>,
+): Promise<void> {
+  const rest = { ...entry, commands: 0, bytes: 0 };
+  async function* chunks(): AsyncGenerator<Buffer> {
+    for await (const { commands } of units) {
+      const writes = commands.flatMap(({ db, words }) => [["SELECT", String(db)], words]);
+      const chunk = Buffer.concat(
+        (commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes).map(encoded),
+      );
+      rest.commands += commands.length;
+      rest.bytes += chunk.length;
+      yield chunk;
+    }
   }
-
-  async add({ commands }: Unit): Promise<void> {
-    this.commands += commands.length;
-    const writes = commands.flatMap(({ db, words }) => [["SELECT", String(db)], words]);
-    const all = commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes;
-    if (!this.out.write(Buffer.concat(all.map(encoded)))) await once(this.out, "drain");
-  }
-
-  async end(): Promise<void> {
-    this.out.end();
-    await finished(this.out);
-    renameSync(`${this.file}.rest`, this.file);
-    if (this.commands === 0) forgetLostWrites(this.topology, this.entry);
-    else
-      noteLostWrites(this.topology, {
-        ...this.entry,
-        commands: this.commands,
-        bytes: this.out.bytesWritten,
-      });
-  }
+  await commandsOf(store, entry).write(chunks());
+  await (rest.commands === 0 ? forgetLostWrites(store, entry) : noteLostWrites(store, rest));
 }
 
 /** One failover, and its writes as far as they are shown. */

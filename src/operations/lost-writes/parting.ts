@@ -3,7 +3,7 @@ import { explain, VedetteError } from "../../errors.ts";
 import type { RedisSeen, Snapshot } from "../../cluster/snapshot.ts";
 import { replicationInfo, type Info } from "../../redis/info.ts";
 import { readHistory, type HistoryPart } from "../../redis/replication-stream.ts";
-import { isSought, notePartings, readPartings, type Parting } from "../../runtimes/lost-writes.ts";
+import { changePartings, isSought, type Parting } from "../../runtimes/lost-writes.ts";
 import { dial, type NodeId } from "../../topology/model.ts";
 import { AofScan, nameOf, type ScannedCommand } from "../backup/archive/aof-format.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
@@ -56,13 +56,12 @@ export async function noteParting(ctx: Context, snapshot: Snapshot, trail: Trail
     why = explain(error);
     return UNKNOWN;
   });
-  const partings = readPartings(ctx.topology);
-  const { at, copied } = partings.find((each) => each.epoch === epoch) ?? {
-    at: ctx.clock.now(),
-    copied: null,
-  };
-  const parting: Parting = { ...common, ...told, at, copied };
-  notePartings(ctx.topology, [...partings.filter((each) => each.epoch !== epoch), parting]);
+  let parting: Parting = { ...common, ...told, at: ctx.clock.now(), copied: null };
+  await changePartings(ctx.runtime.store, (partings) => {
+    const { at, copied } = partings.find((each) => each.epoch === epoch) ?? parting;
+    parting = { ...parting, at, copied };
+    return [...partings.filter((each) => each.epoch !== epoch), parting];
+  });
   if (told !== UNKNOWN) return true;
   if (isSought(parting, ctx.clock.now())) return false;
   ctx.report(`where ${master.node} left ${trail.master} is not known to the byte: ${why}`);

@@ -1,3 +1,5 @@
+import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { VedetteError } from "../../errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/client.ts";
 import {
@@ -6,12 +8,12 @@ import {
   type KeyStates,
   type LostWrites,
 } from "../../runtimes/lost-writes.ts";
-import type { NodeId, Topology } from "../../topology/model.ts";
+import type { NodeId } from "../../topology/model.ts";
 import { underLease, withNode, tellHistory, type Context } from "../context.ts";
 import { requireMaster } from "../look.ts";
 import type { Verb } from "../verb.ts";
 import { partsOf, statesOf } from "./key-states.ts";
-import { keptCommands, unitsOf, Rest, type Unit } from "./kept-commands.ts";
+import { keptCommands, keepOnly, unitsOf, type Unit } from "./kept-commands.ts";
 import { keyPlaces } from "./written-keys.ts";
 import { nameOf } from "../backup/archive/aof-format.ts";
 
@@ -90,8 +92,8 @@ export const forgetVerb: Verb<
     const text = `Delete the ${count} kept writes of ${entries.length} failovers for good?`;
     return { plan: { count }, question: entries.length === 0 ? null : { text, answer: "yes" } };
   },
-  run: async ({ topology }, { entries }, { count }) => {
-    for (const entry of entries) forgetLostWrites(topology, entry);
+  run: async ({ runtime }, { entries }, { count }) => {
+    for (const entry of entries) await forgetLostWrites(runtime.store, entry);
     return { forgotten: entries.map(({ id }) => id), count };
   },
 };
@@ -99,10 +101,11 @@ export const forgetVerb: Verb<
 /** A preview of what `putBack` would do now. */
 async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): Promise<PutBack> {
   return withNode(ctx, master, async (redis) => {
-    const known = readKeyStates(ctx.topology, entry);
+    const known = await readKeyStates(ctx.runtime.store, entry);
     const now = await statesOf(redis, Object.keys(known));
     const isChanged = (key: string) => (known[key] ?? null) === null || known[key] !== now.get(key);
-    return sortOut(ctx.topology, entry, redis, { isChanged, todo: async () => [], leave: async () => {} });
+    const leave = async (units: AsyncIterable<Unit>) => finished(Readable.from(units).resume());
+    return sortOut(ctx, entry, redis, { isChanged, todo: async () => [], leave });
   });
 }
 
@@ -111,17 +114,14 @@ async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): P
  * half way, the next time finds the keys changed that it has done.
  */
 async function putBack(ctx: Context, master: NodeId, entry: LostWrites): Promise<PutBack> {
-  const { topology } = ctx;
+  const { store } = ctx.runtime;
   return withNode(ctx, master, async (redis) => {
-    const keys = new KeysAsTheyWere(redis, readKeyStates(topology, entry));
-    const rest = new Rest(topology, entry);
-    const done = await sortOut(topology, entry, redis, {
+    const keys = new KeysAsTheyWere(redis, await readKeyStates(store, entry));
+    return sortOut(ctx, entry, redis, {
       isChanged: (key) => keys.isChanged(key),
       todo: async (units) => keys.write(units),
-      leave: async (unit) => rest.add(unit),
+      leave: async (units) => keepOnly(store, entry, units),
     });
-    await rest.end();
-    return done;
   });
 }
 
@@ -129,11 +129,12 @@ interface Handling {
   isChanged: (key: string) => boolean;
   /** Returns those that could not be done after all. */
   todo: (units: readonly Unit[]) => Promise<readonly Unit[]>;
-  leave: (unit: Unit) => Promise<void>;
+  /** Reads those that stay to their end: the others are done meanwhile. */
+  leave: (units: AsyncIterable<Unit>) => Promise<void>;
 }
 
 async function sortOut(
-  topology: Topology,
+  { runtime }: Context,
   entry: LostWrites,
   redis: RedisConnection,
   { isChanged, todo, leave }: Handling,
@@ -141,26 +142,29 @@ async function sortOut(
   const left: Unit[] = [];
   let back = 0;
   let batch: Unit[] = [];
-  const keep = async (unit: Unit) => {
+  const keep = (unit: Unit) => {
     left.push({
       ...unit,
       commands: unit.commands.map((each) => ({ ...each, words: each.words.slice(0, 1) })),
     });
-    await leave(unit);
+    return unit;
   };
   const flush = async () => {
     const undone = await todo(batch);
-    for (const unit of undone) await keep(unit);
     back += commandsIn(batch) - commandsIn(undone);
     batch = [];
+    return undone.map(keep);
   };
   const places = await keyPlaces(redis);
-  for await (const unit of unitsOf(keptCommands(topology, entry, Infinity), places)) {
-    if (unit.keys.length === 0 || unit.keys.some(isChanged)) await keep(unit);
-    else batch.push(unit);
-    if (batch.length >= MOST_AT_ONCE || bytesIn(batch) >= MOST_BYTES) await flush();
+  async function* staying(): AsyncGenerator<Unit> {
+    for await (const unit of unitsOf(keptCommands(runtime.store, entry, Infinity), places)) {
+      if (unit.keys.length === 0 || unit.keys.some(isChanged)) yield keep(unit);
+      else batch.push(unit);
+      if (batch.length >= MOST_AT_ONCE || bytesIn(batch) >= MOST_BYTES) yield* await flush();
+    }
+    if (batch.length > 0) yield* await flush();
   }
-  if (batch.length > 0) await flush();
+  await leave(staying());
   const general = left
     .filter(({ keys }) => keys.length === 0)
     .flatMap(({ commands }) => commands.map(nameOf));

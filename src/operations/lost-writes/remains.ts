@@ -1,6 +1,5 @@
-import { existsSync } from "node:fs";
 import type { RedisSeen, Snapshot } from "../../cluster/snapshot.ts";
-import { isSought, isTold, readPartings, streamFile, type Parting } from "../../runtimes/lost-writes.ts";
+import { isSought, isTold, readPartings, streamOf, type Parting } from "../../runtimes/lost-writes.ts";
 import { heldDir, type DataFile } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
@@ -31,7 +30,7 @@ export function hasCopied(parting: Parting, seen: RedisSeen | undefined): boolea
 
 /** Of all nodes that can be asked and have come so far that nothing more is added to it. */
 export async function findRemains(ctx: Context, snapshot: Snapshot): Promise<Remains[]> {
-  const partings = readPartings(ctx.topology);
+  const partings = await readPartings(ctx.runtime.store);
   const found: Remains[] = [];
   for (const node of ctx.topology.redis.nodes) {
     const seen = snapshot.nodes.find((each) => each.node === node.id);
@@ -46,7 +45,7 @@ export async function findRemains(ctx: Context, snapshot: Snapshot): Promise<Rem
       takenBy.set(parting, [...(takenBy.get(parting) ?? []), epoch]);
     }
     for (const parting of own)
-      if (parting.from === node.id && !takenBy.has(parting) && leavesMemory(ctx, node, parting))
+      if (parting.from === node.id && !takenBy.has(parting) && (await leavesMemory(ctx, node, parting)))
         takenBy.set(parting, []);
     for (const [parting, epochs] of takenBy) {
       if (own.includes(parting) && isSought(parting, ctx.clock.now())) continue;
@@ -65,9 +64,13 @@ export async function findRemains(ctx: Context, snapshot: Snapshot): Promise<Rem
   return found;
 }
 
-function leavesMemory({ topology }: Context, node: RedisNode, parting: Parting): boolean {
-  if (isTold(topology, parting)) return false;
-  return existsSync(streamFile(topology, parting)) || (!node.appendOnly && parting.gone > 0);
+async function leavesMemory(
+  { runtime: { store } }: Context,
+  node: RedisNode,
+  parting: Parting,
+): Promise<boolean> {
+  if (await isTold(store, parting)) return false;
+  return (await streamOf(store, parting).exists()) || (!node.appendOnly && parting.gone > 0);
 }
 
 function byEpoch(files: readonly DataFile[]): Map<number, (DataFile & { held: string })[]> {

@@ -1,10 +1,8 @@
-import { createWriteStream, renameSync, rmSync } from "node:fs";
-import { pipeline } from "node:stream/promises";
 import { until } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import { replicationInfo } from "../../redis/info.ts";
 import { readHistory, encoded, type HistoryPart } from "../../redis/replication-stream.ts";
-import { readPartings, streamFile } from "../../runtimes/lost-writes.ts";
+import { readPartings, streamOf } from "../../runtimes/lost-writes.ts";
 import { dial, type RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { number, replicationOf } from "./parting.ts";
@@ -19,8 +17,8 @@ const DEADLINE_MS = 2_000;
  * @throws when nobody can tell where the histories part, or the backlog does not reach back so far
  */
 export async function takeFromMemory(ctx: Context, node: RedisNode): Promise<void> {
-  const { clock, topology } = ctx;
-  const noted = async () => readPartings(topology).findLast(({ from }) => from === node.id);
+  const { clock, runtime } = ctx;
+  const noted = async () => (await readPartings(runtime.store)).findLast(({ from }) => from === node.id);
   const parting = await until(noted, { deadlineMs: DEADLINE_MS, clock });
   if (parting === null)
     throw new VedetteError(`reading the last writes of ${node.id}: nobody noted where its successor left it`);
@@ -34,14 +32,8 @@ export async function takeFromMemory(ctx: Context, node: RedisNode): Promise<voi
       `reading the last writes of ${node.id}: its backlog begins ${missing} bytes after the first of them`,
       { next: "a larger repl-backlog-size keeps more" },
     );
-  const file = streamFile(topology, parting);
   const commands = taken(ctx, node, part, parting.db ?? (await onlyDatabase(ctx, node)));
-  try {
-    await pipeline(commands, createWriteStream(`${file}.part`, { mode: 0o600 }));
-    renameSync(`${file}.part`, file);
-  } finally {
-    rmSync(`${file}.part`, { force: true });
-  }
+  await streamOf(runtime.store, parting).write(commands, { synced: false }); // its clients wait
 }
 
 async function* taken(

@@ -8,6 +8,7 @@ import { GUEST_LOGIN, RAN_BEFORE, TEST_ALERT } from "../notes.ts";
 import { statePaths } from "../state/paths.ts";
 import { writeMarker } from "../state/state-dir.ts";
 import { Refused, type KubernetesApi } from "./api.ts";
+import { noteKeyStates } from "../lost-writes.ts";
 import { ObjectStore } from "./object-store.ts";
 
 /** The times and races that test/kubernetes/ cannot choose, with what is used here of an API server. */
@@ -109,7 +110,7 @@ describe("the Lease", () => {
 describe("notes", () => {
   const ran = { by: "redis:7", version: null };
 
-  it("come to a new disk with the cluster's identity, but for secrets and what was taken back", async () => {
+  it("come to a new disk with the cluster's identity, but for secrets, users' keys and what was taken back", async () => {
     const [old, next] = [pod("old"), pod("next")];
     await old.begin();
     await old.store.write(RAN_BEFORE, ran);
@@ -121,6 +122,7 @@ describe("notes", () => {
       username: null,
       password: "ancient",
     });
+    await noteKeyStates(old.store, { id: "20260101-000000-a" }, { "0:a key of the ancient kind": null });
     old.end.abort();
     await pass(5);
     expect(JSON.stringify(notes)).not.toContain("ancient");

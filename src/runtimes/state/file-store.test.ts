@@ -1,7 +1,17 @@
-import { appendFileSync, mkdtempSync, renameSync, rmSync, mkdirSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  mkdirSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
+import { text } from "node:stream/consumers";
 import { afterEach, expect, it, describe } from "vitest";
 import * as z from "zod";
 import { seedCluster } from "../../../test/kit/cluster.ts";
@@ -31,6 +41,29 @@ it("changes a note after whoever is changing it, and loses nothing of what he ha
   expect(await store.read(COUNTS)).toEqual({ theirs: 1, ours: 1 });
 });
 
+it("replaces bytes whole or not at all, for nobody else to read", async () => {
+  const topology = { ...seedCluster().topology, stateDir };
+  const store = new FileStore(topology, statePaths(topology), systemClock);
+  const bytes = store.bytes("kept/a.aof");
+  async function* chunks(first: string, fails: boolean) {
+    yield Buffer.from(first);
+    if (fails) throw new Error("the node is away");
+  }
+  expect([await bytes.exists(), await store.notesIn("kept")]).toEqual([false, []]);
+  await expect(text(bytes.read())).rejects.toThrow("ENOENT");
+  await bytes.write(chunks("old", false));
+  await expect(bytes.write(chunks("new", true))).rejects.toThrow("away");
+  expect(await text(bytes.read())).toBe("old");
+  expect(readdirSync(join(stateDir, "kept"))).toEqual(["a.aof"]);
+  expect(statSync(join(stateDir, "kept/a.aof")).mode & 0o777).toBe(0o600);
+
+  await store.write({ ...COUNTS, name: "kept/a" }, {});
+  writeFileSync(join(stateDir, "kept/a.aof.part"), "of one that was killed");
+  expect(await store.notesIn("kept")).toEqual(["a"]);
+  await bytes.delete();
+  expect(readdirSync(join(stateDir, "kept"))).toEqual(["a.json"]);
+});
+
 it("follows its history: whole lines, none that is damaged, and none lost when the file is moved aside", async () => {
   const topology = { ...seedCluster().topology, stateDir };
   const paths = statePaths(topology);
@@ -40,10 +73,10 @@ it("follows its history: whole lines, none that is damaged, and none lost when t
   for (const time of [1, 2]) await store.tell(event(time));
   const reader = store.followHistory();
   expect(await reader.tail(1)).toEqual([event(2)]);
-  const text = JSON.stringify(event(3));
-  appendFileSync(paths.history, text.slice(0, 30));
+  const line = JSON.stringify(event(3));
+  appendFileSync(paths.history, line.slice(0, 30));
   expect(await reader.fresh()).toEqual([]);
-  appendFileSync(paths.history, `${text.slice(30)}\n{"time":4`);
+  appendFileSync(paths.history, `${line.slice(30)}\n{"time":4`);
   expect(await reader.fresh()).toEqual([event(3)]);
   await store.tell(event(5));
   renameSync(paths.history, `${paths.history}.1`);

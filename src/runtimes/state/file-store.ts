@@ -1,5 +1,6 @@
-import { rmSync } from "node:fs";
-import { join } from "node:path";
+import { createReadStream, createWriteStream, existsSync, openSync, renameSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { until, type Clock } from "../../clock.ts";
 import {
   appendHistory,
@@ -21,12 +22,13 @@ import type {
   LeaseWait,
   Note,
   SideWork,
+  StoredBytes,
 } from "../cluster-store.ts";
-import { jsonOrNull } from "../file-reads.ts";
+import { jsonOrNull, namesIn } from "../file-reads.ts";
 import type { LogLine } from "../logs/log-lines.ts";
 import { LogReader } from "../logs/log-reader.ts";
 import { claim, claimInTurn, currentClaim, isClaim, type Claim, type ClaimRecord } from "./claims.ts";
-import { readText, replaceJson } from "./files.ts";
+import { makeDir, readText, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
 import { stewardClaim } from "./steward-process.ts";
 
@@ -116,6 +118,31 @@ export class FileStore implements ClusterStore {
     } finally {
       mine.release();
     }
+  }
+
+  async notesIn(folder: string): Promise<string[]> {
+    return namesIn(join(this.paths.root, folder)).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
+  }
+
+  bytes(name: string): StoredBytes {
+    const file = join(this.paths.root, name);
+    const part = `${file}.part`;
+    return {
+      exists: async () => existsSync(file),
+      read: () => createReadStream(file, { highWaterMark: 1024 * 1024 }),
+      write: async (chunks, { synced } = { synced: true }) => {
+        makeDir(dirname(file));
+        // Now: a stream that opens it by itself would make it after it was removed, where `chunks` throws at once.
+        const fd = openSync(part, "w", 0o600);
+        try {
+          await pipeline(chunks, createWriteStream(part, { fd, flush: synced }));
+          renameSync(part, file);
+        } finally {
+          rmSync(part, { force: true }); // on a full disk half of them would keep the nodes from writing
+        }
+      },
+      delete: async () => [file, part].forEach((each) => rmSync(each, { force: true })),
+    };
   }
 
   async tell(event: HistoryEvent): Promise<void> {

@@ -1,0 +1,21 @@
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { expect, it } from "vitest";
+import { encoded } from "../../redis/replication-stream.ts";
+import { AofScan } from "../backup/archive/aof-format.ts";
+import { wholeCommands } from "./kept-commands.ts";
+
+const WHOLE = `#TS:7\r\n${String(encoded(["SET", "a", "a value"]))}${String(encoded(["INCR", "b"]))}`;
+
+it.each([
+  ["nothing", ""],
+  ["a command that is half", "*3\r\n$3\r\nSET\r\n$1\r\nc\r\n$9\r\nhal"],
+  ["damage, and a command behind it", `garbage\r\n${String(encoded(["DEL", "a"]))}`],
+])("hands on the whole commands before %s, however they are cut into chunks", async (_, end) => {
+  const all = Buffer.from(WHOLE + end);
+  for (let size = 1; size <= all.length; size++) {
+    const count = Math.ceil(all.length / size);
+    const chunks = Array.from({ length: count }, (__, at) => all.subarray(at * size, (at + 1) * size));
+    expect(await text(wholeCommands(Readable.from(chunks), new AofScan())), `of ${size} bytes`).toBe(WHOLE);
+  }
+});
