@@ -64,7 +64,7 @@ export function renderHaproxy(
     gate(topology, place, majority(cluster)),
     ...frontends(topology, proxy, place),
     // First, for HAProxy begins with the checks in this order: a node is master at its first one only when these are done.
-    ...allNodes(topology).map((node) => asking(topology, node, place, auth)),
+    ...allNodes(topology).map((node) => asking(topology, proxy, node, place, auth)),
     // Two at once: for the moment until the one before has asked `gate` again. Then neither.
     gated("master", "tcp-request content reject if { nbsrv(master) gt 1 }", topology, place),
     ...(proxy.readPort === null ? [] : [gated("replicas", "balance leastconn", topology, place)]),
@@ -205,10 +205,18 @@ function gated(name: "master" | "replicas", rule: string, topology: Topology, pl
   ]);
 }
 
-function asking(topology: Topology, node: ClusterNode, place: ProxyPlace, auth: boolean): string {
+function asking(
+  topology: Topology,
+  { checkMs }: ProxySettings,
+  node: ClusterNode,
+  place: ProxyPlace,
+  auth: boolean,
+): string {
   return section(`backend ${backendAsking(node)}`, [
     "log global",
     ...answerCheck(topology, node, auth),
+    // One that began a moment after it was asked would count as down for a whole `proxy.check`, also once it is master.
+    `default-server downinter ${Math.min(500, checkMs)}ms`,
     server(topology, node, place),
   ]);
 }

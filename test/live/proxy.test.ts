@@ -391,6 +391,13 @@ it.skipIf(lacks("proxy"))("a proxy moves with the master without waiting for its
     (await cluster.settled()).nodes.find(({ node }) => node === id)?.runId ?? "";
   await cluster.settled();
   expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
+  // Its first check finds no replica, as happens by chance where both are started at once.
+  await cluster.kill("redis-slave-1");
+  await cluster.kill(PROXY);
+  await cluster.runtime.companions.start(PROXY);
+  expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
+  await cluster.start("redis-slave-1");
+  await cluster.settled();
   for (const next of ["redis-slave-1", "redis-master"]) {
     const moved = await vedetteInline(cluster.dir, "switchover", "--to", next, "--yes");
     expect(moved.code, moved.err).toBe(0);
