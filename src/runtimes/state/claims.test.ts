@@ -1,6 +1,6 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
@@ -59,6 +59,24 @@ describe("claims", () => {
     expect(currentClaim(dir)).toBeNull();
     expect(take().token).toBe(3);
   });
+
+  it.skipIf(process.platform !== "linux")(
+    "are released where no byte can be written, and leave no litter there",
+    () => {
+      const limit = (bytes: string) => execFileSync("prlimit", [`--pid=${process.pid}`, `--fsize=${bytes}:`]);
+      const held = take();
+      process.on("SIGXFSZ", () => {}); // write-file-atomic ends the process at a signal that nobody else hears
+      limit("0");
+      try {
+        held.release();
+        expect(() => take()).toThrow("EFBIG");
+      } finally {
+        limit("unlimited");
+      }
+      expect(readdirSync(dir)).toEqual(["00000001.json"]);
+      expect(take().token).toBe(2);
+    },
+  );
 
   it("survive a damaged file without going back in tokens", () => {
     take().release();

@@ -1,9 +1,9 @@
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
 import { systemClock, until } from "../../clock.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
-import { createExclusive, makeDir, readJson, replaceJson } from "./files.ts";
+import { createExclusive, explained, makeDir, readJson, replaceJson } from "./files.ts";
 import { isAlive, ownIdentity, type ProcessIdentity } from "./identity.ts";
 import { namesIn } from "../file-reads.ts";
 
@@ -59,7 +59,7 @@ export function claim(dir: string, name: string, now: number, kind?: OperationKi
     return {
       token,
       note: (waits) => rewrite(dir, { ...record, waits }),
-      release: () => rewrite(dir, { ...record, released: true }),
+      release: () => endClaim(dir, record),
     };
   }
 }
@@ -78,9 +78,14 @@ export function claimInTurn(
   return until(take, { deadlineMs, everyMs: 10, clock });
 }
 
-/** Ends a claim whose holder has nothing to do with this directory. */
+/** For its holder, and where that has nothing to do with this directory. */
 export function endClaim(dir: string, record: ClaimRecord): void {
-  rewrite(dir, { ...record, released: true });
+  try {
+    rewrite(dir, { ...record, released: true });
+  } catch {
+    // A steward would hold it for as long as it lives. An empty file takes no room on a full disk, and counts as released (`lastClaim`).
+    explained(`releasing ${record.name}`, () => truncateSync(fileOf(dir, record.token)));
+  }
 }
 
 export function isClaim(result: Claim | ClaimRecord): result is Claim {

@@ -87,8 +87,8 @@ export function readJson(path: string): unknown {
 /** Makes `path` with `content` unless it exists already; false if it does. Of two callers one wins. */
 export function createExclusive(path: string, content: string): boolean {
   const aside = `${path}.${process.pid}.${Math.random().toString(36).slice(2)}`;
-  explained(`writing ${path}`, () => writeFileSync(aside, content, { mode: PRIVATE_FILE }));
   try {
+    explained(`writing ${path}`, () => writeFileSync(aside, content, { mode: PRIVATE_FILE }));
     linkSync(aside, path);
     return true;
   } catch (error) {
