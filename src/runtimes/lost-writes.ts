@@ -106,10 +106,10 @@ export function changePartings(store: ClusterStore, change: (before: Parting[]) 
   return store.change(PARTINGS, (before) => change(before ?? []).slice(-MOST_PARTINGS));
 }
 
-/** Everything kept, oldest first. One that is damaged is left out: the others count all the same. */
+/** Everything kept, oldest first. One that is damaged or cannot be read is left out: each look asks, and must not fail for it. */
 export async function readLostWrites(store: ClusterStore): Promise<LostWrites[]> {
   const ids = (await store.notesIn(FOLDER)).filter((name) => /^\d{8}-[\w-]+$/.test(name));
-  const entries = await Promise.all(ids.map(async (id) => store.read(entryOf({ id }))));
+  const entries = await Promise.all(ids.map(async (id) => store.read(entryOf({ id })).catch(() => null)));
   return entries.flatMap((entry) => entry ?? []).toSorted((a, b) => a.at - b.at);
 }
 
@@ -145,8 +145,9 @@ export async function isTold(store: ClusterStore, parting: Parting): Promise<boo
 }
 
 export async function noteTold(store: ClusterStore, parting: Parting): Promise<void> {
-  await streamOf(store, parting).delete();
   await store.change(TOLD, (told) => [...new Set(told).add(keyOf(parting))].slice(-MOST_PARTINGS));
+  // Last: whoever came again and found no stream would note, in place of what is kept, that nothing is.
+  await streamOf(store, parting).delete();
 }
 
 /** The stream that a master without an append-only file had in memory alone, until it is read. */

@@ -1,4 +1,12 @@
-import { createReadStream, createWriteStream, existsSync, openSync, renameSync, rmSync } from "node:fs";
+import {
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { until, type Clock } from "../../clock.ts";
@@ -24,7 +32,8 @@ import type {
   SideWork,
   StoredBytes,
 } from "../cluster-store.ts";
-import { jsonOrNull, namesIn } from "../file-reads.ts";
+import { syncToDisk } from "../disk-sync.ts";
+import { jsonOrNull } from "../file-reads.ts";
 import type { LogLine } from "../logs/log-lines.ts";
 import { LogReader } from "../logs/log-reader.ts";
 import { claim, claimInTurn, currentClaim, isClaim, type Claim, type ClaimRecord } from "./claims.ts";
@@ -121,7 +130,8 @@ export class FileStore implements ClusterStore {
   }
 
   async notesIn(folder: string): Promise<string[]> {
-    return namesIn(join(this.paths.root, folder)).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
+    const dir = join(this.paths.root, folder);
+    return (existsSync(dir) ? readdirSync(dir) : []).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
   }
 
   bytes(name: string): StoredBytes {
@@ -137,6 +147,7 @@ export class FileStore implements ClusterStore {
         try {
           await pipeline(chunks, createWriteStream(part, { fd, flush: synced }));
           renameSync(part, file);
+          if (synced) await syncToDisk(dirname(file));
         } finally {
           rmSync(part, { force: true }); // on a full disk half of them would keep the nodes from writing
         }
