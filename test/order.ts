@@ -16,6 +16,7 @@ export const FIRST = [
   "test/live/safe-start.test.ts",
   "test/live/advice.test.ts",
   "test/docker/drills.test.ts",
+  "test/live/common-issues.test.ts",
   "test/live/new-way.test.ts",
   "test/live/steward.test.ts",
   "test/live/proxy.test.ts",

@@ -16,7 +16,7 @@ import { freePorts, LiveCluster, OPEN_DOORS, ONE_SENTINEL } from "../kit/live-cl
 import { isAlone, Neighbour } from "../kit/neighbour.ts";
 import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
-import { seldom, seldomCases } from "../kit/seldom.ts";
+import { seldom } from "../kit/seldom.ts";
 import { Writer } from "../kit/writer.ts";
 
 let cluster: LiveCluster | null = null;
@@ -31,7 +31,7 @@ afterEach(async () => {
 type Case = [how: string, security: string, password: string | null];
 
 it.each<Case>([
-  ...seldomCases<Case>(["without a password", OPEN_DOORS, null]),
+  ["without a password", OPEN_DOORS, null],
   ["with a password of its own", "security: { auth: acl }\n", "ancient"],
 ])("a server %s is taken over live, and back, and left", async (_, security, password) => {
   old = await OldServer.start(password);

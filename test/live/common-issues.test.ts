@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
-import { vedette } from "../kit/cli.ts";
+import { vedetteInline } from "../kit/cli.ts";
 import { filtering, noFirewall } from "../kit/firewall.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 
@@ -23,10 +23,10 @@ async function doctorSays(code: string): Promise<string> {
   let last = "";
   const said = await until(
     async () => {
-      last = vedette(cluster.dir, "doctor").out;
+      last = (await vedetteInline(cluster.dir, "doctor")).out;
       return last.includes(code) ? last : null;
     },
-    { deadlineMs: 30_000, everyMs: 100 },
+    { deadlineMs: 30_000, everyMs: 250 },
   );
   expect(said, last).not.toBeNull();
   return oneLine(last);
@@ -41,22 +41,22 @@ async function isCured(): Promise<void> {
   let grave: string[] = [];
   const cured = await until(
     async () => {
-      const { out } = vedette(cluster.dir, "doctor", "--json");
+      const { out } = await vedetteInline(cluster.dir, "doctor", "--json");
       const { findings } = JSON.parse(out) as { findings: { code: string; severity: string }[] };
       grave = findings.filter(({ severity }) => severity !== "info").map(({ code }) => code);
       return grave.every((code) => code === "STEWARD_DOWN") ? true : null;
     },
-    { deadlineMs: 60_000, everyMs: 200 },
+    { deadlineMs: 60_000, everyMs: 500 },
   );
   expect(cured, grave.join(", ")).toBe(true);
 }
 
 /** Types the commands that it printed. */
-function typed(said: string, pattern: RegExp): void {
+async function typed(said: string, pattern: RegExp): Promise<void> {
   const commands = new Set([...said.matchAll(pattern)].map(([command]) => command));
   expect(commands.size, said).toBeGreaterThan(0);
   for (const command of commands) {
-    const { code, err } = vedette(cluster.dir, ...command.split(" ").slice(1));
+    const { code, err } = await vedetteInline(cluster.dir, ...command.split(" ").slice(1));
     expect(code, `${command}: ${err}`).toBe(0);
   }
 }
@@ -66,7 +66,7 @@ describe("a common issue", () => {
     await cluster.call("redis-slave-2", "REPLICAOF", "nowhere.invalid", "6379");
     const said = await doctorSays("REPLICA_WRONG_MASTER");
     expect(said).toContain("follows nowhere.invalid:6379, expected redis-master");
-    typed(said, /vedette restart redis-slave-2/g);
+    await typed(said, /vedette restart redis-slave-2/g);
     await isCured();
   });
 
@@ -75,7 +75,7 @@ describe("a common issue", () => {
     await cluster.kill("redis-sentinel-2", "redis-sentinel-3", old);
     const said = await doctorSays("NO_QUORUM");
     expect(said).toContain(`NODE_DOWN ${old} is not running`);
-    typed(said, /vedette up/g);
+    await typed(said, /vedette up/g);
     await isCured();
   });
 
@@ -96,12 +96,12 @@ describe("a common issue", () => {
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace("256mb", "40mb"));
-    expect(vedette(cluster.dir, "up", "--no-steward", "--yes").code).toBe(0);
+    expect((await vedetteInline(cluster.dir, "up", "--no-steward", "--yes")).code).toBe(0);
     const said = await doctorSays("MEMORY_HIGH");
     expect(said).toMatch(/MiB of 40(\.0)? MiB maxmemory/);
     expect(said).toContain("raise maxmemory in vedette.yaml, then vedette up");
     writeFileSync(file, text);
-    expect(vedette(cluster.dir, "up", "--no-steward").code).toBe(0);
+    expect((await vedetteInline(cluster.dir, "up", "--no-steward")).code).toBe(0);
     await isCured();
   });
 });
