@@ -1,17 +1,21 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { requireNode, withNode } from "../../src/operations/context.ts";
 import { droppedOfOthers } from "../../src/operations/drill/drill.ts";
+import { collectLostWrites } from "../../src/operations/lost-writes/collect.ts";
+import { putBackVerb } from "../../src/operations/lost-writes/put-back.ts";
 import { connect } from "../../src/redis/client.ts";
-import { readLostWrites } from "../../src/runtimes/lost-writes.ts";
+import { readLostWrites, readPartings } from "../../src/runtimes/lost-writes.ts";
 import type { NodeData } from "../../src/runtimes/node-data.ts";
+import { LostWritesKeeper } from "../../src/steward/lost-writes-keeper.ts";
 import { dial, type NodeId } from "../../src/topology/model.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { practise } from "../kit/drills.ts";
 import { LiveCluster, SHORT_DOWN_AFTER } from "../kit/live-cluster.ts";
+import { memoryStore } from "../kit/memory-store.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
 let cluster: () => LiveCluster;
@@ -220,6 +224,35 @@ describe("with append-only files", () => {
       ["not known: the files of redis-master are not read yet"],
     );
   });
+});
+
+it("are kept and put back through a store that has no files", async () => {
+  const own = await LiveCluster.started(`${SHORT_DOWN_AFTER}redis: { port: BASE, replicas: 1 }\n`);
+  onTestFinished(() => own.destroy());
+  cluster = () => own;
+  const store = memoryStore();
+  const ctx = { ...own.ctx, runtime: Object.create(own.runtime, { store: { value: store } }) };
+  const keeper = new LostWritesKeeper(ctx, null);
+  await own.write("shared", "1");
+  keeper.looked(await own.settled());
+  const old = await writeAlone(["SET", "alone", "a value"]);
+  await own.kill(old);
+  keeper.looked(await own.movedFrom(old));
+  expect(await until(async () => (await readPartings(store))[0], { deadlineMs: 30_000 })).not.toBeNull();
+  await own.start(old);
+  // Later: nobody is waited for who could tell more of where the histories part.
+  const later = { ...ctx, clock: { ...ctx.clock, now: () => Date.now() + 60_000 } };
+  const collected = async () => {
+    await collectLostWrites(later, "a test");
+    return (await readLostWrites(store))[0];
+  };
+  expect(await until(collected, { deadlineMs: 60_000, everyMs: 200 })).toMatchObject({ commands: 1 });
+  expect(await get("alone")).toBeNull();
+  const request = { entries: await readLostWrites(store) };
+  const { plan } = await putBackVerb.propose(ctx, request, false);
+  await putBackVerb.run(ctx, request, plan, new AbortController().signal);
+  expect(await get("alone")).toBe("a value");
+  expect(existsSync(join(own.topology.stateDir, "lost-writes"))).toBe(false);
 });
 
 describe("without an append-only file", () => {
