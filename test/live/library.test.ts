@@ -22,12 +22,12 @@ import { seldom } from "../kit/seldom.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Redis and Sentinel processes on these ports. */
+/** The pids of Redis and Sentinel processes on these ports. Only while they run: then another test may get the ports at once. */
 function processesOf(ports: readonly number[]): string[] {
   const running = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
-  return running.flatMap((pid) => {
+  return running.filter((pid) => {
     const command = commandOf(pid);
-    return ports.some((port) => command.includes(`:${port}`)) && command.includes("redis-s") ? [command] : [];
+    return ports.some((port) => command.includes(`:${port}`)) && command.includes("redis-s");
   });
 }
 
@@ -47,7 +47,7 @@ async function portsOf(cluster: RunningCluster): Promise<number[]> {
 describe("a cluster for a test", () => {
   it("fails over under a Sentinel client, takes the old master back, and leaves nothing", async () => {
     const cluster = await startCluster({ replicas: 2, topology: "redis: { config: { maxmemory: 32mb } }\n" });
-    const ports = await portsOf(cluster);
+    let pids: string[] = [];
     const client = new Redis(cluster.clientOptions());
     client.on("error", () => {}); // the master's end, among others; what counts is what it answers
     try {
@@ -67,12 +67,13 @@ describe("a cluster for a test", () => {
       expect(master?.node).toBe(after.node);
       expect(nodes.find(({ node }) => node === before.node)).toMatchObject({ role: "replica", link: "up" });
       expect(await openCluster(join(cluster.dir, "vedette.yaml")).master()).toEqual(after);
-      expect(processesOf(ports)).toHaveLength(6);
+      pids = processesOf(await portsOf(cluster));
+      expect(pids).toHaveLength(6);
     } finally {
       client.disconnect();
       await cluster.stop();
     }
-    expect(processesOf(ports)).toEqual([]);
+    expect(pids.filter(commandOf)).toEqual([]);
     expect(existsSync(cluster.dir)).toBe(false);
     await cluster.stop();
   });
@@ -167,18 +168,18 @@ describe("the package", () => {
       console.log(JSON.stringify((await cluster.status()).nodes.map(({ port }) => port)));
       setInterval(() => {}, 1000);`;
     const user = spawn(process.execPath, [write(script)], { stdio: ["ignore", "pipe", "inherit"] });
-    let ports: number[];
+    let pids: string[];
     try {
       const ended = once(user, "exit").then(() => expect.fail("it has ended before it told its ports"));
       const [chunk] = (await Promise.race([once(user.stdout, "data"), ended])) as [Buffer];
-      ports = JSON.parse(String(chunk));
-      expect(processesOf(ports)).toHaveLength(2);
+      pids = processesOf(JSON.parse(String(chunk)));
+      expect(pids).toHaveLength(2);
     } finally {
       user.kill("SIGKILL");
     }
     const gone = async () => readdirSync(dir).length === 0;
     expect(await until(gone, { deadlineMs: 10_000 })).toBe(true);
-    expect(processesOf(ports)).toEqual([]);
+    expect(pids.filter(commandOf)).toEqual([]);
     const stewards = readdirSync("/proc").filter(
       (pid) => /steward\.js/.test(commandOf(pid)) && commandOf(pid).includes(dir),
     );
