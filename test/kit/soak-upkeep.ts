@@ -59,8 +59,16 @@ function fullProxy(cluster: LiveCluster, master: NodeId): Fault {
     what: `killed ${master} while the proxy was full`,
     strike: async () => {
       const { host = "", port = 0 } = writeAddress(cluster.ctx) ?? {};
-      for (let i = 0; i < CROWD; i++) crowd.push(connect(port, host).on("error", () => {}));
-      const isFull = async () => !(await leadsToMaster(cluster.ctx));
+      const isFull = async () => {
+        // They come again: where they fill the node itself its check is refused, and the proxy throws everybody out.
+        for (let here = crowd.filter((each) => !each.destroyed).length; here < CROWD; here++)
+          crowd.push(
+            connect(port, host)
+              .on("error", () => {})
+              .resume(),
+          );
+        return !(await leadsToMaster(cluster.ctx));
+      };
       if (!(await until(isFull, { deadlineMs: 30_000 }))) throw new Error("the proxy does not get full");
       await cluster.runtime.fault(master, "kill");
     },
