@@ -56,3 +56,21 @@ it("has what an old master left read until nothing of it is left, though it is s
   expect(await until(isRead, { deadlineMs: 5_000, everyMs: 1 })).toBe(true);
   expect(commands).toBe(2);
 });
+
+it("looks for nothing until it is noted where the histories part, or nobody is waited for any more", async () => {
+  const { topology, snapshot } = seedCluster();
+  let asked = 0;
+  const list = async () => {
+    asked += 1;
+    return [];
+  };
+  const runtime = { data: { list }, store: memoryStore() } as unknown as OwnRuntime;
+  const steward = new StewardLostWrites({ topology, runtime } as unknown as Context, runtime, () => {});
+  const lookAfter = async (ms: number) => {
+    steward.looked({ ...snapshot, epoch: 1, observedAt: snapshot.observedAt + ms });
+    await new Promise((resolve) => setImmediate(resolve));
+    return asked;
+  };
+  expect([await lookAfter(0), await lookAfter(30_000)]).toEqual([0, 0]);
+  expect(await lookAfter(30_001)).toBeGreaterThan(0);
+});

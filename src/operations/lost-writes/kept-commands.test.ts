@@ -19,3 +19,11 @@ it.each([
     expect(await text(wholeCommands(Readable.from(chunks), new AofScan())), `of ${size} bytes`).toBe(WHOLE);
   }
 });
+
+it("reads no further than damage: all that follows would be held in memory", async () => {
+  async function* chunks() {
+    yield Buffer.from(`${WHOLE}garbage\r\n`);
+    throw new Error("read beyond the damage");
+  }
+  expect(await text(wholeCommands(chunks(), new AofScan()))).toBe(WHOLE);
+});

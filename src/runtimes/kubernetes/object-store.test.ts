@@ -8,7 +8,7 @@ import { GUEST_LOGIN, RAN_BEFORE, TEST_ALERT } from "../notes.ts";
 import { statePaths } from "../state/paths.ts";
 import { writeMarker } from "../state/state-dir.ts";
 import { Refused, type KubernetesApi } from "./api.ts";
-import { noteKeyStates } from "../lost-writes.ts";
+import { noteKeyStates, noteLostWrites, type LostWrites } from "../lost-writes.ts";
 import { ObjectStore } from "./object-store.ts";
 
 /** The times and races that test/kubernetes/ cannot choose, with what is used here of an API server. */
@@ -123,6 +123,7 @@ describe("notes", () => {
       password: "ancient",
     });
     await noteKeyStates(old.store, { id: "20260101-000000-a" }, { "0:a key of the ancient kind": null });
+    await noteLostWrites(old.store, { id: "20260101-000000-a", cause: "ancient" } as LostWrites);
     old.end.abort();
     await pass(5);
     expect(JSON.stringify(notes)).not.toContain("ancient");
