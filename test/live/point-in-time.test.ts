@@ -146,10 +146,12 @@ describe("an archive", () => {
     expect(await until(async () => base() !== old, { deadlineMs: 20_000 })).toBe(true);
   }
 
-  /** Writes a key, and returns the second in which it was there and nothing after it. */
+  /**
+   * Writes a key, and returns the second in which every replica had it and nothing after it. One that has just copied its master has its
+   * link up for up to a second before it is sent anything (replication.c, replicaStartCommandStream).
+   */
   async function written(name: string): Promise<number> {
-    await cluster.call(await cluster.master(), "SET", name, "1");
-    await cluster.settled();
+    await cluster.write(name, "1");
     return nextSecond();
   }
 
