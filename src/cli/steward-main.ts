@@ -114,7 +114,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
       void subscribers.looked();
       if (!watchOnly) void oldDoors.looked(snapshot);
       if (!watchOnly) void stuck.looked(snapshot);
-      endless.looked(snapshot);
+      void endless.looked(snapshot);
       for (const work of works) work.looked(snapshot);
       if (runtime instanceof PodsRuntime) void runtime.pods.labelRoles(snapshot);
     };

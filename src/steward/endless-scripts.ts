@@ -9,14 +9,16 @@ import { ruleApplication } from "./configure.ts";
 /** So many within this time, and the application loses its scripts: one by mistake, and once more when its client tries again, are fewer. */
 const MOST = 3;
 const WITHIN_MS = 10 * 60_000;
+/** With a short `lua-time-limit` a script can begin and be ended between two looks: nodes that always answered are asked, too. */
+const COUNT_EVERY_MS = 10_000;
 
 /** The known state of a node's server. */
 interface Known {
   runId: string | null;
   /** Scripts of it that somebody has ended. */
   ended: number;
-  /** It did not answer since: then one may have been ended. */
-  wasSilent: boolean;
+  /** When they are counted again: monotonic ms. At once when it has not answered in between. */
+  dueAt: number;
   /** The application may run none there. */
   refuses: boolean;
 }
@@ -46,15 +48,16 @@ export class EndlessScripts {
     if (this.ends.length >= MOST && !(await this.areRefused())) await this.withdraw();
   }
 
-  looked({ nodes }: Pick<Snapshot, "nodes">): void {
+  async looked({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
     if (this.ctx.topology.security.auth !== "acl") return;
     for (const { node, state, isInScript } of nodes) {
       if (state === "up") this.inScript.delete(node);
-      else Object.assign(this.known.get(node) ?? {}, { wasSilent: true });
+      else Object.assign(this.known.get(node) ?? {}, { dueAt: 0 });
       if (isInScript === true) this.inScript.add(node);
     }
     // One after the other: each counts what has come since the last.
     this.work = this.work.then(() => this.act(nodes.filter(({ state }) => state === "up")));
+    await this.work;
   }
 
   private async act(answering: readonly RedisSeen[]): Promise<void> {
@@ -71,10 +74,11 @@ export class EndlessScripts {
   private async count({ node, runId }: RedisSeen): Promise<void> {
     const known = this.known.get(node);
     const isSame = known !== undefined && known.runId === runId;
-    if (isSame && !known.wasSilent) return;
+    const now = this.ctx.clock.monotonic();
+    if (isSame && now < known.dueAt) return;
     const ended = scriptsEnded(String(await askNode(this.ctx, node, "INFO", "commandstats")));
     if (isSame && ended > known.ended) await this.ended(ended - known.ended);
-    this.known.set(node, { runId, ended, wasSilent: false, refuses: isSame && known.refuses });
+    this.known.set(node, { runId, ended, dueAt: now + COUNT_EVERY_MS, refuses: isSame && known.refuses });
   }
 
   private async areRefused(): Promise<boolean> {
@@ -100,7 +104,7 @@ export class EndlessScripts {
 }
 
 /** How many a process has ended on request: of `INFO commandstats`, which tells it of subcommands since Redis 7. */
-export function scriptsEnded(stats: string): number {
+function scriptsEnded(stats: string): number {
   const [, calls = 0, failed = 0] =
     /^cmdstat_script\|kill:calls=(\d+),.*?failed_calls=(\d+)/m.exec(stats) ?? [];
   return Number(calls) - Number(failed);

@@ -1,0 +1,45 @@
+import { expect, it, onTestFinished } from "vitest";
+import { seedCluster } from "../../test/kit/cluster.ts";
+import { FakeRedis } from "../../test/kit/fake-redis.ts";
+import { memoryStore } from "../../test/kit/memory-store.ts";
+import type { Context } from "../operations/context.ts";
+import { OPEN } from "../redis/access.ts";
+import { SCRIPTS_REFUSED } from "../runtimes/notes.ts";
+import { EndlessScripts } from "./endless-scripts.ts";
+
+const { topology: seed, snapshot: well } = seedCluster();
+const silent = { nodes: well.nodes.map((node) => ({ ...node, state: "unreachable" as const })) };
+
+/** A steward that has seen all nodes well, each of which has ended a script since. One server plays them all. */
+async function begin() {
+  let [kills, now] = [0, 0];
+  const server = await FakeRedis.start((command) =>
+    command === "INFO" ? `cmdstat_script|kill:calls=${kills},usec=1,failed_calls=0\r\n` : "OK",
+  );
+  onTestFinished(() => server.stop());
+  const nodes = seed.redis.nodes.map((node) => ({ ...node, reach: server.address }));
+  const topology = { ...seed, redis: { ...seed.redis, nodes }, security: { ...seed.security, auth: "acl" } };
+  const store = memoryStore();
+  const clock = { monotonic: () => now, now: () => 1 };
+  const ctx = { topology, clock, access: OPEN, runtime: { store }, report: () => {} } as unknown as Context;
+  const scripts = new EndlessScripts(ctx);
+  await scripts.looked(well);
+  kills = 1;
+  return { scripts, refused: () => store.read(SCRIPTS_REFUSED), pass: (ms: number) => (now += ms) };
+}
+
+it("counts the scripts that were ended as soon as nodes answer again", async () => {
+  const { scripts, refused } = await begin();
+  await scripts.looked(silent);
+  await scripts.looked(well);
+  expect(await refused()).not.toBeNull();
+});
+
+it("counts those that came and went between two looks, without asking at every look", async () => {
+  const { scripts, refused, pass } = await begin();
+  await scripts.looked(well);
+  expect(await refused()).toBeNull();
+  pass(10_000);
+  await scripts.looked(well);
+  expect(await refused()).not.toBeNull();
+});
