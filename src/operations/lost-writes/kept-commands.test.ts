@@ -1,9 +1,10 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, it } from "vitest";
+import { memoryStore } from "../../../test/kit/memory-store.ts";
 import { encoded } from "../../redis/replication-stream.ts";
 import { AofScan } from "../backup/archive/aof-format.ts";
-import { wholeCommands } from "./kept-commands.ts";
+import { keptCommands, wholeCommands } from "./kept-commands.ts";
 
 const WHOLE = `#TS:7\r\n${String(encoded(["SET", "a", "a value"]))}${String(encoded(["INCR", "b"]))}`;
 
@@ -26,4 +27,12 @@ it("reads no further than damage: all that follows would be held in memory", asy
     throw new Error("read beyond the damage");
   }
   expect(await text(wholeCommands(chunks(), new AofScan()))).toBe(WHOLE);
+});
+
+it("says so when somebody has deleted the writes since they were listed", async () => {
+  const commands = keptCommands(memoryStore(), { id: "20260101-000000-a", commands: 1 }, 10);
+  await expect(commands.next()).rejects.toMatchObject({
+    message: expect.stringContaining("not kept any more"),
+    next: expect.stringContaining("vedette lost-writes 20260101-000000-a --forget"),
+  });
 });

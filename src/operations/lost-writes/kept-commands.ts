@@ -1,3 +1,4 @@
+import { VedetteError } from "../../errors.ts";
 import type { ClusterStore } from "../../runtimes/cluster-store.ts";
 import { commandsOf, forgetLostWrites, noteLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
 import { AofScan, nameOf } from "../backup/archive/aof-format.ts";
@@ -21,6 +22,10 @@ export async function* keptCommands(
   keep: number,
 ): AsyncGenerator<KeptCommand> {
   if (entry.commands === null) return;
+  if (!(await commandsOf(store, entry).exists()))
+    throw new VedetteError(`reading the lost writes ${entry.id}: they are not kept any more`, {
+      next: `if vedette status still tells of them: vedette lost-writes ${entry.id} --forget`,
+    });
   let found: KeptCommand[] = [];
   const scan = new AofScan({
     keep,
