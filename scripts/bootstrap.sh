@@ -80,8 +80,8 @@ install_packages() {
 build() {
   newer=
   if [ -f dist/.stamp ]; then
-    newer=$(find src scripts/build.mjs scripts/licenses.mjs package.json package-lock.json tsconfig*.json \
-      -newer dist/.stamp 2>/dev/null) || newer=unknown
+    newer=$(find src scripts/build.mjs scripts/launcher.mjs scripts/licenses.mjs package.json package-lock.json \
+      tsconfig*.json -newer dist/.stamp 2>/dev/null) || newer=unknown
     [ -n "$newer" ] || return 0
   fi
   node scripts/build.mjs >&2 || die 'Building Vedette failed (see above).'

@@ -15,18 +15,16 @@ const dist = join(root, "dist");
 // scripts/bootstrap.sh compares the time of this file with those of the sources before it starts Node at all.
 const stampFile = join(dist, ".stamp");
 
-// The console loads at its start all that it needs, and shares it: half of what it would be by itself is never asked for.
-const entries = {
+// All are in one script, which Node has read whole at their start: the steward outlives rebuilds and upgrades, and none can pull a part
+// from under it. Each sets up only the modules that it imports. One that ends by itself exports `ended`.
+const programs = {
   vedette: "src/cli/bin.ts",
   "kubectl-vedette": "src/cli/kubectl-main.ts",
-  index: "src/index.ts",
+  steward: "src/cli/steward-main.ts",
   console: "src/cli/console-main.ts",
   pod: "src/cli/pod-main.ts",
   guide: "src/cli/guide-main.ts",
 };
-// The steward outlives rebuilds and upgrades: everything it may ever load is in one file, which Node has read
-// whole at its start, so that no later build can pull a lazily loaded chunk from under it.
-const stewardEntry = { steward: "src/cli/steward-main.ts" };
 
 // Some bundled packages are CommonJS: they call require() for Node's own modules and read __filename (to make
 // the names of temporary files unique), which ESM does not have.
@@ -39,7 +37,7 @@ async function inputFiles() {
     (file) => /\.(ts|js|json|sh|html|css)$/.test(file) && !file.endsWith(".test.ts"),
   );
   const house = ["package.json", "package-lock.json", "tsconfig.json", "tsconfig.types.json"];
-  const scripts = ["scripts/build.mjs", "scripts/licenses.mjs"];
+  const scripts = ["scripts/build.mjs", "scripts/launcher.mjs", "scripts/licenses.mjs"];
   return [...own.map((file) => join("src", file)), ...house, ...scripts].sort((a, b) => (a < b ? -1 : 1));
 }
 
@@ -88,47 +86,74 @@ const quickMethods = {
 // bytes a character: 3 MB of the steward.
 const BEYOND_ASCII = /[\u0080-\uffff]/g;
 
-async function bundle(entryPoints, { splitting, dev, version }) {
+async function bundle(options, { dev, version }) {
   const { build } = await import("esbuild");
   const result = await build({
-    entryPoints,
     absWorkingDir: root,
     outdir: dist,
     bundle: true,
-    splitting,
-    format: "esm",
     platform: "node",
     target: "node20",
-    // Chunks lie beside the entries, so that import.meta.url means the same directory in all of them.
-    chunkNames: "[name]-[hash]",
     minifySyntax: true,
-    sourcemap: dev ? "linked" : false,
+    sourcemap: dev ? "inline" : false,
     legalComments: "none",
-    banner: { js: requireBanner },
-    define: { __VEDETTE_VERSION__: JSON.stringify(version) },
     plugins: [quickMethods],
     metafile: true,
     write: false,
     logLevel: "warning",
+    ...options,
+    define: { __VEDETTE_VERSION__: JSON.stringify(version), ...options.define },
   });
-  const files = result.outputFiles.map(({ path, text }) => ({
-    path,
-    text: path.endsWith(".js") ? text.replace(BEYOND_ASCII, "?") : text,
-  }));
+  const files = result.outputFiles.map(({ path, text }) => ({ path, text: text.replace(BEYOND_ASCII, "?") }));
   return { files, inputs: Object.keys(result.metafile.inputs) };
 }
 
-// Chunks first, entries last, each by rename: a command that starts meanwhile sees the old program or the new.
+function bundleLibrary(how) {
+  const entryPoints = { index: "src/index.ts" };
+  const banner = { js: requireBanner };
+  return bundle({ entryPoints, format: "esm", splitting: true, chunkNames: "library-[hash]", banner }, how);
+}
+
+/** The script, and after it a launcher for each program in it. */
+async function bundlePrograms(how) {
+  const starts = Object.entries(programs).map(
+    ([name, file]) => `"${name}": async () => (await import("./${file}")).ended`,
+  );
+  const { files, inputs } = await bundle(
+    {
+      stdin: { contents: `module.exports = { ${starts.join(", ")} };`, resolveDir: root },
+      format: "cjs",
+      // Each process holds the text. Names stay, for stack traces, and Node prints the line at which it has crashed.
+      minifyWhitespace: true,
+      lineLimit: 200,
+      supported: { "dynamic-import": false }, // a vm.Script cannot
+      define: { "import.meta.url": "__url" },
+      // Its value is this function, whether it is run as a script or required. In parentheses V8 reads it once, else twice.
+      banner: {
+        js: '(typeof module === "object" ? module : {}).exports = (function (require, __url, __filename) { "use strict"; const module = {};',
+      },
+      footer: { js: "return module.exports; });" },
+    },
+    how,
+  );
+  const [{ text }] = files;
+  const script = `programs-${createHash("sha256").update(text).digest("hex").slice(0, 16)}.cjs`;
+  const launcher = await readFile(join(root, "scripts", "launcher.mjs"), "utf8");
+  const launchers = Object.keys(programs).map((name) => ({
+    path: join(dist, `${name}.js`),
+    text: launcher.replace("__PROGRAM__", name).replace("__SCRIPT__", script),
+  }));
+  return { files: [{ path: join(dist, script), text }, ...launchers], inputs };
+}
+
+// What is loaded first is written last, each by rename: a command that starts meanwhile sees the old program or the new.
 async function writeOutputs(files) {
-  const names = new Set(Object.keys({ ...entries, ...stewardEntry }).map((name) => `${name}.js`));
-  const last = (file) => (names.has(basename(file.path)) ? 1 : 0);
-  for (const file of [...files].sort((a, b) => last(a) - last(b))) {
-    const executable = /^(?:kubectl-)?vedette\.js$/.test(basename(file.path));
-    const text = executable && !file.text.startsWith("#!") ? `#!/usr/bin/env node\n${file.text}` : file.text;
-    const temporary = `${file.path}.${process.pid}.tmp`;
+  const last = ({ path }) => (/^(?:library|programs)-/.test(basename(path)) ? 0 : 1);
+  for (const { path, text } of files.toSorted((a, b) => last(a) - last(b))) {
+    const temporary = `${path}.${process.pid}.tmp`;
     await writeFile(temporary, text);
-    if (executable) await chmod(temporary, 0o755);
-    await rename(temporary, file.path);
+    if (text.startsWith("#!")) await chmod(temporary, 0o755);
+    await rename(temporary, path);
   }
 }
 
@@ -164,13 +189,15 @@ async function main() {
   const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
   await mkdir(dist, { recursive: true });
   await rm(stampFile, { force: true });
-  const faces = await bundle(entries, { splitting: true, dev, version });
-  const steward = await bundle(stewardEntry, { splitting: false, dev, version });
-  const files = [...faces.files, ...steward.files];
+  const bundles = await Promise.all([bundleLibrary, bundlePrograms].map((make) => make({ dev, version })));
+  const files = bundles.flatMap((each) => each.files);
   await writeOutputs(files);
   await writeFile(
     join(dist, "THIRD-PARTY-LICENSES.txt"),
-    await thirdPartyLicenses(root, [...faces.inputs, ...steward.inputs]),
+    await thirdPartyLicenses(
+      root,
+      bundles.flatMap((each) => each.inputs),
+    ),
   );
   await removeLeftovers(
     new Set([...files.map((file) => relative(dist, file.path)), "THIRD-PARTY-LICENSES.txt"]),

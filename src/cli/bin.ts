@@ -2,5 +2,4 @@ import { asProcess } from "./io.ts";
 import { main } from "./main.ts";
 
 /** The `vedette` process. */
-
-await asProcess(main);
+export const ended = asProcess(main);

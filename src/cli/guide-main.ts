@@ -84,4 +84,4 @@ class StandIn {
   }
 }
 
-await main(process.env["VEDETTE_NAMESPACE"] ?? "default");
+export const ended = main(process.env["VEDETTE_NAMESPACE"] ?? "default");

@@ -2,5 +2,4 @@ import { asProcess } from "./io.ts";
 import { plugin } from "./kubernetes/plugin.ts";
 
 /** The `kubectl-vedette` process, which kubectl finds on PATH. */
-
-await asProcess(plugin);
+export const ended = asProcess(plugin);

@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -397,17 +397,6 @@ describe("configuration", () => {
     expect(out).toMatch(/^vedette\.yaml:1:1 nmae: .*\nvedette\.yaml:2:20 redis\.replicas: .*\n$/);
     const json = parsed((await vedetteInline(dir, "validate", "--json")).out);
     expect(json).toMatchObject({ schema: 1, ok: false, problems: [{ line: 1 }, { line: 2, column: 20 }] });
-  });
-
-  it("every part of the built program can be loaded: most commands run from the sources here", () => {
-    const load = `
-      const [dist] = process.argv.slice(1);
-      const parts = readdirSync(dist).filter((name) => /-[A-Z0-9]{8}\\.js$/.test(name));
-      for (const part of parts) await import(join(dist, part));
-      console.log(parts.length);`;
-    const program = `import { readdirSync } from "node:fs"; import { join } from "node:path"; ${load}`;
-    const loaded = execFileSync(process.execPath, ["--input-type=module", "-e", program, resolve("dist")]);
-    expect(Number(loaded)).toBeGreaterThan(50);
   });
 
   it("version names the programs, and does without them", () => {
