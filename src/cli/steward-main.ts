@@ -96,7 +96,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
         ];
     const strangers = new StrangersKeeper(ctx, pool);
     const subscribers = new GreedySubscribers(ctx);
-    const endless = new EndlessScripts(ctx);
+    const endless = new EndlessScripts(ctx, pool);
     const nodeGate = new NodeGate(ctx);
     const stuck = new StuckNodes(ctx, async (nodes, seen) => {
       await endless.killed(nodes);

@@ -4,6 +4,7 @@ import { FakeRedis } from "../../test/kit/fake-redis.ts";
 import { memoryStore } from "../../test/kit/memory-store.ts";
 import type { Context } from "../operations/context.ts";
 import { OPEN } from "../redis/access.ts";
+import { ConnectionPool } from "../redis/pool.ts";
 import { SCRIPTS_REFUSED } from "../runtimes/notes.ts";
 import { EndlessScripts } from "./endless-scripts.ts";
 
@@ -16,13 +17,14 @@ async function begin() {
   const server = await FakeRedis.start((command) =>
     command === "INFO" ? `cmdstat_script|kill:calls=${kills},usec=1,failed_calls=0\r\n` : "OK",
   );
-  onTestFinished(() => server.stop());
+  const pool = new ConnectionPool();
+  onTestFinished(() => (pool.close(), server.stop()));
   const nodes = seed.redis.nodes.map((node) => ({ ...node, reach: server.address }));
   const topology = { ...seed, redis: { ...seed.redis, nodes }, security: { ...seed.security, auth: "acl" } };
   const store = memoryStore();
   const clock = { monotonic: () => now, now: () => 1 };
   const ctx = { topology, clock, access: OPEN, runtime: { store }, report: () => {} } as unknown as Context;
-  const scripts = new EndlessScripts(ctx);
+  const scripts = new EndlessScripts(ctx, pool);
   await scripts.looked(well);
   kills = 1;
   return { scripts, refused: () => store.read(SCRIPTS_REFUSED), pass: (ms: number) => (now += ms) };

@@ -1,6 +1,7 @@
 import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import { askNode, tellHistory, type Context } from "../operations/context.ts";
+import type { ConnectionPool } from "../redis/pool.ts";
 import { NO_SCRIPTS } from "../runtimes/for-now.ts";
 import { SCRIPTS_REFUSED } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";
@@ -35,7 +36,10 @@ export class EndlessScripts {
   private ends: number[] = [];
   private work: Promise<void> = Promise.resolve();
 
-  constructor(private readonly ctx: Context) {}
+  constructor(
+    private readonly ctx: Context,
+    private readonly pool: ConnectionPool,
+  ) {}
 
   /** Told of nodes that are about to be killed, since they compute without an end: not all of them a script. */
   async killed(nodes: readonly NodeId[]): Promise<void> {
@@ -76,7 +80,10 @@ export class EndlessScripts {
     const isSame = known !== undefined && known.runId === runId;
     const now = this.ctx.clock.monotonic();
     if (isSame && now < known.dueAt) return;
-    const ended = scriptsEnded(String(await askNode(this.ctx, node, "INFO", "commandstats")));
+    // Over the connection of the looks: a node that is full would refuse another.
+    const ended = scriptsEnded(
+      String(await askNode({ ...this.ctx, lines: this.pool }, node, "INFO", "commandstats")),
+    );
     if (isSame && ended > known.ended) await this.ended(ended - known.ended);
     this.known.set(node, { runId, ended, dueAt: now + COUNT_EVERY_MS, refuses: isSame && known.refuses });
   }
