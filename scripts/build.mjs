@@ -83,7 +83,7 @@ const quickMethods = {
 };
 
 // In code esbuild escapes them; in comments of packages it leaves them, and for a single one V8 keeps the whole file at two
-// bytes a character: 3 MB of the steward.
+// bytes a character: 5 MB of the steward. The launcher reads one byte a character.
 const BEYOND_ASCII = /[\u0080-\uffff]/g;
 
 async function bundle(options, { dev, version }) {
@@ -95,7 +95,7 @@ async function bundle(options, { dev, version }) {
     platform: "node",
     target: "node20",
     minifySyntax: true,
-    sourcemap: dev ? "inline" : false,
+    sourcemap: dev ? "linked" : false,
     legalComments: "none",
     plugins: [quickMethods],
     metafile: true,
@@ -104,7 +104,10 @@ async function bundle(options, { dev, version }) {
     ...options,
     define: { __VEDETTE_VERSION__: JSON.stringify(version), ...options.define },
   });
-  const files = result.outputFiles.map(({ path, text }) => ({ path, text: text.replace(BEYOND_ASCII, "?") }));
+  const files = result.outputFiles.map(({ path, text }) => ({
+    path,
+    text: path.endsWith(".js") ? text.replace(BEYOND_ASCII, "?") : text,
+  }));
   return { files, inputs: Object.keys(result.metafile.inputs) };
 }
 
@@ -136,14 +139,15 @@ async function bundlePrograms(how) {
     },
     how,
   );
-  const [{ text }] = files;
+  const { text } = files.find(({ path }) => path.endsWith(".js"));
+  const maps = files.filter(({ path }) => path.endsWith(".map"));
   const script = `programs-${createHash("sha256").update(text).digest("hex").slice(0, 16)}.cjs`;
   const launcher = await readFile(join(root, "scripts", "launcher.mjs"), "utf8");
   const launchers = Object.keys(programs).map((name) => ({
     path: join(dist, `${name}.js`),
     text: launcher.replace("__PROGRAM__", name).replace("__SCRIPT__", script),
   }));
-  return { files: [{ path: join(dist, script), text }, ...launchers], inputs };
+  return { files: [{ path: join(dist, script), text }, ...maps, ...launchers], inputs };
 }
 
 // What is loaded first is written last, each by rename: a command that starts meanwhile sees the old program or the new.
@@ -159,7 +163,7 @@ async function writeOutputs(files) {
 
 async function removeLeftovers(keep) {
   for (const name of await readdir(dist)) {
-    if (!keep.has(name)) await rm(join(dist, name), { recursive: true });
+    if (!keep.has(name)) await rm(join(dist, name), { recursive: true, force: true });
   }
 }
 

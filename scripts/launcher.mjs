@@ -1,10 +1,12 @@
 #!/usr/bin/env node
 // Each program in dist/ is this file: it runs its part of the one script that holds them all, and keeps what V8 has compiled of that
 // beside it. scripts/build.mjs fills in the two names; docs/decisions/one-script.md has the reasons.
-const fs = process.getBuiltinModule("node:fs"); // `import` would set up all that these modules can do
-const { createRequire } = process.getBuiltinModule("node:module");
-const { cachedDataVersionTag } = process.getBuiltinModule("node:v8");
-const { Script } = process.getBuiltinModule("node:vm");
+import { createRequire } from "node:module";
+
+const require = createRequire(import.meta.url);
+const fs = require("node:fs"); // `import` would set up all that these modules can do
+const { cachedDataVersionTag } = require("node:v8");
+const { Script } = require("node:vm");
 
 const PROGRAM = "__PROGRAM__";
 const script = `${import.meta.dirname}/__SCRIPT__`;
@@ -43,15 +45,16 @@ function load() {
   const cachedData = long ?? readCache("short");
   const compiled = new Script(fs.readFileSync(script, "latin1"), { filename: script, cachedData });
   const [hasLong, isTaken] = [long !== undefined, compiled.cachedDataRejected === false];
-  if (!hasLong || !isTaken)
-    process.once("exit", () => {
+  // A pod is prepared once, and its server waits meanwhile.
+  if ((!hasLong || !isTaken) && PROGRAM !== "pod")
+    process.once("exit", (code) => {
+      if (code !== 0) return; // a steward that has lost its Lease must end at once, whatever its disk does
       if (hasLong || process.uptime() > LONG_S) writeCache("long", compiled);
       else if (!isTaken) writeCache("short", compiled);
     });
   return compiled.runInThisContext();
 }
 
-const require = createRequire(script);
 // Node looks for source maps only of what it has loaded itself.
 const programs = process.sourceMapsEnabled ? require(script) : load();
 await programs(require, import.meta.url, import.meta.filename)[PROGRAM]();

@@ -36,7 +36,7 @@ it("every part of what is built can be loaded: most commands of tests run from t
   const all = modules.map(([, setUp]) => `${setUp}();`).join("");
   writeFileSync(
     script,
-    text.replace(/return module\.exports; \}\);\s*$/, (end) => `${all}console.log("all");${end}`),
+    text.replace(/return module\.exports; \}\);/, (end) => `${all}console.log("all");${end}`),
   );
   expect(node(vedette, "--version")).toMatch(/^all\n/);
   const chunks = named(/^(?:index|library-\w+)\.js$/);
@@ -66,6 +66,11 @@ describe("what V8 has compiled", () => {
     expect(caches()).toEqual(both);
   });
 
+  it("does not hold up the end of a program that has failed", () => {
+    expect(() => node(vedette, "no-such-command")).toThrow("no-such-command");
+    expect(caches()).toEqual([]);
+  });
+
   it("is made anew when it is cut short", () => {
     run(60);
     const [cache = ""] = named(/\.cache$/);
@@ -75,7 +80,7 @@ describe("what V8 has compiled", () => {
   });
 
   it("is done without on a full disk, where nothing is left of it", () => {
-    const full = `const fs = process.getBuiltinModule("node:fs"), write = fs.writeFileSync;
+    const full = `const fs = (await import("node:fs")).default, write = fs.writeFileSync;
       fs.writeFileSync = (file) => { write(file, "half"); throw new Error("ENOSPC"); };`;
     run(60, full);
     expect(caches()).toEqual([]);
