@@ -39,6 +39,26 @@ describe("can switchover", () => {
     expect(why({ copied: true, leaving: false })).not.toContain("cut short");
   });
 
+  it("does not take an adopted server that the Sentinels may promote for an intruder", () => {
+    const { topology, snapshot } = seedCluster();
+    const server = { host: "10.0.0.5", port: 6379 };
+    const sentinels = snapshot.sentinels.map((each) => ({
+      ...each,
+      replicas: [...each.replicas, { ...each.replicas[0]!, ...server, priority: 100, linkUp: false }],
+    }));
+    const why = (guest: GuestSeen | null) =>
+      can(
+        topology,
+        { ...snapshot, sentinels, guest },
+        { operation: "switchover", to: null, lastMoveAt: null },
+      );
+    expect(why(null)?.reason).toContain("10.0.0.5:6379 is not yours");
+    expect(why({ ...server, copied: true })).toMatchObject({
+      reason: expect.stringContaining("the adopted server"),
+      next: expect.stringContaining("try again"),
+    });
+  });
+
   it.each<[string, Built, string | null, RegExp]>([
     ["another operation is at work", seedCluster().operation("up"), null, /up is under way/],
     ["no master is named", seedCluster().names(null), null, /no majority/],

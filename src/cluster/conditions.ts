@@ -1,5 +1,6 @@
 import { accepts } from "./candidates.ts";
 import { foreignCure, foreignNodes, foreignSentence } from "./foreign.ts";
+import { isGuest } from "./guest.ts";
 import { pauseSentence } from "./pause.ts";
 import { judgeElsewhere, forbid, judgeForeignReplicas } from "./judge/foreign.ts";
 import { judgeRestore } from "./judge/unfinished.ts";
@@ -157,6 +158,12 @@ export function noStrangerFirst(view: View): Refusal | null {
   if (finding !== undefined) return { reason: finding.message, next: finding.action };
   const [rival] = view.reachable.flatMap((sentinel) => rivals(view.topology, sentinel));
   if (rival === undefined) return null;
+  // A master that was replaced has the default priority for a Sentinel until that has polled it as a replica (sentinelRefreshInstanceInfo).
+  if (isGuest(view.snapshot, rival))
+    return {
+      reason: `the Sentinels may promote ${rival.host}:${rival.port}, the adopted server`,
+      next: `after a switchover that ends within seconds: try again; else redis-cli -h ${rival.host} -p ${rival.port} CONFIG SET replica-priority 0`,
+    };
   const reason = `${rival.host}:${rival.port} is not yours, and the Sentinels may promote it`;
   return {
     reason,

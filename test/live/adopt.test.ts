@@ -28,6 +28,14 @@ afterEach(async () => {
   cluster = old = null;
 });
 
+/** The Sentinels learn the priority of a master that was replaced when they next poll it, and until then there is no way back. */
+const knownAsWayBack = (running: LiveCluster) =>
+  running.eventually("the Sentinels would not promote the old server", ({ sentinels }) =>
+    sentinels.every(({ replicas }) =>
+      replicas.some(({ port, priority }) => port === old?.port && priority === 0),
+    ),
+  );
+
 type Case = [how: string, security: string, password: string | null];
 
 it.each<Case>([
@@ -80,6 +88,7 @@ it.each<Case>([
     { code: "ADOPTING", message: expect.stringContaining("the way back") },
   ]);
 
+  await knownAsWayBack(running);
   await type("adopt", "--back");
   await cluster.eventually("the old server is master again", ({ master }) => master?.port === old?.port);
   await writer.wroteAgain();
@@ -145,6 +154,7 @@ it("one that Sentinels watch is taken over with them, each with passwords of its
     );
   await running.eventually("nothing else is told", (now) => worse(now).length === 0);
 
+  await knownAsWayBack(running);
   await type("adopt", "--back");
   await type("adopt", "--back");
   const back = async () => (await told()).every((port) => port === old?.port);
