@@ -31,7 +31,6 @@ ready:
 ready-build:
 	@scripts/bootstrap.sh build
 ready-test:
-	@scripts/bootstrap.sh monitoring all
 	@TEST_ALL=$(ALL) scripts/bootstrap.sh test
 
 # Only where the cluster is one of processes: containers have it in their images.

@@ -4,9 +4,9 @@
 #   scripts/bootstrap.sh runtime   what `make up` needs: Redis and its tools, npm packages, the build
 #   scripts/bootstrap.sh docker    what `make up RUNTIME=docker` needs: Docker and Compose in the place of Redis
 #   scripts/bootstrap.sh test      what `make test` needs: all of it; Docker only where this is Debian and root
-#   scripts/bootstrap.sh monitoring [all]   what stands beside: Prometheus and the exporter, unless vedette.yaml says
-#                                  `monitoring: off`; Alertmanager and HAProxy where it has one (or all); does without
-#                                  what it cannot have
+#   scripts/bootstrap.sh monitoring   what stands beside: Prometheus and the exporter, unless vedette.yaml says
+#                                  `monitoring: off`; Alertmanager and HAProxy where it has one; does without what it
+#                                  cannot have
 #   scripts/bootstrap.sh build     what works without Redis needs: npm packages and the build
 #
 # (`install-redis MANAGER PACKAGES` and `install-docker PACKAGES` are the parts that need root; the script calls itself
@@ -39,6 +39,10 @@ die() {
 
 has() {
   command -v "$1" >/dev/null 2>&1
+}
+
+is_debians_root() {
+  has apt-get && [ "$(id -u)" -eq 0 ]
 }
 
 # at_least 20.20.2 20.19: compares major and minor.
@@ -251,45 +255,64 @@ install_docker() {
   hash -r
 }
 
-# Tests start an engine of their own, which takes root; where that cannot be they are skipped, and say so.
-# An S3 server of Debian's, for the tests of backups in a bucket. It takes half a minute to install, so `make test` does
-# without them unless it is there, or ALL=1 is given.
-install_swift_for_tests() {
-  [ "${TEST_ALL:-}" = 1 ] && has apt-get && [ "$(id -u)" -eq 0 ] || return 0
+# --- What tests need ------------------------------------------------------------------------------------------
+
+# Each lacking_… sets packages to those of Debian's that this machine has not.
+
+lacking_redis() {
   packages=
+  missing_binaries
+  [ -z "$missing" ] || choose_packages
+}
+
+# Tests start an engine of their own, which takes root.
+lacking_engine() {
+  missing_docker docker dockerd iptables
+  docker_packages
+}
+
+# An S3 server, for the tests of backups in a bucket. It takes half a minute to install, so `make test` does without them
+# unless it is there, or ALL=1 is given.
+lacking_swift() {
+  packages=
+  [ "${TEST_ALL:-}" = 1 ] || return 0
   for part in proxy account container object; do
     has "swift-$part-server" || packages="$packages swift-$part"
   done
   packages=${packages# }
-  [ -n "$packages" ] || return 0
-  say "The tests of S3 need $packages. Installing with apt-get (no service is started)."
-  sh "$self" install-redis apt-get "$packages" || say 'They will fail.'
-  hash -r
 }
 
-install_docker_for_tests() {
-  missing_docker docker dockerd iptables
-  [ -n "$missing" ] || return 0
-  has apt-get && [ "$(id -u)" -eq 0 ] || return 0
-  docker_packages
-  say "The tests of containers need $missing. Installing with apt-get (no service is started): $packages"
-  sh "$self" install-redis apt-get "$packages" || say 'They will be skipped.'
-  hash -r
-}
-
-# Debian's redis-py, for the tests of the guide for Python, and strace, which makes a disk slow; with ALL=1 its Celery, too,
-# and a browser, which is large, for those of the console.
-# Where they cannot be had those tests are skipped, and say so.
-install_small_things_for_tests() {
+# redis-py, for the tests of the guide for Python, and strace, which makes a disk slow; with ALL=1 Celery, too, and a
+# browser, which is large, for those of the console.
+lacking_small_things() {
   packages=
   "$python" -c 'import redis' 2>/dev/null || packages=python3-redis
   has strace || packages="$packages strace"
   [ "${TEST_ALL:-}" != 1 ] || "$python" -c 'import celery' 2>/dev/null || packages="$packages python3-celery"
   [ "${TEST_ALL:-}" != 1 ] || has chromium || packages="$packages chromium"
   packages=${packages# }
-  [ -n "$packages" ] && has apt-get && [ "$(id -u)" -eq 0 ] || return 0
-  say "The tests of client guides, slow disks and the console need $packages. Installing with apt-get."
-  sh "$self" install-redis apt-get "$packages" || say 'They will be skipped.'
+}
+
+# A run of apt-get takes five seconds before it installs anything, and a new machine lacks six things. Where one package
+# cannot be had apt-get installs none; what is still missing afterwards is tried part by part.
+install_at_once() {
+  all= parts=0
+  for lacking in redis monitoring proxy engine swift small_things; do
+    "lacking_$lacking" all
+    [ -z "$packages" ] || all="$all $packages" parts=$((parts + 1))
+  done
+  [ "$parts" -gt 1 ] || return 0
+  say "The tests run real servers, and need$all. Installing with apt-get (no service is started)."
+  sh "$self" install-redis apt-get "${all# }" || say 'Trying them part by part.'
+}
+
+# install_for_tests LACKING WHAT WITHOUT
+install_for_tests() {
+  "lacking_$1"
+  [ -n "$packages" ] || return 0
+  say "The tests of $2 need $packages. Installing with apt-get (no service is started)."
+  sh "$self" install-redis apt-get "$packages" || say "$3"
+  hash -r
 }
 
 # from_conda_forge PACKAGE=VERSION PROGRAM WHO: what Debian lacks. It goes below node_modules, which takes no root, and so
@@ -305,29 +328,66 @@ from_conda_forge() {
     say 'They will be skipped.'
 }
 
-install_others_for_tests() {
+# All that lies in this directory, and takes no root.
+prepare_checkout_for_tests() {
+  install_packages
   has helm || from_conda_forge kubernetes-helm=4.2 helm 'The tests of the chart'
-  [ "${TEST_ALL:-}" = 1 ] || return 0
-  from_conda_forge redis-server=8.8 redis-server 'The tests of an upgrade to Redis 8'
-  from_conda_forge valkey-server=9.0 valkey-server 'The tests of an upgrade to Valkey'
+  if [ "${TEST_ALL:-}" = 1 ]; then
+    from_conda_forge redis-server=8.8 redis-server 'The tests of an upgrade to Redis 8'
+    from_conda_forge valkey-server=9.0 valkey-server 'The tests of an upgrade to Valkey'
+  fi
+  build
 }
 
-# What watches the cluster is worth having and never a reason to fail.
-install_monitoring() {
-  [ "$1" = all ] || ! grep -qs '^monitoring: *off' vedette.yaml || return 0
+prepare_for_tests() {
+  if is_debians_root; then
+    # Side by side, and nothing goes through the pipe: Ctrl-C would not reach a job in the background.
+    install_at_once | prepare_checkout_for_tests
+    hash -r
+  fi
+  install_redis
+  check_redis_version
+  install_monitoring all
+  install_proxy all
+  if is_debians_root; then
+    install_for_tests engine containers 'They will be skipped.'
+    install_for_tests swift S3 'They will fail.'
+    install_for_tests small_things 'client guides, slow disks and the console' 'They will be skipped.'
+  else
+    prepare_checkout_for_tests
+  fi
+}
+
+# --- What stands beside the cluster ---------------------------------------------------------------------------
+
+# These take `all`, or `wanted` for what the topology has.
+lacking_monitoring() {
   packages=
+  [ "$1" = all ] || ! grep -qs '^monitoring: *off' vedette.yaml || return 0
   has prometheus || packages=prometheus
   has redis_exporter || has prometheus-redis-exporter || packages="$packages prometheus-redis-exporter"
   if [ "$1" = all ] || grep -qs '^[^#]*alertmanager: *\($\|{\|#\)' vedette.yaml; then
     has alertmanager || has prometheus-alertmanager || packages="$packages prometheus-alertmanager"
   fi
-  install_beside 'Metrics and alerts' "${packages# }" 'The cluster goes without them.'
+  packages=${packages# }
+}
+
+lacking_proxy() {
+  packages=
+  [ "$1" = all ] || { grep -qs '^proxy:' vedette.yaml && ! grep -qs '^proxy: *off' vedette.yaml; } || return 0
+  has haproxy || packages=haproxy
+}
+
+# What watches the cluster is worth having and never a reason to fail.
+install_monitoring() {
+  lacking_monitoring "$1"
+  install_beside 'Metrics and alerts' "$packages" 'The cluster goes without them.'
 }
 
 # Neither is what leads clients to the master: `up` says that it is missing.
 install_proxy() {
-  [ "$1" = all ] || { grep -qs '^proxy:' vedette.yaml && ! grep -qs '^proxy: *off' vedette.yaml; } || return 0
-  has haproxy || install_beside 'The proxy' haproxy 'The cluster goes without it.'
+  lacking_proxy "$1"
+  install_beside 'The proxy' "$packages" 'The cluster goes without it.'
 }
 
 # install_beside WHAT "PACKAGE..." WITHOUT
@@ -455,28 +515,26 @@ cd "$here/.."
 self=$PWD/scripts/bootstrap.sh
 
 case ${1:-} in
-  runtime | docker | test)
+  runtime | docker)
     # Root first: who has to type a command should not wait for npm before.
     check_node
-    if [ "$1" = docker ] || { [ "$1" = runtime ] && runs_in_docker; }; then
+    if [ "$1" = docker ] || runs_in_docker; then
       install_docker
     else
       install_redis
       check_redis_version
     fi
-    [ "$1" != test ] || {
-      install_docker_for_tests
-      install_swift_for_tests
-      install_small_things_for_tests
-    }
     install_packages
-    [ "$1" != test ] || install_others_for_tests
     build
+    ;;
+  test)
+    check_node
+    prepare_for_tests
     ;;
   monitoring)
     if ! runs_in_docker; then
-      install_monitoring "${2:-}"
-      install_proxy "${2:-}"
+      install_monitoring wanted
+      install_proxy wanted
     fi
     ;;
   build)

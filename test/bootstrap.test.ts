@@ -105,6 +105,17 @@ async function machine(options: { redis: boolean; all?: boolean }): Promise<Mach
   return self;
 }
 
+/** A machine that has what `make test` takes from Debian, but for `lacks`. */
+async function testMachine(lacks: readonly string[], all = false): Promise<Machine> {
+  const box = await machine({ redis: !lacks.includes("redis-server"), all });
+  const swift = ["proxy", "account", "container", "object"].map((part) => `swift-${part}-server`);
+  const engine = ["docker", "dockerd", "iptables", "docker-compose"];
+  const beside = ["prometheus", "redis_exporter", "alertmanager", "haproxy"];
+  for (const program of [...swift, ...engine, ...beside, "chromium", "apt-get"])
+    if (!lacks.some((name) => program.startsWith(name))) await box.stub(program);
+  return box;
+}
+
 /** `micromamba create -y -q -p PREFIX`, of a program that is called as the prefix is. */
 const INSTALLS_INTO_PREFIX = 'mkdir -p "$5/bin" && touch "$5/bin/${5##*/}" && chmod 755 "$5/bin/${5##*/}"';
 
@@ -258,24 +269,28 @@ describe("root on Debian without Redis", () => {
     expect(existsSync(box.policy)).toBe(false);
   });
 
-  test("Ctrl-C in the middle of the installation removes the policy", async () => {
-    const box = await machine({ redis: false });
-    const reached = join(box.directory, "reached");
-    // `exec`: Ctrl-C must end this stub as it ends apt-get.
-    await box.stub("apt-get", `case "$*" in *" -y install "*) touch "${reached}"; exec sleep 60 ;; esac`);
-    const child = spawn("/bin/sh", [join(box.directory, "checkout/scripts/bootstrap.sh"), "runtime"], {
-      env: box.environment(),
-      stdio: "ignore",
-      detached: true,
-    });
-    const ended = new Promise<number | null>((resolve) => child.on("exit", resolve));
-    expect(await until(async () => existsSync(reached), { deadlineMs: 5_000 })).toBe(true);
-    expect(existsSync(box.policy)).toBe(true);
-    // The terminal sends it to the whole foreground group.
-    process.kill(-child.pid!, "SIGINT");
-    expect(await ended).not.toBe(0);
-    expect(existsSync(box.policy)).toBe(false);
-  });
+  test.each(["runtime", "test"])(
+    "Ctrl-C in the middle of `%s` ends it and removes the policy",
+    async (mode) => {
+      const box = await machine({ redis: false });
+      const reached = join(box.directory, "reached");
+      // `exec`: Ctrl-C must end this stub as it ends apt-get.
+      await box.stub("apt-get", `case "$*" in *" -y install "*) touch "${reached}"; exec sleep 60 ;; esac`);
+      const child = spawn("/bin/sh", [join(box.directory, "checkout/scripts/bootstrap.sh"), mode], {
+        env: box.environment(),
+        stdio: "ignore",
+        detached: true,
+      });
+      const ended = new Promise<number | null>((resolve) => child.on("exit", resolve));
+      expect(await until(async () => existsSync(reached), { deadlineMs: 5_000 })).toBe(true);
+      expect(existsSync(box.policy)).toBe(true);
+      // The terminal sends it to the whole foreground group.
+      process.kill(-child.pid!, "SIGINT");
+      expect(await ended).not.toBe(0);
+      expect(await until(async () => !existsSync(box.policy), { deadlineMs: 5_000 })).toBe(true);
+      expect((await box.calls()).filter((call) => call.includes("-y install"))).toHaveLength(1);
+    },
+  );
 
   test("a policy that an administrator wrote stays as it is", async () => {
     const box = await machine({ redis: false });
@@ -435,9 +450,7 @@ describe("a cluster in containers", () => {
   });
 
   test("an S3 server for the tests of backups comes the same way, and starts nothing after a reboot either", async () => {
-    const box = await machine({ redis: true, all: true });
-    const there = ["docker", "dockerd", "iptables", "docker-compose", "chromium"];
-    for (const program of there) await box.stub(program);
+    const box = await testMachine(["swift"], true);
     await box.stub(
       "apt-get",
       `case "$*" in *" -y install "*) ;; *) exit 0 ;; esac
@@ -462,8 +475,7 @@ done`,
   });
 
   test("redis-py and strace for single tests come where they are missing, for root alone, and may stay away", async () => {
-    const box = await machine({ redis: true });
-    for (const program of ["docker", "dockerd", "iptables", "docker-compose"]) await box.stub(program);
+    const box = await testMachine([]);
     await box.stub("debians-python", "exit 1");
     await rm(join(box.bin, "strace"));
     await box.stub("apt-get", 'case "$*" in *" -y install "*) exit 100 ;; esac');
@@ -477,10 +489,7 @@ done`,
 
   test("Celery and a browser come for tests that only ALL=1 has", async () => {
     const output = async (all: boolean) => {
-      const box = await machine({ redis: true, all });
-      const swift = ["proxy", "account", "container", "object"].map((part) => `swift-${part}-server`);
-      const there = ["docker", "dockerd", "iptables", "docker-compose", "apt-get"];
-      for (const program of [...there, ...swift]) await box.stub(program);
+      const box = await testMachine(["chromium"], all);
       await box.stub("debians-python", 'case "$*" in *celery*) exit 1 ;; esac');
       return box.run("test").output;
     };
@@ -489,19 +498,58 @@ done`,
   });
 
   test("is tested where an engine can be installed, without starting its service; elsewhere not", async () => {
-    const box = await machine({ redis: true });
+    const box = await testMachine(["docker", "iptables"]);
     await box.stub(
       "apt-get",
       `case "$*" in *" -y install "*) "${box.policy}" docker start; echo "policy docker $?" >>"${box.directory}/calls" ;; esac`,
     );
     const { code, output } = box.run("test");
-    expect(output).toMatch(
-      /The tests of containers need docker dockerd iptables docker-compose\. Installing/,
-    );
+    expect(output).toMatch(/The tests of containers need docker\.io iptables docker-compose\. Installing/);
     expect(code).toBe(0);
     expect(await box.calls()).toContain("policy docker 101");
     await box.stub("id", "echo 1000");
     expect(box.run("test")).toEqual({ code: 0, output: "" });
+  });
+});
+
+describe("the tests on a new machine", () => {
+  const installed = async (box: Machine) =>
+    (await box.calls()).flatMap((call) => / -y install --no-install-recommends (.+)/.exec(call)?.[1] ?? []);
+
+  async function bare(): Promise<Machine> {
+    const box = await testMachine(["redis-server", "haproxy"]);
+    await rm(join(box.directory, "checkout/node_modules"), { recursive: true });
+    return box;
+  }
+
+  /** Shell lines that end when `file` is there, and fail when it does not come. */
+  const awaits = (file: string) =>
+    `n=0; until [ -e "${file}" ]; do [ $((n += 1)) -lt 400 ] || exit 1; sleep 0.05; done`;
+
+  test("have all packages from one run of apt-get, while npm is at work", async () => {
+    const box = await bare();
+    const [apt, npm] = [join(box.directory, "apt"), join(box.directory, "npm")];
+    const proxy = `touch "${box.bin}/haproxy"; chmod 755 "${box.bin}/haproxy"`;
+    await box.stub("apt-get", `touch "${apt}"; ${awaits(npm)}\n${aptInstalls(box)}\n${proxy}`);
+    await box.stub("npm", `touch "${npm}"; ${awaits(apt)}; mkdir node_modules`);
+    expect(box.run("test").code).toBe(0);
+    expect(await installed(box)).toEqual(["redis-server redis-sentinel redis-tools haproxy"]);
+    expect(await box.calls()).toContain("policy redis-server.service 101");
+  });
+
+  test("have the others where one cannot be had", async () => {
+    const box = await bare();
+    await box.stub("apt-get", `case "$*" in *haproxy*) exit 100 ;; esac\n${aptInstalls(box)}`);
+    expect(box.run("test")).toEqual({ code: 0, output: expect.stringContaining("goes without it.") });
+    expect(await installed(box)).toContain("redis-server redis-sentinel redis-tools");
+  });
+
+  test("do not begin when npm fails, though apt-get does not", async () => {
+    const box = await bare();
+    await box.stub("apt-get", aptInstalls(box));
+    await box.stub("npm", "exit 1");
+    expect(box.run("test")).toEqual({ code: 1, output: expect.stringContaining("npm ci failed") });
+    expect(existsSync(box.policy)).toBe(false);
   });
 });
 
@@ -548,7 +596,7 @@ done`;
       await writeFile(file, `monitoring:\n  ${text}\n`);
       expect(box.run("monitoring")).toEqual({ code: 0, output: "" });
     }
-    expect(box.run("monitoring", "all")).toMatchObject({ code: 0, output: needed });
+    expect((await testMachine(["alertmanager"])).run("test")).toMatchObject({ code: 0, output: needed });
   });
 
   test("is not looked for where the topology has none, or it is there", async () => {
@@ -581,9 +629,9 @@ done`;
       expect(box.run("monitoring")).toMatchObject({ code: 0, output: needed });
     }
     expect(await box.calls()).toContain("policy haproxy 101");
-    expect(box.run("monitoring", "all")).toMatchObject({ code: 0, output: needed });
     await box.stub("haproxy");
-    expect(box.run("monitoring", "all")).toEqual({ code: 0, output: "" });
+    expect(box.run("monitoring")).toEqual({ code: 0, output: "" });
+    expect((await testMachine(["haproxy"])).run("test")).toMatchObject({ code: 0, output: needed });
   });
 
   test("is gone without where it cannot be had, and says how to have it", async () => {
