@@ -2,7 +2,7 @@ import { until } from "../../clock.ts";
 import { mentions, unsettled } from "../../cluster/settled.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { nameAt } from "../../cluster/view.ts";
-import { explain, VedetteError } from "../../errors.ts";
+import { explain, untouched, VedetteError } from "../../errors.ts";
 import { replicationInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
@@ -75,13 +75,11 @@ export class DrillTrial {
   }
 
   async run(): Promise<Outcome> {
-    const { observer, faults } = this;
-    const { steps, master, doing } = this.ordeal;
-    const warm = await this.wait(async () => observer.workload.isWarm(WARM_UP_WRITES), WARM_UP_DEADLINE_MS);
-    if (!warm) throw new VedetteError(`${doing}: ${master.id} takes no writes; nothing was touched`);
+    const { faults } = this;
+    await this.warmUp();
     let completed = true;
     try {
-      for (const step of steps) {
+      for (const step of this.ordeal.steps) {
         completed = await this.take(step);
         if (!completed) break;
       }
@@ -92,6 +90,15 @@ export class DrillTrial {
     await faults.heal(false);
     const missing = await this.becomeWhole();
     return { completed, missing, marks: this.marks, faultAt: this.faultAt, backedUpAt: this.backedUpAt };
+  }
+
+  private async warmUp(): Promise<void> {
+    const { workload } = this.observer;
+    const { master, doing } = this.ordeal;
+    if (await this.wait(async () => workload.isWarm(WARM_UP_WRITES), WARM_UP_DEADLINE_MS)) return;
+    const reasons = [...new Set(workload.failed().map(({ reason }) => reason))].join(", ") || "none";
+    const took = `${master.id} acknowledged ${workload.acknowledged} writes in ${WARM_UP_DEADLINE_MS / 1000} s`;
+    throw untouched(`${doing}: ${took}, too few to begin (errors: ${reasons})`, "vedette doctor");
   }
 
   /** False when what the step waits for did not come true in time. */

@@ -128,6 +128,8 @@ function reasonOf(error: unknown): string {
 
 /** A write without an answer for so long is given up and counts as not acknowledged: ms. */
 const WRITE_DEADLINE_MS = 250;
+/** The most that a step of connecting is ever waited for: ms. */
+const SLOWEST_STEP_MS = 2_000;
 
 /** How a client comes to the master. */
 export interface Route {
@@ -177,6 +179,12 @@ interface Reached {
 /** A writing client's one connection, found anew when it has ended. */
 export class WriterLink {
   private reached: Reached | null = null;
+  /**
+   * For each step of connecting: ms. It grows until the first connection: on a busy machine TLS through the proxy never came about in
+   * the time of a write. Not afterwards, for waiting at a master that hangs would count as the cluster's write gap.
+   */
+  private stepMs = WRITE_DEADLINE_MS;
+  private hasConnected = false;
 
   constructor(
     private readonly route: Route,
@@ -187,6 +195,7 @@ export class WriterLink {
   /** Null when there is no master to be had. */
   async open(): Promise<Reached | null> {
     this.reached ??= await this.find();
+    this.hasConnected ||= this.reached !== null;
     return this.reached;
   }
 
@@ -216,13 +225,15 @@ export class WriterLink {
   private async tryMaster(address: Address, access: Access): Promise<Reached | "wrong password" | null> {
     let redis: RedisConnection | null = null;
     try {
-      redis = await connect({ ...this.route.dial(address, access), deadlineMs: WRITE_DEADLINE_MS });
+      redis = await connect({ ...this.route.dial(address, access), deadlineMs: this.stepMs });
       const master = await this.route.masterBehind(redis, address);
       if (master !== null) return { redis, master };
     } catch (error) {
       // Dead, hung or loading: the next address.
       redis?.close();
-      return error instanceof RedisError && error.kind === "auth" ? "wrong password" : null;
+      const kind = error instanceof RedisError ? error.kind : null;
+      if (kind === "timeout" && !this.hasConnected) this.stepMs = Math.min(2 * this.stepMs, SLOWEST_STEP_MS);
+      return kind === "auth" ? "wrong password" : null;
     }
     redis.close();
     return null;
