@@ -6,6 +6,7 @@ import type { Context } from "../operations/context.ts";
 import { OPEN } from "../redis/access.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import { SCRIPTS_REFUSED } from "../runtimes/notes.ts";
+import { dial } from "../topology/model.ts";
 import { EndlessScripts } from "./endless-scripts.ts";
 
 const { topology: seed, snapshot: well } = seedCluster();
@@ -27,7 +28,8 @@ async function begin() {
   const scripts = new EndlessScripts(ctx, pool);
   await scripts.looked(well);
   kills = 1;
-  return { scripts, refused: () => store.read(SCRIPTS_REFUSED), pass: (ms: number) => (now += ms) };
+  const isKept = async () => (await pool.get({ ...dial(nodes[0]!), ...OPEN, deadlineMs: 5_000 })).reused;
+  return { scripts, isKept, refused: () => store.read(SCRIPTS_REFUSED), pass: (ms: number) => (now += ms) };
 }
 
 it("counts the scripts that were ended as soon as nodes answer again", async () => {
@@ -44,4 +46,11 @@ it("counts those that came and went between two looks, without asking at every l
   pass(10_000);
   await scripts.looked(well);
   expect(await refused()).not.toBeNull();
+});
+
+it("counts over the connections of the steward's looks, which a full node would not give anew", async () => {
+  const { scripts, isKept, pass } = await begin();
+  pass(10_000);
+  await scripts.looked(well);
+  expect(await isKept()).toBe(true);
 });

@@ -46,7 +46,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await cluster.destroy();
-  spawnSync("umount", [disk]);
+  spawnSync("umount", ["-l", disk]); // a child of the server may still be ending there
   rmSync(disk, { recursive: true });
 });
 
