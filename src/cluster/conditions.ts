@@ -162,7 +162,7 @@ export function noStrangerFirst(view: View): Refusal | null {
   if (isGuest(view.snapshot, rival))
     return {
       reason: `the Sentinels may promote ${rival.host}:${rival.port}, the adopted server`,
-      next: `after a switchover that ends within seconds: try again; else redis-cli -h ${rival.host} -p ${rival.port} CONFIG SET replica-priority 0`,
+      next: `after a switchover that ends within seconds: try again; else log in to it with redis-cli and type CONFIG SET replica-priority 0`,
     };
   const reason = `${rival.host}:${rival.port} is not yours, and the Sentinels may promote it`;
   return {

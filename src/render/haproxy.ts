@@ -35,7 +35,7 @@ export interface ProxyPlace {
   states: string;
 }
 
-/** The share of a server's client limit that proxied clients may take: the rest is kept free, so that replicas, Sentinels and checks always get in. */
+/** The share of a server's client limit that proxied clients may take: the rest is for replicas, Sentinels and checks. */
 const CLIENT_SHARE = 0.9;
 /** In its environment where its start could tell: the clients for which it has files, and some left (assets/companion-start.sh). */
 const PLACES = "VEDETTE_PLACES";
