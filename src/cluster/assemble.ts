@@ -6,12 +6,13 @@ import { redisAt } from "./view.ts";
 /** Joins what was seen of each node at `observedAt` (wall clock, ms) into one picture. */
 export function assemble(
   topology: Topology,
-  facts: RuntimeFacts,
+  { processes, ...facts }: RuntimeFacts,
   seen: { nodes: RedisSeen[]; sentinels: SentinelSeen[]; observedAt: number },
 ): Snapshot {
   const { nodes, sentinels, observedAt } = seen;
   const master = namedMaster(topology, sentinels);
   return {
+    ...facts,
     cluster: topology.name,
     observedAt,
     master,
@@ -19,28 +20,9 @@ export function assemble(
     quorum: quorumOf(topology, sentinels),
     nodes: withLag(nodes, master),
     sentinels,
-    steward: facts.steward,
-    operation: facts.operation,
-    pause: facts.pause,
-    companions: facts.companions,
     machines: new Map(
-      facts.processes.flatMap(({ node, machine }) => (machine === undefined ? [] : [[node, machine]])),
+      processes.flatMap(({ node, machine }) => (machine === undefined ? [] : [[node, machine]])),
     ),
-    elsewhere: facts.elsewhere ?? null,
-    unapplied: facts.unapplied ?? null,
-    restore: facts.restore ?? null,
-    rotation: facts.rotation ?? null,
-    scriptsRefused: facts.scriptsRefused ?? null,
-    guest: facts.guest ?? null,
-    oldWay: facts.oldWay ?? null,
-    lostWrites: facts.lostWrites ?? [],
-    backup: facts.backup ?? null,
-    drill: facts.drill ?? null,
-    archive: facts.archive ?? null,
-    prune: facts.prune ?? null,
-    keysKept: facts.keysKept ?? null,
-    undelivered: facts.undelivered ?? null,
-    dismissed: facts.dismissed ?? null,
   };
 }
 

@@ -147,6 +147,8 @@ export interface UpkeepSeen {
   guest?: GuestSeen | null;
   /** Absent: none. */
   lostWrites?: LostWritesSeen[];
+  /** The ids of those whose record is damaged or cannot be read. */
+  lostWritesUnread?: string[];
   /** The backup that the schedule wanted last; null or absent before the first. */
   backup?: ScheduledSeen | null;
   /** The same of letting old backups go, which follows a backup that was made. */

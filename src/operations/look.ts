@@ -7,7 +7,7 @@ import type { RestoreSeen, RotationSeen } from "../cluster/upkeep-seen.ts";
 import { whyNoMaster } from "../cluster/view.ts";
 import { explain, VedetteError } from "../errors.ts";
 import type { ConnectionPool } from "../redis/pool.ts";
-import { readLostWrites } from "../runtimes/lost-writes.ts";
+import { surveyLostWrites } from "../runtimes/lost-writes.ts";
 import {
   ARCHIVE,
   DISMISSED,
@@ -110,7 +110,7 @@ async function lookOnce(
 
 async function factsOf(ctx: Context): Promise<RuntimeFacts> {
   const { runtime } = ctx;
-  return allByName({
+  const { dropped, ...facts } = await allByName({
     processes: runtime.inspect(),
     companions: runtime.companions.inspect(),
     steward: runtime.steward(),
@@ -123,7 +123,7 @@ async function factsOf(ctx: Context): Promise<RuntimeFacts> {
     scriptsRefused: runtime.store.read(SCRIPTS_REFUSED),
     guest: runtime.store.read(GUEST),
     oldWay: readOldWay(runtime.store),
-    lostWrites: readLostWrites(runtime.store),
+    dropped: surveyLostWrites(runtime.store),
     backup: runtime.store.read(scheduled("backup")),
     prune: runtime.store.read(scheduled("prune")),
     drill: runtime.store.read(scheduled("drill")),
@@ -132,6 +132,7 @@ async function factsOf(ctx: Context): Promise<RuntimeFacts> {
     undelivered: runtime.store.read(UNDELIVERED),
     dismissed: runtime.store.read(DISMISSED),
   });
+  return { ...facts, lostWrites: dropped.kept, lostWritesUnread: dropped.unread };
 }
 
 async function pauseNow({ runtime, clock }: Context): Promise<PauseSeen | null> {

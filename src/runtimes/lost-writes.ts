@@ -95,7 +95,11 @@ const PARTINGS: Note<Parting[]> = { name: `${FOLDER}/partings`, shape: z.array(P
 const TOLD: Note<string[]> = { name: `${FOLDER}/told`, shape: z.array(z.string()) };
 
 type Named = Pick<LostWrites, "id">;
-const entryOf = ({ id }: Named): Note<LostWrites> => ({ name: `${FOLDER}/${id}`, shape: LostWrites });
+const entryOf = ({ id }: Named): Note<LostWrites> => ({
+  name: `${FOLDER}/${id}`,
+  shape: LostWrites,
+  guards: { tells: "what a failover has dropped", next: "vedette status" },
+});
 const statesOf = ({ id }: Named): Note<KeyStates> => ({ name: `${FOLDER}/${id}.keys`, shape: KeyStates });
 
 export async function readPartings(store: ClusterStore): Promise<Parting[]> {
@@ -106,11 +110,19 @@ export function changePartings(store: ClusterStore, change: (before: Parting[]) 
   return store.change(PARTINGS, (before) => change(before ?? []).slice(-MOST_PARTINGS));
 }
 
-/** Everything kept, oldest first. One that is damaged or cannot be read is left out: each look asks, and must not fail for it. */
-export async function readLostWrites(store: ClusterStore): Promise<LostWrites[]> {
+/** Everything kept, oldest first, and the ids of what is damaged or cannot be read: each look asks, and must not fail for those. */
+export async function surveyLostWrites(
+  store: ClusterStore,
+): Promise<{ kept: LostWrites[]; unread: string[] }> {
   const ids = (await store.notesIn(FOLDER)).filter((name) => /^\d{8}-[\w-]+$/.test(name));
-  const entries = await Promise.all(ids.map(async (id) => store.read(entryOf({ id })).catch(() => null)));
-  return entries.flatMap((entry) => entry ?? []).toSorted((a, b) => a.at - b.at);
+  const read = await Promise.allSettled(ids.map(async (id) => store.read(entryOf({ id }))));
+  const kept = read.flatMap((each) => (each.status === "fulfilled" ? (each.value ?? []) : []));
+  const unread = ids.filter((_, at) => read[at]?.status === "rejected");
+  return { kept: kept.toSorted((a, b) => a.at - b.at), unread };
+}
+
+export async function readLostWrites(store: ClusterStore): Promise<LostWrites[]> {
+  return (await surveyLostWrites(store)).kept;
 }
 
 export function noteLostWrites(store: ClusterStore, entry: LostWrites): Promise<void> {

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
@@ -104,6 +104,29 @@ describe("with append-only files", () => {
     expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be put back, 1 stay");
     expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
     expect((await run("status")).code).toBe(0);
+  });
+
+  it("what has a damaged record is told of, can be saved, and is deleted only by its name", async () => {
+    const id = "20260101-000000-redis-master";
+    const dir = join(cluster().topology.stateDir, "lost-writes");
+    mkdirSync(dir, { recursive: true });
+    writeFileSync(join(dir, `${id}.json`), '{ "schema": 1, "id');
+    writeFileSync(join(dir, `${id}.aof`), "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n");
+    const told = expect.stringContaining(`${id} is damaged`);
+    expect(await run("lost-writes")).toEqual({ code: 1, out: "", err: told });
+    expect(await run("lost-writes", "--forget", "--yes")).toMatchObject({ err: told });
+    const found = async () => JSON.parse((await run("status", "--json")).out).findings;
+    const finding = expect.objectContaining({ code: "WRITES_DROPPED", message: told });
+    expect(await found()).toContainEqual(finding);
+    const file = join(cluster().dir, "saved.aof");
+    expect((await run("lost-writes", id, "--export", file)).code).toBe(0);
+    expect(readFileSync(file, "latin1")).toContain("INCR");
+    expect(await run("lost-writes", id, "--forget", "--yes")).toMatchObject({
+      code: 0,
+      out: `deleted: ${id}\n`,
+    });
+    expect(await found()).not.toContainEqual(finding);
+    expect(existsSync(join(dir, `${id}.aof`))).toBe(false);
   });
 
   it("what one had taken that hung, beside others that are all alike, is kept before it follows", async () => {

@@ -1,15 +1,21 @@
 import { createWriteStream, existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { unreadRecord } from "../../cluster/judge/lost-writes.ts";
 import { explain, UsageError } from "../../errors.ts";
 import { nameOf } from "../../operations/backup/archive/aof-format.ts";
 import { withNode, type Context } from "../../operations/context.ts";
 import { requireMaster } from "../../operations/look.ts";
 import { collectLostWrites } from "../../operations/lost-writes/collect.ts";
-import { lostWritesJson, keptCommands, type ShownEntry } from "../../operations/lost-writes/kept-commands.ts";
+import {
+  assertKept,
+  lostWritesJson,
+  keptCommands,
+  type ShownEntry,
+} from "../../operations/lost-writes/kept-commands.ts";
 import { backIn, forgetVerb, putBackVerb } from "../../operations/lost-writes/put-back.ts";
 import { keyPlaces, keysOf, type KeyPlaces } from "../../operations/lost-writes/written-keys.ts";
-import { commandsOf, readLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
+import { commandsOf, surveyLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json, type Io } from "../io.ts";
@@ -28,26 +34,44 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = options.apply ? open(io, options) : openAnyway(io, options);
   const [id] = args;
   const isWhole = await collect(io, ctx);
-  const entries = await chosen(ctx, id);
-  const request = { entries };
+  const { entries, unread } = await chosen(ctx, id);
+  // What cannot be read may be there again in a moment: it is deleted only by its name.
+  const named = id !== undefined && unread.length > 0 ? [{ id, commands: 0 }] : entries;
+  if (named === entries || !(options.forget || options.export))
+    for (const { message, action } of unread.map(unreadRecord)) io.note(`${message}: ${action}`);
   if (options.apply)
-    return carryOut(invocation, ctx, putBackVerb, request, {
-      plan: ({ found }) => printPutBack(found, false),
-      result: ({ done }) => (backIn(done) === 0 ? "nothing was put back" : printPutBack(done, true)),
-    });
+    return carryOut(
+      invocation,
+      ctx,
+      putBackVerb,
+      { entries },
+      {
+        plan: ({ found }) => printPutBack(found, false),
+        result: ({ done }) => (backIn(done) === 0 ? "nothing was put back" : printPutBack(done, true)),
+        failed: () => unread.length > 0,
+      },
+    );
   if (options.forget)
-    return carryOut(invocation, ctx, forgetVerb, request, {
-      result: ({ forgotten, count }) =>
-        forgotten.length === 0 ? "there is nothing to delete" : `${count} kept writes are deleted`,
-    });
-  if (options.export !== undefined) return exportTo(io, ctx, entries, resolve(options.export));
+    return carryOut(
+      invocation,
+      ctx,
+      forgetVerb,
+      { entries: named },
+      {
+        result: ({ forgotten, count }) =>
+          forgotten.length === 0
+            ? "there is nothing to delete"
+            : `deleted: ${count > 0 ? `${count} kept writes` : forgotten.join(", ")}`,
+      },
+    );
+  if (options.export !== undefined) return exportTo(io, ctx, named, resolve(options.export));
   const places = entries.length === 0 ? null : await placesOf(ctx);
   const limit = id === undefined && !options.json ? SHORT : Infinity;
   const shown = await Promise.all(entries.map(async (entry) => read(ctx, entry, places, limit)));
   const values = options.values === true;
   if (options.json) json(io, lostWritesJson(ctx.topology.name, shown, values));
-  else io.out(printLostWrites(shown, values, io.colours));
-  return isWhole ? 0 : 1;
+  else if (shown.length > 0 || unread.length === 0) io.out(printLostWrites(shown, values, io.colours));
+  return isWhole && unread.length === 0 ? 0 : 1;
 }
 
 /** Collects the writes that nodes have set aside since. False when they cannot be had now: what is kept already is shown all the same. */
@@ -62,12 +86,17 @@ async function collect(io: Io, ctx: Context): Promise<boolean> {
 }
 
 /** The writes that one failover has dropped, or those of all failovers. */
-async function chosen({ runtime }: Context, id: string | undefined): Promise<LostWrites[]> {
-  const all = await readLostWrites(runtime.store);
-  const found = all.filter((each) => id === undefined || each.id === id);
-  if (id === undefined || found.length > 0) return found;
+async function chosen(
+  { runtime }: Context,
+  id?: string,
+): Promise<{ entries: LostWrites[]; unread: string[] }> {
+  const { kept, unread } = await surveyLostWrites(runtime.store);
+  if (id === undefined) return { entries: kept, unread };
+  const all = [...kept.map((each) => each.id), ...unread];
+  if (all.includes(id))
+    return { entries: kept.filter((each) => each.id === id), unread: unread.filter((each) => each === id) };
   throw new UsageError(`looking for the lost writes ${id}: there are none of that name`, {
-    next: all.length === 0 ? "none are kept" : `there are ${all.map((each) => each.id).join(", ")}`,
+    next: all.length === 0 ? "none are kept" : `there are ${all.join(", ")}`,
   });
 }
 
@@ -100,11 +129,17 @@ async function read(
   return { entry, commands };
 }
 
-async function exportTo(io: Io, ctx: Context, entries: LostWrites[], file: string): Promise<number> {
+async function exportTo(
+  io: Io,
+  ctx: Context,
+  entries: Pick<LostWrites, "id" | "commands">[],
+  file: string,
+): Promise<number> {
   const kept = entries.filter(({ commands }) => commands !== null);
   if (kept.length === 0) throw new UsageError(`writing ${file}: there are no lost writes to be written`);
   if (existsSync(file))
     throw new UsageError(`writing ${file}: it is there already`, { next: "choose another name" });
+  for (const entry of kept) await assertKept(ctx.runtime.store, entry);
   async function* all() {
     for (const entry of kept) yield* commandsOf(ctx.runtime.store, entry).read();
   }

@@ -28,16 +28,26 @@ export function lostSentence(
 }
 
 /** Redis says nothing of writes that it drops, and their clients were told that they are done. */
-export function judgeLostWrites({ snapshot: { lostWrites = [] } }: View): Finding[] {
-  return lostWrites.map((lost) => {
-    const { id, node, commands, gone, cause, advice } = lost;
-    const kept = commands !== null;
-    const fate = kept || gone > 0 ? `, which are ${kept ? "kept" : "gone"}` : "";
-    return finding("WRITES_DROPPED", "warning", node, {
-      message: `${lostSentence(lost)}${fate}: ${cause}`,
-      action: kept
-        ? `vedette lost-writes ${id} shows them, with --apply puts them back, with --forget deletes them; ${advice}`
-        : `vedette lost-writes ${id} --forget ends this message: nothing of them can be put back; ${advice}`,
-    });
+export function judgeLostWrites({ snapshot: { lostWrites = [], lostWritesUnread = [] } }: View): Finding[] {
+  return [...lostWrites.map(dropped), ...lostWritesUnread.map(unreadRecord)];
+}
+
+function dropped(lost: LostWritesSeen): Finding {
+  const { id, node, commands, gone, cause, advice } = lost;
+  const kept = commands !== null;
+  const fate = kept || gone > 0 ? `, which are ${kept ? "kept" : "gone"}` : "";
+  return finding("WRITES_DROPPED", "warning", node, {
+    message: `${lostSentence(lost)}${fate}: ${cause}`,
+    action: kept
+      ? `vedette lost-writes ${id} shows them, with --apply puts them back, with --forget deletes them; ${advice}`
+      : `vedette lost-writes ${id} --forget ends this message: nothing of them can be put back; ${advice}`,
+  });
+}
+
+/** Without its record nobody knows which keys were written to since, so nothing is put back. */
+export function unreadRecord(id: string): Finding {
+  return finding("WRITES_DROPPED", "warning", null, {
+    message: `a failover has dropped writes, and their record ${id} is damaged or cannot be read`,
+    action: `vedette lost-writes ${id} --export FILE saves what is kept of them, --forget deletes it`,
   });
 }

@@ -15,6 +15,13 @@ export interface KeptCommand {
   time: number | null;
 }
 
+export async function assertKept(store: ClusterStore, { id }: Pick<LostWrites, "id">): Promise<void> {
+  if (await commandsOf(store, { id }).exists()) return;
+  throw new VedetteError(`reading the lost writes ${id}: they are not kept any more`, {
+    next: `if vedette status still tells of them: vedette lost-writes ${id} --forget`,
+  });
+}
+
 /** Without what drills have written. @param keep of each word: bytes */
 export async function* keptCommands(
   store: ClusterStore,
@@ -22,10 +29,7 @@ export async function* keptCommands(
   keep: number,
 ): AsyncGenerator<KeptCommand> {
   if (entry.commands === null) return;
-  if (!(await commandsOf(store, entry).exists()))
-    throw new VedetteError(`reading the lost writes ${entry.id}: they are not kept any more`, {
-      next: `if vedette status still tells of them: vedette lost-writes ${entry.id} --forget`,
-    });
+  await assertKept(store, entry);
   let found: KeptCommand[] = [];
   const scan = new AofScan({
     keep,

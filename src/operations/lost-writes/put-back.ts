@@ -83,13 +83,14 @@ async function ofEach(
 
 /** Deletes what is kept of the failovers `entries`. */
 export const forgetVerb: Verb<
-  { entries: readonly LostWrites[] },
+  { entries: readonly Pick<LostWrites, "id" | "commands">[] },
   { count: number },
   { forgotten: string[]; count: number }
 > = {
   propose: async (_, { entries }) => {
     const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
-    const text = `Delete the ${count} kept writes of ${entries.length} failovers for good?`;
+    const what = count === 0 ? "all that is kept" : `the ${count} kept writes`;
+    const text = `Delete ${what} of ${entries.length} failovers for good?`;
     return { plan: { count }, question: entries.length === 0 ? null : { text, answer: "yes" } };
   },
   run: async ({ runtime }, { entries }, { count }) => {
