@@ -342,7 +342,10 @@ prepare_checkout_for_tests() {
 prepare_for_tests() {
   if is_debians_root; then
     # Side by side, and nothing goes through the pipe: Ctrl-C would not reach a job in the background.
-    install_at_once | prepare_checkout_for_tests
+    # With a trap a shell waits for the part that has to clean up.
+    trap 'exit 130' INT
+    (trap 'exit 130' INT && install_at_once) | prepare_checkout_for_tests
+    trap - INT
     hash -r
   fi
   install_redis

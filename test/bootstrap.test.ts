@@ -287,7 +287,7 @@ describe("root on Debian without Redis", () => {
       // The terminal sends it to the whole foreground group.
       process.kill(-child.pid!, "SIGINT");
       expect(await ended).not.toBe(0);
-      expect(await until(async () => !existsSync(box.policy), { deadlineMs: 5_000 })).toBe(true);
+      expect(existsSync(box.policy)).toBe(false);
       expect((await box.calls()).filter((call) => call.includes("-y install"))).toHaveLength(1);
     },
   );
