@@ -239,9 +239,10 @@ class IoredisConnection implements RedisConnection {
   private async within<T>(deadlineMs: number, what: string, answer: Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => {
+      const giveUp = () =>
         reject(new RedisError("timeout", this.where(what), `timed out after ${deadlineMs} ms`));
-      }, deadlineMs);
+      // Sockets are read once more: when this process was held up, the answer is there and the node is not to blame.
+      timer = setTimeout(() => setImmediate(giveUp), deadlineMs);
       if (this.background) timer.unref();
     });
     try {
