@@ -90,7 +90,7 @@ async function killMaster(managed: Managed, upArgs: string[]): Promise<Turn> {
   await observer.start([]);
   const sight = await Sight.open(ctx, old);
   try {
-    await observed(async () => workload.isWarm(WARM_UP), "the client writes");
+    await workload.warmUp(WARM_UP, "measuring a failover");
     // Sentinel's polls and pings beat by themselves: a kill must not always fall on the same beat.
     await systemClock.sleep(500 + Math.random() * 2_000);
     observer.zeroAt = ctx.clock.monotonic();

@@ -1,6 +1,6 @@
-import { connect, type RedisConnection } from "../../redis/client.ts";
-import { dial, type RedisNode } from "../../topology/model.ts";
-import type { Context } from "../context.ts";
+import type { RedisConnection } from "../../redis/client.ts";
+import type { RedisNode } from "../../topology/model.ts";
+import { connectNode, type Context } from "../context.ts";
 import type { Written } from "./writer.ts";
 
 /** How long after its acknowledgement a write was, or still was not, to be read there. */
@@ -60,9 +60,8 @@ export class StaleReader {
 
   /** Null without an answer. */
   private async isThere({ key, number }: Written): Promise<boolean | null> {
-    const { access } = this.ctx;
     try {
-      this.redis ??= await connect({ ...dial(this.node), ...access, deadlineMs: ANSWER_WITHIN_MS });
+      this.redis ??= await connectNode(this.ctx, this.node, ANSWER_WITHIN_MS);
       return Number(await this.redis.call("HEXISTS", key, String(number))) === 1;
     } catch {
       this.close();

@@ -140,15 +140,8 @@ export async function runDrills(
   }
   const ok = scenarios.every((each) => each.ok !== false);
   const { name: cluster, slo } = ctx.topology;
-  return {
-    cluster,
-    sandbox: wish.sandbox,
-    through: wish.through ?? "sentinels",
-    ok,
-    startedAt,
-    slo,
-    scenarios,
-  };
+  const { sandbox, through = "sentinels" } = wish;
+  return { cluster, sandbox, through, ok, startedAt, slo, scenarios };
 }
 
 async function runAll(
@@ -162,12 +155,8 @@ async function runAll(
   for (let run = 0; run < count; run++) {
     events.begins(scenario, run);
     try {
-      const done = await drill(
-        ctx,
-        { scenario, run, confirmBy, through },
-        (event) => events.event(event),
-        signal,
-      );
+      const request = { scenario, run, confirmBy, through };
+      const done = await drill(ctx, request, (event) => events.event(event), signal);
       runs.push(done);
       await ctx.runtime.store.tell(eventOf(done, ctx.clock.now()));
       events.ends(scenario, done);

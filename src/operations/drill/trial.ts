@@ -1,8 +1,8 @@
-import { until } from "../../clock.ts";
+import { readUntil, until } from "../../clock.ts";
 import { mentions, unsettled } from "../../cluster/settled.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { nameAt } from "../../cluster/view.ts";
-import { explain, untouched, VedetteError } from "../../errors.ts";
+import { explain, VedetteError } from "../../errors.ts";
 import { replicationInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
@@ -19,9 +19,9 @@ import { askInfo } from "../../redis/client.ts";
 
 /** Writes of each client before the fault: they show what is usual. */
 const WARM_UP_WRITES = 60;
-const WARM_UP_DEADLINE_MS = 10_000;
 /** Writes of each client, more or less, after the cluster is whole: they show that it is usual again. */
 const COOL_DOWN_WRITES = 25;
+const COOL_DOWN_DEADLINE_MS = 10_000;
 
 /** How long the Sentinels may take, with one failed attempt (they wait twice their timeout before the next): ms. */
 export function failoverDeadlineMs(ctx: Context): number {
@@ -75,11 +75,12 @@ export class DrillTrial {
   }
 
   async run(): Promise<Outcome> {
-    const { faults } = this;
-    await this.warmUp();
+    const { observer, faults } = this;
+    const { steps, doing } = this.ordeal;
+    await observer.workload.warmUp(WARM_UP_WRITES, doing, this.signal);
     let completed = true;
     try {
-      for (const step of this.ordeal.steps) {
+      for (const step of steps) {
         completed = await this.take(step);
         if (!completed) break;
       }
@@ -90,15 +91,6 @@ export class DrillTrial {
     await faults.heal(false);
     const missing = await this.becomeWhole();
     return { completed, missing, marks: this.marks, faultAt: this.faultAt, backedUpAt: this.backedUpAt };
-  }
-
-  private async warmUp(): Promise<void> {
-    const { workload } = this.observer;
-    const { master, doing } = this.ordeal;
-    if (await this.wait(async () => workload.isWarm(WARM_UP_WRITES), WARM_UP_DEADLINE_MS)) return;
-    const reasons = [...new Set(workload.failed().map(({ reason }) => reason))].join(", ") || "none";
-    const took = `${master.id} acknowledged ${workload.acknowledged} writes in ${WARM_UP_DEADLINE_MS / 1000} s`;
-    throw untouched(`${doing}: ${took}, too few to begin (errors: ${reasons})`, "vedette doctor");
   }
 
   /** False when what the step waits for did not come true in time. */
@@ -217,7 +209,7 @@ export class DrillTrial {
     this.marks.backMs = this.since();
     observer.tell({ node: null, kind: "heal", text: "the cluster is whole again", channel: null });
     const enough = observer.workload.acknowledged + COOL_DOWN_WRITES * observer.workload.clients;
-    await this.wait(async () => observer.workload.acknowledged >= enough, WARM_UP_DEADLINE_MS);
+    await this.wait(async () => observer.workload.acknowledged >= enough, COOL_DOWN_DEADLINE_MS);
     return [];
   }
 
@@ -247,16 +239,10 @@ async function followsMaster(ctx: Context, node: RedisNode, master: Address): Pr
 
 /** The cluster as a drill must find it, or a refusal with everything that is missing. */
 export async function proveHealth(ctx: Context, doing: string, deadlineMs: number): Promise<Snapshot> {
-  let missing: string[] = [];
-  const healthy = await until(
-    async () => {
-      const snapshot = await look(ctx);
-      missing = unsettled(ctx.topology, snapshot);
-      return missing.length === 0 ? snapshot : null;
-    },
-    { deadlineMs, everyMs: 100, clock: ctx.clock },
-  );
-  if (healthy !== null) return healthy;
+  const isWhole = (seen: Snapshot) => unsettled(ctx.topology, seen).length === 0;
+  const snapshot = await readUntil(() => look(ctx), isWhole, { deadlineMs, everyMs: 100, clock: ctx.clock });
+  const missing = unsettled(ctx.topology, snapshot);
+  if (missing.length === 0) return snapshot;
   const list = missing.map((line) => `  ${line}`).join("\n");
   throw new VedetteError(`${doing}: the cluster is not whole; nothing was touched\n${list}`, {
     next: "vedette up, then vedette health",

@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import type { Access } from "../../redis/access.ts";
 import { until } from "../../clock.ts";
 import type { Address } from "../../cluster/snapshot.ts";
-import { explain } from "../../errors.ts";
+import { explain, untouched } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
@@ -27,6 +27,8 @@ const BATCH_DEADLINE_MS = 5_000;
 /** A master that has just come back refuses writes for a moment: ms. */
 const CLEAN_DEADLINE_MS = 20_000;
 const RECENT = 200;
+/** So long a writer may have no write acknowledged before the fault: ms. */
+const STUCK_MS = 10_000;
 
 /** Clients that write, clients that read from every node, and what they were told. */
 export class Workload {
@@ -82,9 +84,25 @@ export class Workload {
     return this.writers.reduce((sum, writer) => sum + writer.acknowledged.length, 0);
   }
 
-  /** Every writer has had this many writes acknowledged. */
-  isWarm(each: number): boolean {
-    return this.writers.every((writer) => writer.acknowledged.length >= each);
+  /**
+   * Waits until every writer has had `each` writes acknowledged, which show what is usual; from then on none grows more patient.
+   *
+   * @throws VedetteError when the slowest gets no further
+   */
+  async warmUp(each: number, doing: string, signal?: AbortSignal): Promise<void> {
+    const { writers, ctx } = this;
+    const fewest = () => Math.min(...writers.map(({ acknowledged }) => acknowledged.length));
+    const patience = { deadlineMs: STUCK_MS, everyMs: 10, clock: ctx.clock, progress: fewest };
+    await until(async () => fewest() >= each, { ...patience, ...(signal && { signal }) });
+    signal?.throwIfAborted();
+    for (const { link } of writers) link.isPatienceFixed = true;
+    const stuck = writers.find(({ acknowledged }) => acknowledged.length === fewest() && fewest() < each);
+    if (stuck === undefined) return;
+    const why = stuck.link.trouble ?? stuck.failed.at(-1)?.reason ?? "no answer";
+    throw untouched(
+      `${doing}: a client has had no write acknowledged for ${STUCK_MS / 1000} s (${why})`,
+      "vedette doctor",
+    );
   }
 
   lastAcknowledged(): Written | null {

@@ -99,6 +99,7 @@ export class DrillWriter {
     } catch (error) {
       // After any error (closed, silent, READONLY, NOREPLICAS): ask anew who is master.
       this.link.close();
+      this.link.noteError(error);
       this.fail(reasonOf(error));
     }
   }
@@ -107,12 +108,12 @@ export class DrillWriter {
     const write = ["HINCRBY", this.key, String(number), "1"] as const;
     const expire = ["EXPIRE", this.key, EXPIRY_S] as const;
     const commands = number % EXPIRE_EVERY === 1 ? [write, expire] : [write];
-    const [reply] = await redis.callAll(commands, WRITE_DEADLINE_MS);
+    const [reply] = await redis.callAll(commands, this.link.patienceMs);
     if (reply instanceof Error) throw reply;
   }
 
   private async confirmed(redis: RedisConnection): Promise<boolean> {
-    const patience = WRITE_DEADLINE_MS;
+    const patience = this.link.patienceMs;
     return Number(await redis.callWithin(2 * patience, "WAIT", this.confirmBy, patience)) >= this.confirmBy;
   }
 
@@ -126,10 +127,9 @@ function reasonOf(error: unknown): string {
   return explain(error);
 }
 
-/** A write without an answer for so long is given up and counts as not acknowledged: ms. */
-const WRITE_DEADLINE_MS = 250;
-/** The most that a step of connecting is ever waited for: ms. */
-const SLOWEST_STEP_MS = 2_000;
+/** A write, or a step of connecting, without an answer for so long is given up and counts as not acknowledged: ms. */
+const PATIENCE_MS = 250;
+const MOST_PATIENCE_MS = 2_000;
 
 /** How a client comes to the master. */
 export interface Route {
@@ -179,12 +179,12 @@ interface Reached {
 /** A writing client's one connection, found anew when it has ended. */
 export class WriterLink {
   private reached: Reached | null = null;
-  /**
-   * For each step of connecting: ms. It grows until the first connection: on a busy machine TLS through the proxy never came about in
-   * the time of a write. Not afterwards, for waiting at a master that hangs would count as the cluster's write gap.
-   */
-  private stepMs = WRITE_DEADLINE_MS;
-  private hasConnected = false;
+  /** ms. It doubles with each timeout before the fault: on a busy machine each cost a TLS handshake, which made the next one sure. */
+  patienceMs = PATIENCE_MS;
+  /** From the fault on, for waiting at a master that hangs counts as write gap. */
+  isPatienceFixed = false;
+  /** What went wrong last, in words. */
+  trouble: string | null = null;
 
   constructor(
     private readonly route: Route,
@@ -195,7 +195,6 @@ export class WriterLink {
   /** Null when there is no master to be had. */
   async open(): Promise<Reached | null> {
     this.reached ??= await this.find();
-    this.hasConnected ||= this.reached !== null;
     return this.reached;
   }
 
@@ -208,6 +207,12 @@ export class WriterLink {
   close(): void {
     this.reached?.redis.close();
     this.reached = null;
+  }
+
+  noteError(error: unknown): void {
+    this.trouble = explain(error);
+    if (!this.isPatienceFixed && error instanceof RedisError && error.kind === "timeout")
+      this.patienceMs = Math.min(2 * this.patienceMs, MOST_PATIENCE_MS);
   }
 
   private async find(): Promise<Reached | null> {
@@ -225,15 +230,14 @@ export class WriterLink {
   private async tryMaster(address: Address, access: Access): Promise<Reached | "wrong password" | null> {
     let redis: RedisConnection | null = null;
     try {
-      redis = await connect({ ...this.route.dial(address, access), deadlineMs: this.stepMs });
+      redis = await connect({ ...this.route.dial(address, access), deadlineMs: this.patienceMs });
       const master = await this.route.masterBehind(redis, address);
       if (master !== null) return { redis, master };
     } catch (error) {
       // Dead, hung or loading: the next address.
       redis?.close();
-      const kind = error instanceof RedisError ? error.kind : null;
-      if (kind === "timeout" && !this.hasConnected) this.stepMs = Math.min(2 * this.stepMs, SLOWEST_STEP_MS);
-      return kind === "auth" ? "wrong password" : null;
+      this.noteError(error);
+      return error instanceof RedisError && error.kind === "auth" ? "wrong password" : null;
     }
     redis.close();
     return null;
