@@ -8,6 +8,7 @@ import { LogReader } from "../runtimes/logs/log-reader.ts";
 import { UNDELIVERED } from "../runtimes/notes.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { alertmanagerPassword } from "../runtimes/state/companion-files.ts";
+import { Trouble } from "../steward/chore.ts";
 import type { Topology } from "../topology/model.ts";
 import { waysOf, type Way, type WayKind } from "../topology/monitoring.ts";
 
@@ -23,7 +24,7 @@ export class StewardDeliveries {
   private before: AttemptsByKind = {};
   /** Null until the note of the steward before us was read. */
   private closed: Set<WayKind> | null = null;
-  private told = "";
+  private readonly trouble = new Trouble((why) => this.log(`alerts are not delivered: ${why}`));
 
   constructor(
     private readonly topology: Topology,
@@ -40,7 +41,7 @@ export class StewardDeliveries {
     const running = companions.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
     if (running === undefined) return; // which is a finding of its own
     this.lookedAt = observedAt;
-    this.look(running.node, running.url).catch((error: unknown) => this.tell(explain(error)));
+    this.look(running.node, running.url).catch((error: unknown) => this.trouble.tell(explain(error)));
   }
 
   private async look(id: string, url: string): Promise<void> {
@@ -58,7 +59,8 @@ export class StewardDeliveries {
     const found = this.closed.size === 0 ? [] : await this.reasons(id, this.closed);
     if (JSON.stringify(found) !== JSON.stringify(noted))
       await store.write(UNDELIVERED, found.length === 0 ? null : { ways: found });
-    this.tell(found.map((each) => `${each.id}: ${each.why ?? "unknown"}`).join("; "));
+    if (found.length === 0) this.trouble.over();
+    else this.trouble.tell(found.map((each) => `${each.id}: ${each.why ?? "unknown"}`).join("; "));
   }
 
   /** Of several ways of a kind the log tells which it is. */
@@ -72,10 +74,5 @@ export class StewardDeliveries {
           failures.has(way.id) || !all.some((each) => each.kind === way.kind && failures.has(each.id)),
       )
       .map((way) => ({ id: way.id, why: failures.get(way.id)?.why ?? null }));
-  }
-
-  private tell(trouble: string): void {
-    if (trouble !== "" && trouble !== this.told) this.log(`alerts are not delivered: ${trouble}`);
-    this.told = trouble;
   }
 }

@@ -202,7 +202,7 @@ export function finding(
 }
 
 /** True when nothing is wrong: healthy means nothing above `info`. */
-export function isHealthy(findings: readonly Finding[]): boolean {
+export function isHealthy(findings: readonly Pick<Finding, "severity">[]): boolean {
   return findings.every(({ severity }) => severity === "info");
 }
 

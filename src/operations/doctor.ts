@@ -1,5 +1,6 @@
 import { diagnose } from "../cluster/doctor/diagnose.ts";
 import type { Diagnosis, Remedy } from "../cluster/doctor/diagnosis.ts";
+import { isHealthy } from "../cluster/finding.ts";
 import type { Dismissed } from "../cluster/upkeep-seen.ts";
 import { ASK_DEADLINE_MS, underLease, type Context } from "./context.ts";
 import { dismissedNotes } from "./dismiss.ts";
@@ -51,7 +52,7 @@ export function diagnosesJson({ cluster, diagnoses, fixed, dismissed }: Examined
   return {
     schema: 1,
     cluster,
-    healthy: isWell(diagnoses),
+    healthy: isHealthy(diagnoses),
     findings: diagnoses.map(({ code, severity, node, message, action, risk, evidence, remedy }) => ({
       code,
       severity,
@@ -65,10 +66,6 @@ export function diagnosesJson({ cluster, diagnoses, fixed, dismissed }: Examined
     fixed: fixed.map(sentence),
     dismissed,
   };
-}
-
-export function isWell(diagnoses: readonly Diagnosis[]): boolean {
-  return diagnoses.every(({ severity }) => severity === "info");
 }
 
 /** The remedies for these diagnoses that need no person, each once. */

@@ -8,14 +8,8 @@ import { makeDir, readJson, readText, replaceJson } from "./state/files.ts";
 import { identify, isAlive } from "./state/identity.ts";
 
 /** An order that was given, whether its command still runs or not. */
-export interface OrderSeen {
+export interface OrderSeen extends Omit<z.infer<typeof Written>, "process"> {
   id: string;
-  /** The arguments that stood behind `vedette`. */
-  words: string[];
-  by: string;
-  reason: string;
-  /** Wall clock ms. */
-  at: number;
   /** `cut`: its command was killed, or the machine went. */
   state: "running" | "done" | "failed" | "cut";
   /** The end of what the command has said. */
@@ -31,9 +25,11 @@ const SHOWN = 20_000;
 const RUN = 'end=$0; "$@"; echo $? >"$end.new" && mv -f "$end.new" "$end"';
 
 const Written = z.object({
+  /** The arguments that stood behind `vedette`. */
   words: z.array(z.string()),
   by: z.string(),
   reason: z.string(),
+  /** Wall clock ms. */
   at: z.number(),
   process: z.object({ pid: z.number(), start: z.string(), boot: z.string() }),
 });

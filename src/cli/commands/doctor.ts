@@ -1,7 +1,8 @@
 import { checklistJson, isReady, productionChecklist } from "../../cluster/doctor/production.ts";
 import { UsageError } from "../../errors.ts";
+import { isHealthy } from "../../cluster/finding.ts";
 import type { Context } from "../../operations/context.ts";
-import { diagnosesJson, examined, isWell, mendVerb } from "../../operations/doctor.ts";
+import { diagnosesJson, examined, mendVerb } from "../../operations/doctor.ts";
 import { examine } from "../../operations/examine/examine.ts";
 import { lastTried } from "../../operations/history/last-tried.ts";
 import { carryOut } from "../carry-out.ts";
@@ -25,12 +26,12 @@ export async function run(invocation: Invocation): Promise<number> {
       plan: ({ remedies, ...found }, colours) =>
         remedies.length === 0 ? "" : printDiagnoses(found, colours) + printRemedies(remedies, colours),
       result: printDiagnoses,
-      failed: ({ diagnoses }) => !isWell(diagnoses),
+      failed: ({ diagnoses }) => !isHealthy(diagnoses),
     });
   const found = await examined(ctx);
   if (options.json === true) json(io, diagnosesJson(found));
   else io.out(printDiagnoses(found, io.colours));
-  return isWell(found.diagnoses) ? 0 : 1;
+  return isHealthy(found.diagnoses) ? 0 : 1;
 }
 
 async function production(ctx: Context, io: Io, asJson: boolean): Promise<number> {

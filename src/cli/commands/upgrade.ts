@@ -25,8 +25,9 @@ export async function run(invocation: Invocation): Promise<number> {
     result,
     interrupt: () => interruptible(io, `upgrading ${ctx.topology.name}`, first),
   };
-  if (options.to === undefined && options.back !== true)
-    return carryOut(invocation, ctx, upgradeVerb, { back: false }, screens);
+  const request = { back: options.back === true };
+  if (options.to === undefined && !request.back)
+    return carryOut(invocation, ctx, upgradeVerb, request, screens);
   refuseBoth(options);
   const { file, text, topology } = withServer(ctx.topology, await programs(ctx, options));
   const verb: typeof upgradeVerb = {
@@ -37,13 +38,7 @@ export async function run(invocation: Invocation): Promise<number> {
       return upgradeVerb.run(...given);
     },
   };
-  return carryOut(
-    invocation,
-    contextOf(io, options, topology),
-    verb,
-    { back: options.back === true },
-    screens,
-  );
+  return carryOut(invocation, contextOf(io, options, topology), verb, request, screens);
 }
 
 export function refuseBoth({ to, back }: Options): void {

@@ -1,5 +1,6 @@
 import type { Diagnosis, Remedy } from "../../cluster/doctor/diagnosis.ts";
-import { isWell, type Examined } from "../../operations/doctor.ts";
+import { isHealthy } from "../../cluster/finding.ts";
+import type { Examined } from "../../operations/doctor.ts";
 import { sentence } from "../../operations/steps.ts";
 import type { Dismissed } from "../../cluster/upkeep-seen.ts";
 import type { Severity } from "../../cluster/finding.ts";
@@ -31,7 +32,7 @@ function summary(cluster: string, diagnoses: readonly Diagnosis[], colours: Colo
     plural(count("warning"), "warning"),
     plural(count("info"), "note"),
   ].filter((part) => part !== "");
-  const state = isWell(diagnoses) ? `${colours.green("healthy")},` : `${colours.red("not well")}:`;
+  const state = isHealthy(diagnoses) ? `${colours.green("healthy")},` : `${colours.red("not well")}:`;
   return `${name}  ${state} ${parts.join(", ")}`;
 }
 
