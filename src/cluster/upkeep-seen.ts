@@ -66,6 +66,9 @@ export interface LostWritesSeen {
   advice: string;
 }
 
+/** Such writes whose record is damaged or cannot be read, and why. */
+export type UnreadLostWrites = Pick<LostWritesSeen, "id" | "node"> & { why: string };
+
 /** The application may run no scripts, since too many of them did not end. */
 export interface ScriptsRefusedSeen {
   /** Wall clock ms. */
@@ -147,8 +150,7 @@ export interface UpkeepSeen {
   guest?: GuestSeen | null;
   /** Absent: none. */
   lostWrites?: LostWritesSeen[];
-  /** The ids of those whose record is damaged or cannot be read. */
-  lostWritesUnread?: string[];
+  lostWritesUnread?: UnreadLostWrites[];
   /** The backup that the schedule wanted last; null or absent before the first. */
   backup?: ScheduledSeen | null;
   /** The same of letting old backups go, which follows a backup that was made. */

@@ -71,6 +71,7 @@ export function safetyCard({ snapshot, history, backups }: Seen): Html {
     ${kept !== null && kept.unreadable > 0 ? html`<p class="note">${kept.unreadable} backups cannot be read: <code>vedette backup list</code> says why.</p>` : null}
     ${proved === null ? html`<p class="soft">A backup that was never restored is a hope: <code>vedette drill restore --sandbox</code> practises it on a copy.</p>` : null}
     ${lostWrites.map((lost) => html`<p class="note">${lostSentence(lost)}: <code>vedette lost-writes ${lost.id}</code></p>`)}
+    ${lostWritesUnread.map(({ id, node }) => html`<p class="note">The record of dropped writes of ${node} cannot be read: <code>vedette lost-writes ${id}</code></p>`)}
   </section>`;
 }
 

@@ -13,10 +13,13 @@ it("lists what is kept, oldest first, and names an entry that cannot be read", a
   for (const at of [3, 2, 1])
     await noteLostWrites(store, { ...same, ...words, id: `2026010${at}-000000-a`, at });
   const read: ClusterStore["read"] = (note) => (note.name.includes("20260102") ? fails() : store.read(note));
-  const notesIn = async (folder: string) => [...(await store.notesIn(folder)), "20260104-deleted-since"];
+  const notesIn = async (folder: string) => [
+    ...(await store.notesIn(folder)),
+    "20260104-000000-deleted-since",
+  ];
   expect(await surveyLostWrites({ ...store, read, notesIn })).toMatchObject({
     kept: [{ at: 1 }, { at: 3 }],
-    unread: ["20260102-000000-a"],
+    unread: [{ id: "20260102-000000-a", node: "a", why: "input/output error" }],
   });
 });
 

@@ -1,4 +1,6 @@
 import * as z from "zod";
+import type { UnreadLostWrites } from "../cluster/upkeep-seen.ts";
+import { explain } from "../errors.ts";
 import type { ClusterStore, Note, StoredBytes } from "./cluster-store.ts";
 
 /** Two looks at a master, with a place in its replication stream between them: how far its append-only files went at the first. */
@@ -98,7 +100,7 @@ type Named = Pick<LostWrites, "id">;
 const entryOf = ({ id }: Named): Note<LostWrites> => ({
   name: `${FOLDER}/${id}`,
   shape: LostWrites,
-  guards: { tells: "what a failover has dropped", next: "vedette status" },
+  guards: { tells: "of them", next: "vedette status" },
 });
 const statesOf = ({ id }: Named): Note<KeyStates> => ({ name: `${FOLDER}/${id}.keys`, shape: KeyStates });
 
@@ -110,14 +112,22 @@ export function changePartings(store: ClusterStore, change: (before: Parting[]) 
   return store.change(PARTINGS, (before) => change(before ?? []).slice(-MOST_PARTINGS));
 }
 
-/** Everything kept, oldest first, and the ids of what is damaged or cannot be read: each look asks, and must not fail for those. */
-export async function surveyLostWrites(
-  store: ClusterStore,
-): Promise<{ kept: LostWrites[]; unread: string[] }> {
-  const ids = (await store.notesIn(FOLDER)).filter((name) => /^\d{8}-[\w-]+$/.test(name));
-  const read = await Promise.allSettled(ids.map(async (id) => store.read(entryOf({ id }))));
-  const kept = read.flatMap((each) => (each.status === "fulfilled" ? (each.value ?? []) : []));
-  const unread = ids.filter((_, at) => read[at]?.status === "rejected");
+export interface Survey {
+  /** Oldest first. */
+  kept: LostWrites[];
+  unread: UnreadLostWrites[];
+}
+
+/** Never fails for a record that is damaged or cannot be read: each look asks. */
+export async function surveyLostWrites(store: ClusterStore): Promise<Survey> {
+  const { kept, unread }: Survey = { kept: [], unread: [] };
+  for (const id of await store.notesIn(FOLDER)) {
+    const node = /^\d{8}-\d{6}-([\w-]+)$/.exec(id)?.[1];
+    if (node === undefined) continue;
+    const tell = (error: unknown) => void unread.push({ id, node, why: explain(error) });
+    const entry = await store.read(entryOf({ id })).catch(tell);
+    if (entry) kept.push(entry);
+  }
   return { kept: kept.toSorted((a, b) => a.at - b.at), unread };
 }
 

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { requireNode, withNode } from "../../src/operations/context.ts";
@@ -112,19 +112,23 @@ describe("with append-only files", () => {
     mkdirSync(dir, { recursive: true });
     writeFileSync(join(dir, `${id}.json`), '{ "schema": 1, "id');
     writeFileSync(join(dir, `${id}.aof`), "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n");
-    const told = expect.stringContaining(`${id} is damaged`);
+    const told = expect.stringContaining(`${id}.json`);
     expect(await run("lost-writes")).toEqual({ code: 1, out: "", err: told });
-    expect(await run("lost-writes", "--forget", "--yes")).toMatchObject({ err: told });
+    expect(JSON.parse((await run("lost-writes", "--json")).out).unread).toMatchObject([{ id, why: told }]);
+    expect(await run("lost-writes", "--forget", "--yes")).toMatchObject({ code: 1, err: told });
+    expect(await run("lost-writes", id, "--apply", "--yes")).toMatchObject({ code: 1, err: told });
     const found = async () => JSON.parse((await run("status", "--json")).out).findings;
-    const finding = expect.objectContaining({ code: "WRITES_DROPPED", message: told });
+    const finding = expect.objectContaining({ code: "WRITES_DROPPED", node: "redis-master", message: told });
     expect(await found()).toContainEqual(finding);
+
+    // The steward collects by this command, and would take every collection for failed.
+    vi.stubEnv("VEDETTE_VIA", "steward");
+    expect(await run("lost-writes", "--json").finally(vi.unstubAllEnvs)).toMatchObject({ code: 0, err: "" });
+
     const file = join(cluster().dir, "saved.aof");
     expect((await run("lost-writes", id, "--export", file)).code).toBe(0);
     expect(readFileSync(file, "latin1")).toContain("INCR");
-    expect(await run("lost-writes", id, "--forget", "--yes")).toMatchObject({
-      code: 0,
-      out: `deleted: ${id}\n`,
-    });
+    expect((await run("lost-writes", id, "--forget", "--yes")).code).toBe(0);
     expect(await found()).not.toContainEqual(finding);
     expect(existsSync(join(dir, `${id}.aof`))).toBe(false);
   });

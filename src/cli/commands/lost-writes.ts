@@ -2,7 +2,8 @@ import { createWriteStream, existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { unreadRecord } from "../../cluster/judge/lost-writes.ts";
-import { explain, UsageError } from "../../errors.ts";
+import type { UnreadLostWrites as Unread } from "../../cluster/upkeep-seen.ts";
+import { explain, UsageError, VedetteError } from "../../errors.ts";
 import { nameOf } from "../../operations/backup/archive/aof-format.ts";
 import { withNode, type Context } from "../../operations/context.ts";
 import { requireMaster } from "../../operations/look.ts";
@@ -15,12 +16,13 @@ import {
 } from "../../operations/lost-writes/kept-commands.ts";
 import { backIn, forgetVerb, putBackVerb } from "../../operations/lost-writes/put-back.ts";
 import { keyPlaces, keysOf, type KeyPlaces } from "../../operations/lost-writes/written-keys.ts";
-import { commandsOf, surveyLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
+import { commandsOf, surveyLostWrites, type LostWrites, type Survey } from "../../runtimes/lost-writes.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json, type Io } from "../io.ts";
 import { open, openAnyway } from "../open.ts";
 import { printLostWrites, printPutBack } from "../print/lost-writes.ts";
+import { isBySteward } from "../steward-child.ts";
 
 /** Unless one failover is asked for, so many writes of each are shown. */
 const SHORT = 20;
@@ -34,44 +36,52 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = options.apply ? open(io, options) : openAnyway(io, options);
   const [id] = args;
   const isWhole = await collect(io, ctx);
-  const { entries, unread } = await chosen(ctx, id);
-  // What cannot be read may be there again in a moment: it is deleted only by its name.
-  const named = id !== undefined && unread.length > 0 ? [{ id, commands: 0 }] : entries;
-  if (named === entries || !(options.forget || options.export))
-    for (const { message, action } of unread.map(unreadRecord)) io.note(`${message}: ${action}`);
+  const { kept, unread } = await chosen(ctx, id);
+  if (id !== undefined && unread[0] !== undefined) return salvage(invocation, ctx, unread[0]);
+  // The steward wants to know how collecting went, and takes the last line for the reason.
+  const skipped = isBySteward() ? [] : unread;
+  for (const { message, action } of skipped.map(unreadRecord)) io.note(`${message}; ${action}`);
+  const code = await act(invocation, ctx, kept, skipped);
+  const isList = !options.apply && !options.forget && options.export === undefined;
+  return skipped.length > 0 || (isList && !isWhole) ? 1 : code;
+}
+
+async function act(
+  invocation: Invocation,
+  ctx: Context,
+  entries: LostWrites[],
+  skipped: Unread[],
+): Promise<number> {
+  const { io, args, options } = invocation;
+  const request = { entries };
   if (options.apply)
-    return carryOut(
-      invocation,
-      ctx,
-      putBackVerb,
-      { entries },
-      {
-        plan: ({ found }) => printPutBack(found, false),
-        result: ({ done }) => (backIn(done) === 0 ? "nothing was put back" : printPutBack(done, true)),
-        failed: () => unread.length > 0,
-      },
-    );
+    return carryOut(invocation, ctx, putBackVerb, request, {
+      plan: ({ found }) => printPutBack(found, false),
+      result: ({ done }) => (backIn(done) === 0 ? "nothing was put back" : printPutBack(done, true)),
+    });
   if (options.forget)
-    return carryOut(
-      invocation,
-      ctx,
-      forgetVerb,
-      { entries: named },
-      {
-        result: ({ forgotten, count }) =>
-          forgotten.length === 0
-            ? "there is nothing to delete"
-            : `deleted: ${count > 0 ? `${count} kept writes` : forgotten.join(", ")}`,
-      },
-    );
-  if (options.export !== undefined) return exportTo(io, ctx, named, resolve(options.export));
+    return carryOut(invocation, ctx, forgetVerb, request, {
+      result: ({ forgotten, count }) =>
+        forgotten.length === 0 ? "nothing was deleted" : `${count} kept writes are deleted`,
+    });
+  if (options.export !== undefined) return exportTo(io, ctx, entries, resolve(options.export));
   const places = entries.length === 0 ? null : await placesOf(ctx);
-  const limit = id === undefined && !options.json ? SHORT : Infinity;
+  const limit = args[0] === undefined && !options.json ? SHORT : Infinity;
   const shown = await Promise.all(entries.map(async (entry) => read(ctx, entry, places, limit)));
   const values = options.values === true;
-  if (options.json) json(io, lostWritesJson(ctx.topology.name, shown, values));
-  else if (shown.length > 0 || unread.length === 0) io.out(printLostWrites(shown, values, io.colours));
-  return isWhole && unread.length === 0 ? 0 : 1;
+  if (options.json) json(io, { ...lostWritesJson(ctx.topology.name, shown, values), unread: skipped });
+  else if (shown.length > 0 || skipped.length === 0) io.out(printLostWrites(shown, values, io.colours));
+  return 0;
+}
+
+/** What can be done without a record. It takes its name: one that cannot be read now may be whole. */
+async function salvage(invocation: Invocation, ctx: Context, unread: Unread): Promise<number> {
+  const { io, options } = invocation;
+  const entries = [{ id: unread.id, commands: 0 }];
+  if (options.export !== undefined) return exportTo(io, ctx, entries, resolve(options.export));
+  const { message, action } = unreadRecord(unread);
+  if (!options.forget) throw new VedetteError(message, { next: action });
+  return carryOut(invocation, ctx, forgetVerb, { entries }, { result: () => `${unread.id} is deleted` });
 }
 
 /** Collects the writes that nodes have set aside since. False when they cannot be had now: what is kept already is shown all the same. */
@@ -86,15 +96,12 @@ async function collect(io: Io, ctx: Context): Promise<boolean> {
 }
 
 /** The writes that one failover has dropped, or those of all failovers. */
-async function chosen(
-  { runtime }: Context,
-  id?: string,
-): Promise<{ entries: LostWrites[]; unread: string[] }> {
+async function chosen({ runtime }: Context, id: string | undefined): Promise<Survey> {
   const { kept, unread } = await surveyLostWrites(runtime.store);
-  if (id === undefined) return { entries: kept, unread };
-  const all = [...kept.map((each) => each.id), ...unread];
-  if (all.includes(id))
-    return { entries: kept.filter((each) => each.id === id), unread: unread.filter((each) => each === id) };
+  const all = [...kept, ...unread].map((each) => each.id);
+  const isChosen = (each: { id: string }) => id === undefined || each.id === id;
+  if (id === undefined || all.includes(id))
+    return { kept: kept.filter(isChosen), unread: unread.filter(isChosen) };
   throw new UsageError(`looking for the lost writes ${id}: there are none of that name`, {
     next: all.length === 0 ? "none are kept" : `there are ${all.join(", ")}`,
   });

@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import { finding, type Finding } from "../finding.ts";
-import type { LostWritesSeen } from "../upkeep-seen.ts";
+import type { LostWritesSeen, UnreadLostWrites } from "../upkeep-seen.ts";
 import type { View } from "../view.ts";
 
 /** `1 write (80 B)` */
@@ -45,9 +45,9 @@ function dropped(lost: LostWritesSeen): Finding {
 }
 
 /** Without its record nobody knows which keys were written to since, so nothing is put back. */
-export function unreadRecord(id: string): Finding {
-  return finding("WRITES_DROPPED", "warning", null, {
-    message: `a failover has dropped writes, and their record ${id} is damaged or cannot be read`,
-    action: `vedette lost-writes ${id} --export FILE saves what is kept of them, --forget deletes it`,
+export function unreadRecord({ id, node, why }: UnreadLostWrites): Finding {
+  return finding("WRITES_DROPPED", "warning", node, {
+    message: `a failover has dropped writes of ${node}, which cannot be shown or put back: ${why}`,
+    action: `make that file readable; if it is damaged, vedette lost-writes ${id} --export FILE saves them, --forget deletes them`,
   });
 }
