@@ -155,17 +155,6 @@ describe("a connection", () => {
     connection.close();
   });
 
-  it("takes an answer that arrived while this process was held up beyond the deadline", async () => {
-    const port = await serve((_, socket) => {
-      socket.write("+PONG\r\n");
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
-      return null;
-    });
-    const connection = await connect({ host, port, deadlineMs: 5000 });
-    expect(await connection.callWithin(400, "PING")).toBe("PONG");
-    connection.close();
-  });
-
   it("lets one call have its own deadline", async () => {
     let answer = () => {};
     const port = await serve(([command], socket) => {

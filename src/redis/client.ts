@@ -239,10 +239,10 @@ class IoredisConnection implements RedisConnection {
   private async within<T>(deadlineMs: number, what: string, answer: Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<never>((_, reject) => {
-      const giveUp = () =>
+      // Also when the answer has arrived while this process was held up: it is old by then, and nobody may act on it.
+      timer = setTimeout(() => {
         reject(new RedisError("timeout", this.where(what), `timed out after ${deadlineMs} ms`));
-      // Sockets are read once more: when this process was held up, the answer is there and the node is not to blame.
-      timer = setTimeout(() => setImmediate(giveUp), deadlineMs);
+      }, deadlineMs);
       if (this.background) timer.unref();
     });
     try {
