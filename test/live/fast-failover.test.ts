@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vit
 import { until } from "../../src/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistory } from "../../src/runtimes/history.ts";
+import { requestFailover } from "../../src/operations/actions/promotion/request-failover.ts";
 import { restartNode, stopVerb } from "../../src/operations/one-node.ts";
 import { LiveCluster, LONG_DOWN_AFTER, SHORT_DOWN_AFTER, THREE_REPLICAS } from "../kit/live-cluster.ts";
 import { Prober } from "../kit/prober.ts";
@@ -34,6 +35,7 @@ describe("a master that ends", () => {
   it("is failed over long before down-after, by Sentinel's decision, without a second master or a lost write", async () => {
     const master = await cluster.master();
     const [moves, told] = [await cluster.moves(), failovers().length];
+    const before = await cluster.settled();
     const writer = new Writer(cluster).start();
     await writer.wroteAgain();
     const prober = new Prober(cluster).start();
@@ -45,6 +47,8 @@ describe("a master that ends", () => {
     await cluster.settled();
     await prober.stop();
     await writer.stop();
+    // As a steward would that has been held up since its look.
+    await expect(requestFailover(cluster.ctx, "redis-sentinel-1", before)).rejects.toThrow("another master");
     expect(await cluster.moves(), "one failover for one death").toBe(moves + 1);
     expect(prober.secondMasters()).toEqual([]);
     expect(await writer.lost()).toEqual([]);

@@ -11,7 +11,7 @@ import { switchover } from "../../src/operations/switchover.ts";
 import { clientOptions } from "../../src/redis/connector/sentinel-connector.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import { vedetteInline } from "../kit/cli.ts";
-import { LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL, OPEN_DOORS } from "../kit/live-cluster.ts";
 import { Prober } from "../kit/prober.ts";
 import { seldom } from "../kit/seldom.ts";
 import { Writer } from "../kit/writer.ts";
@@ -231,6 +231,27 @@ describe("a switchover that fails", () => {
     expect(await settings()).toEqual(before);
     await writer?.stop();
     expect(await writer?.lost(true)).toEqual([]);
+  });
+
+  it("because its disk is slower than the pause of writes asks nobody for a failover", async () => {
+    cluster = await LiveCluster.started(ONE_SENTINEL);
+    const [writer] = await writing(1);
+    const { store } = cluster.runtime;
+    let wasSlow = false;
+    const write: typeof store.write = async (note, value, options) => {
+      await store.write(note, value, options);
+      if (wasSlow || !(await store.read(SWITCHOVER))?.asked) return;
+      wasSlow = true;
+      await writer?.wroteAgain();
+    };
+    const slow = { value: Object.create(store, { write: { value: write } }) };
+    const ctx = { ...cluster.ctx, runtime: Object.create(cluster.runtime, { store: slow }) };
+    await expect(switchover(ctx, { to: "redis-slave-1", reason: null }, never)).rejects.toThrow(
+      "has run out",
+    );
+    expect(await cluster.settled()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
+    expect((await store.read(SWITCHOVER))?.state).toBe("undone");
+    await writer?.wroteAgain();
   });
 
   it("because it was interrupted in time gives everything back", async () => {

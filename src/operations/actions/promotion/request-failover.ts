@@ -4,6 +4,7 @@ import { isFull } from "../../../cluster/trouble.ts";
 import { explain, VedetteError } from "../../../errors.ts";
 import { requireNode, withNode, connectNode, type Context } from "../../context.ts";
 import { parseEvent } from "../../../redis/events.ts";
+import { parseAddress } from "../../../redis/sentinel-replies.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../topology/model.ts";
 import { RoleWatch, COMMAND_DEADLINE_MS, spread } from "./spread.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
@@ -17,6 +18,14 @@ export interface Promotion {
   durationsMs: { asked: number; promoted: number; spread: number };
 }
 
+/** What a switchover adds to a failover. */
+interface Planned {
+  /** Throws when it is too late; nothing is waited for between it and the request. */
+  assertInTime(): void;
+  /** Done in the moment of the promotion, while others are told. */
+  alongside(promoted: RedisNode): Promise<void>;
+}
+
 /** A promotion takes four of Sentinel's ticks, some 0.2 s; after this long it is left to Sentinel: ms. */
 const PROMOTION_DEADLINE_MS = 3_000;
 
@@ -28,15 +37,14 @@ const CROWD_MS = 500;
  * the other Sentinels and replicas.
  *
  * The decision is Sentinel's: its choice, its epoch. What is spread is the very hello message that it would send
- * itself 0.8 s later, after its next INFO poll (a literal 1000 ms in sentinelSendPeriodicCommands). `alongside` is
- * done in the moment of the promotion, while others are told. Throws when the Sentinel refuses or nobody was promoted;
- * then nothing was changed and Sentinel goes on at its own pace.
+ * itself 0.8 s later, after its next INFO poll (a literal 1000 ms in sentinelSendPeriodicCommands). Throws when the
+ * Sentinel refuses, names another master than in `now`, or nobody was promoted; then nothing was changed and Sentinel goes on at its own pace.
  */
 export async function requestFailover(
   ctx: Context,
   sentinel: NodeId,
   now: Snapshot,
-  alongside: (promoted: RedisNode) => Promise<void> = async () => {},
+  planned?: Planned,
 ): Promise<Promotion> {
   const begun = ctx.clock.monotonic();
   const askedAt = ctx.clock.now();
@@ -47,7 +55,7 @@ export async function requestFailover(
   );
   const news = await retryWhileFull(ctx, () => listenForEpoch(ctx, leader));
   try {
-    const id = await retryWhileFull(ctx, () => askForFailover(ctx, leader));
+    const id = await retryWhileFull(ctx, () => askForFailover(ctx, leader, now, planned));
     const asked = since();
     const promoted = await whoeverIsPromoted(ctx, replicas);
     const promotedAt = since();
@@ -57,7 +65,7 @@ export async function requestFailover(
     const telling = ctx.topology.failover.spread
       ? spread(ctx, { leader, id, epoch, promoted, others })
       : Promise.resolve();
-    await Promise.all([alongside(promoted), telling]);
+    await Promise.all([planned?.alongside(promoted), telling]);
     const durationsMs = { asked, promoted: promotedAt, spread: since() };
     return { promoted: promoted.id, epoch, askedAt, durationsMs };
   } finally {
@@ -99,11 +107,27 @@ async function listenForEpoch(ctx: Context, leader: ClusterNode) {
 }
 
 /** The leader's run id, once it has accepted. */
-async function askForFailover(ctx: Context, leader: ClusterNode): Promise<string> {
+async function askForFailover(
+  ctx: Context,
+  leader: ClusterNode,
+  now: Snapshot,
+  planned?: Planned,
+): Promise<string> {
+  const { name } = ctx.topology;
+  const meant = now.sentinels.find(({ node }) => node === leader.id)?.master;
   const ask = async (redis: RedisConnection) => {
-    const id = String(await redis.call("SENTINEL", "MYID"));
-    await redis.call("SENTINEL", "FAILOVER", ctx.topology.name);
-    return id;
+    const [id, address] = await redis.callAll([
+      ["SENTINEL", "MYID"],
+      ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
+    ]);
+    if (id instanceof Error) throw id;
+    // The request names no server. Whoever was held up since he looked would have a successor replaced that is well.
+    const named = parseAddress(address);
+    if (named?.host !== meant?.host || named?.port !== meant?.port)
+      throw new VedetteError(`asking ${leader.id} for a failover: it names another master by now`);
+    planned?.assertInTime();
+    await redis.call("SENTINEL", "FAILOVER", name);
+    return String(id);
   };
   return withNode(ctx, leader, ask, COMMAND_DEADLINE_MS);
 }

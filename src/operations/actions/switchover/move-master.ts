@@ -119,7 +119,16 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
   const sentinel = lastSentinel(now);
   await ctx.runtime.store.write(SWITCHOVER, { ...(await ownSwitchover(ctx)), asked: sentinel });
   const late = new AbortController();
-  const fencing = fenceIfLate(ctx, from, pauseMs - since(), late.signal);
+  let isFencedInTime = false;
+  const fencing = fenceIfLate(ctx, from, pauseMs - since(), late.signal).then((isUp) => {
+    isFencedInTime = isUp && since() < pauseMs;
+  });
+  // One write to a slow disk may outlast the pause. The master takes writes again then, and its successor could miss the last of them.
+  const assertInTime = () => {
+    if (since() < pauseMs || isFencedInTime) return;
+    const message = `asking for the failover: the pause of writes on ${from} has run out before`;
+    throw new VedetteError(message, { next: "this machine or its disk was busy; try again" });
+  };
   let demotion = { at: since(), written: stopped };
   const demoteFor = async (chosen: RedisNode) => {
     const at = since();
@@ -136,8 +145,9 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
       demotion = { written: await demote(anew, chosen).finally(() => anew.close()), at };
     }
   };
+  const planned = { alongside: demoteFor, assertInTime };
   try {
-    const { promoted, epoch, askedAt, durationsMs } = await requestFailover(ctx, sentinel, now, demoteFor);
+    const { promoted, epoch, askedAt, durationsMs } = await requestFailover(ctx, sentinel, now, planned);
     const lost = unwritten(stopped, demotion.written) ? 0 : null;
     return {
       promoted,

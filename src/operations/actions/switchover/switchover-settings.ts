@@ -61,20 +61,21 @@ export async function fenceAgainstDetachment(
 
 /**
  * Closes the gap between the end of the pause and a promotion that comes late: a write that the old master took in it
- * would be lost. Safe start's own fence, so that the steward lifts it should we be gone.
+ * would be lost. Safe start's own fence, so that the steward lifts it should we be gone. True when it has been put up.
  */
 export async function fenceIfLate(
   ctx: Context,
   from: string,
   leftMs: number,
   done: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   await ctx.clock.sleep(leftMs * 0.7, done);
-  if (done.aborted) return;
+  if (done.aborted) return false;
   try {
     await change(ctx, from, "min-replicas-to-write", String(START_FENCE));
     ctx.report(`${from} refuses writes until the Sentinels have decided: the promotion is late`);
+    return true;
   } catch {
-    // It does not answer: then it takes no writes from others, either.
+    return false; // It does not answer: then it takes no writes from others, either.
   }
 }
