@@ -3,6 +3,7 @@ import type { NodeId } from "../../topology/model.ts";
 import { tenths } from "./failover-marks.ts";
 import type { Accepted } from "./role-timeline.ts";
 import type { RoleTimelineRecord, ObservedRole, SecondMaster, Throughput, DrillRun } from "./record.ts";
+import type { Written } from "./writer.ts";
 
 /** The figures that a run measured, computed from what was noted. Times that come in are monotonic ms. */
 
@@ -27,20 +28,19 @@ export function longestGap(
  * (replicationCron), and a drill begins only when they have caught up: ms.
  */
 const HANDED_OVER_MS = 1_000;
-/** An answer that was sent before the fault may be read after it: ms. */
-const READ_LATE_MS = 250;
+/** A fault takes effect a moment after it is noted: ms. */
+const STRIKES_WITHIN_MS = 250;
+
+type Lost = Pick<Written, "at" | "sentAt" | "by">;
 
 /** How many lost writes asynchronous replication does not excuse: it does those that `old` acknowledged just before it failed. */
-export function lostThoughReplicated(
-  lost: readonly { at: number; by: Address }[],
-  old: Address,
-  faultAt: number,
-): number {
-  const inFlight = ({ at, by }: { at: number; by: Address }) =>
+export function lostThoughReplicated(lost: readonly Lost[], old: Address, faultAt: number): number {
+  // By when it was sent: a busy client reads the answer long after.
+  const inFlight = ({ at, sentAt, by }: Lost) =>
     by.host === old.host &&
     by.port === old.port &&
     at > faultAt - HANDED_OVER_MS &&
-    at < faultAt + READ_LATE_MS;
+    sentAt < faultAt + STRIKES_WITHIN_MS;
   return lost.filter((each) => !inFlight(each)).length;
 }
 

@@ -150,8 +150,9 @@ describe("figures", () => {
       { host: "h", port: 2 },
     ];
     const faultAt = 10_000;
-    const lost = (at: number, by = old) => lostThoughReplicated([{ at, by }], old, faultAt);
-    expect([lost(9_990), lost(9_100), lost(10_100)]).toEqual([0, 0, 0]);
+    const lost = (at: number, by = old, sentAt = at) =>
+      lostThoughReplicated([{ at, sentAt, by }], old, faultAt);
+    expect([lost(9_990), lost(9_100), lost(10_100), lost(11_000, old, 9_990)]).toEqual([0, 0, 0, 0]);
     expect([lost(8_900), lost(12_000), lost(9_990, next)]).toEqual([1, 1, 1]);
     expect(lostThoughReplicated([], old, faultAt)).toBe(0);
   });

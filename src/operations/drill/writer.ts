@@ -14,8 +14,8 @@ export interface Acknowledged {
   by: Address;
 }
 
-/** An acknowledged write and the key that it is in. */
-export type Written = Acknowledged & { key: string };
+/** An acknowledged write and the key that it is in. `sentAt` is monotonic ms. */
+export type Written = Acknowledged & { key: string; sentAt: number };
 
 /** A write that was not acknowledged: what its client was told. */
 export interface Failed {
@@ -92,9 +92,11 @@ export class DrillWriter {
       const reached = await this.link.open();
       if (reached === null) return this.fail("no master");
       const { redis, master: by } = reached;
+      const sentAt = this.ctx.clock.monotonic();
       await this.send(redis, number);
+      this.link.trouble = null;
       if (this.confirmBy > 0 && !(await this.confirmed(redis))) return this.fail("unconfirmed");
-      this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), by, key: this.key });
+      this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), by, key: this.key, sentAt });
       this.next += 1;
     } catch (error) {
       // After any error (closed, silent, READONLY, NOREPLICAS): ask anew who is master.
@@ -183,7 +185,7 @@ export class WriterLink {
   patienceMs = PATIENCE_MS;
   /** From the fault on, for waiting at a master that hangs counts as write gap. */
   isPatienceFixed = false;
-  /** What went wrong last, in words. */
+  /** What went wrong since the last write was answered, in words. */
   trouble: string | null = null;
 
   constructor(
