@@ -166,7 +166,7 @@ export class MasterWatch {
       await runtime.releaseHold(from);
       return { from, promotion, candidates: candidatesFor(from, this.known?.seen ?? null, now) };
     } catch (error) {
-      // A Sentinel that refused has begun nothing; any other failure may have left a failover under way.
+      // A Sentinel that refused has begun nothing; after any other failure one may be under way, ours or its own.
       if (error instanceof RedisError && error.reply !== null) await runtime.releaseHold(from);
       return { from, left: explain(error), asked: leased || lease !== null };
     } finally {

@@ -247,10 +247,11 @@ describe("a switchover that fails", () => {
     const slow = { value: Object.create(store, { write: { value: write } }) };
     const ctx = { ...cluster.ctx, runtime: Object.create(cluster.runtime, { store: slow }) };
     await expect(switchover(ctx, { to: "redis-slave-1", reason: null }, never)).rejects.toThrow(
-      "has run out",
+      "too little is left",
     );
     expect(await cluster.settled()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
     expect((await store.read(SWITCHOVER))?.state).toBe("undone");
+    expect(cluster.notes.join("\n")).not.toContain("refuses writes");
     await writer?.wroteAgain();
   });
 

@@ -1,10 +1,10 @@
 import { until } from "../../../clock.ts";
-import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { SentinelSeen, Snapshot } from "../../../cluster/snapshot.ts";
 import { isFull } from "../../../cluster/trouble.ts";
 import { explain, VedetteError } from "../../../errors.ts";
 import { requireNode, withNode, connectNode, type Context } from "../../context.ts";
 import { parseEvent } from "../../../redis/events.ts";
-import { parseAddress } from "../../../redis/sentinel-replies.ts";
+import { parseAddress, parseMaster } from "../../../redis/sentinel-replies.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../topology/model.ts";
 import { RoleWatch, COMMAND_DEADLINE_MS, spread } from "./spread.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
@@ -38,7 +38,7 @@ const CROWD_MS = 500;
  *
  * The decision is Sentinel's: its choice, its epoch. What is spread is the very hello message that it would send
  * itself 0.8 s later, after its next INFO poll (a literal 1000 ms in sentinelSendPeriodicCommands). Throws when the
- * Sentinel refuses, names another master than in `now`, or nobody was promoted; then nothing was changed and Sentinel goes on at its own pace.
+ * Sentinel refuses, has seen more than in `now`, or nobody was promoted; then nothing was changed and Sentinel goes on at its own pace.
  */
 export async function requestFailover(
   ctx: Context,
@@ -114,22 +114,33 @@ async function askForFailover(
   planned?: Planned,
 ): Promise<string> {
   const { name } = ctx.topology;
-  const meant = now.sentinels.find(({ node }) => node === leader.id)?.master;
+  const before = now.sentinels.find(({ node }) => node === leader.id);
   const ask = async (redis: RedisConnection) => {
-    const [id, address] = await redis.callAll([
+    const [id, address, master] = await redis.callAll([
       ["SENTINEL", "MYID"],
       ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
+      ["SENTINEL", "MASTER", name],
     ]);
     if (id instanceof Error) throw id;
-    // The request names no server. Whoever was held up since he looked would have a successor replaced that is well.
-    const named = parseAddress(address);
-    if (named?.host !== meant?.host || named?.port !== meant?.port)
-      throw new VedetteError(`asking ${leader.id} for a failover: it names another master by now`);
+    const change = changeSince(before, address, master);
+    if (change !== null) throw new VedetteError(`asking ${leader.id} for a failover: ${change} by now`);
     planned?.assertInTime();
     await redis.call("SENTINEL", "FAILOVER", name);
     return String(id);
   };
   return withNode(ctx, leader, ask, COMMAND_DEADLINE_MS);
+}
+
+/**
+ * The request names no server and waits for no vote. Whoever was held up since he looked would have a successor replaced that is well, or
+ * begin a failover beside one that another Sentinel leads.
+ */
+function changeSince(before: SentinelSeen | undefined, address: unknown, master: unknown): string | null {
+  const named = parseAddress(address);
+  if (named?.host !== before?.master?.host || named?.port !== before?.master?.port)
+    return "it names another master";
+  const isNewlyDown = parseMaster(master)?.flags.includes("s_down") && !before?.flags.includes("s_down");
+  return isNewlyDown ? "it takes the master for down itself" : null;
 }
 
 /** Watches the replicas' own roles: Sentinel would notice only at its next poll. */

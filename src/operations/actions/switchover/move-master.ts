@@ -28,6 +28,8 @@ const COMMAND_DEADLINE_MS = 1_000;
 /** The failover may still be under way when we are gone; the old master must not start as master so long: ms. */
 const HOLD_MS = 60_000;
 const AGREEMENT_DEADLINE_MS = 5_000;
+/** After this share of the pause the old master is fenced, if nobody is promoted yet; the rest is the time for that. */
+const FENCE_AT = 0.7;
 /** Some checks of the proxy: ms. */
 const PROXY_MS = 3_000;
 /** Should we end meanwhile, a steward tells the old master whom to follow, or a Sentinel does some 10 s later: ms. */
@@ -118,16 +120,16 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
   const caughtUpMs = since();
   const sentinel = lastSentinel(now);
   await ctx.runtime.store.write(SWITCHOVER, { ...(await ownSwitchover(ctx)), asked: sentinel });
+  // One write to a slow disk may outlast the pause. The master takes writes again then, and its successor could miss the last of them.
+  const fenceInMs = FENCE_AT * pauseMs - since();
+  if (fenceInMs < 0) throw tooLate(from);
   const late = new AbortController();
   let isFencedInTime = false;
-  const fencing = fenceIfLate(ctx, from, pauseMs - since(), late.signal).then((isUp) => {
+  const fencing = fenceIfLate(ctx, from, fenceInMs, late.signal).then((isUp) => {
     isFencedInTime = isUp && since() < pauseMs;
   });
-  // One write to a slow disk may outlast the pause. The master takes writes again then, and its successor could miss the last of them.
   const assertInTime = () => {
-    if (since() < pauseMs || isFencedInTime) return;
-    const message = `asking for the failover: the pause of writes on ${from} has run out before`;
-    throw new VedetteError(message, { next: "this machine or its disk was busy; try again" });
+    if (since() >= pauseMs && !isFencedInTime) throw tooLate(from);
   };
   let demotion = { at: since(), written: stopped };
   const demoteFor = async (chosen: RedisNode) => {
@@ -164,6 +166,11 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
     late.abort();
     await fencing;
   }
+}
+
+function tooLate(from: string): VedetteError {
+  const message = `asking for the failover: too little is left of the pause of writes on ${from}`;
+  return new VedetteError(message, { next: "this machine or its disk was busy; try again" });
 }
 
 interface Written {

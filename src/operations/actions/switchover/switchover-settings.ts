@@ -66,10 +66,10 @@ export async function fenceAgainstDetachment(
 export async function fenceIfLate(
   ctx: Context,
   from: string,
-  leftMs: number,
+  inMs: number,
   done: AbortSignal,
 ): Promise<boolean> {
-  await ctx.clock.sleep(leftMs * 0.7, done);
+  await ctx.clock.sleep(inMs, done);
   if (done.aborted) return false;
   try {
     await change(ctx, from, "min-replicas-to-write", String(START_FENCE));
