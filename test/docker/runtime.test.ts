@@ -150,7 +150,6 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
   });
 
   it("are told by every command as processes are", async () => {
-    await well("lost-writes", "--forget", "--yes"); // what the crashes of other tests have dropped is a finding, and an exit code
     for (const args of [
       ["status"],
       ["health"],
@@ -163,10 +162,13 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
       // So is a node that answers a busy machine too late, for one look.
       const fine = async () => {
         const done = await vedetteInline(cluster.dir, ...args);
-        return done.code === 0 ? done : null;
+        if (done.code === 0) return done;
+        // What the crashes of other tests have dropped is a finding, and the steward may come to it only now.
+        await well("lost-writes", "--forget", "--yes");
+        return null;
       };
       const told = (await until(fine, { deadlineMs: 20_000 })) ?? (await vedetteInline(cluster.dir, ...args));
-      expect(told).toMatchObject({ code: 0, err: "" });
+      expect(told, told.out).toMatchObject({ code: 0, err: "" });
     }
     expect((await vedetteInline(cluster.dir, "logs", "-n", "400")).out).toMatch(/redis-slave-1 .* S \*/);
     const ps = (await vedetteInline(cluster.dir, "ps")).out;
