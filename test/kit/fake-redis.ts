@@ -1,6 +1,6 @@
 import { createServer, type AddressInfo, type Socket } from "node:net";
 
-type Reply = string | number | null | Reply[];
+type Reply = string | number | null | Error | Reply[];
 
 /** A server that speaks enough of Redis' protocol to play a node or a Sentinel whose answers a test decides. */
 export class FakeRedis {
@@ -92,6 +92,7 @@ function taken(text: string): { args: string[]; rest: string } | null {
 
 function encoded(reply: Reply): string {
   if (reply === null) return "$-1\r\n";
+  if (reply instanceof Error) return `-${reply.message}\r\n`;
   if (typeof reply === "number") return `:${reply}\r\n`;
   if (typeof reply === "string") return `$${Buffer.byteLength(reply)}\r\n${reply}\r\n`;
   return `*${reply.length}\r\n${reply.map(encoded).join("")}`;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { systemClock, until, type Clock } from "../../src/clock.ts";
 import { findings } from "../../src/cluster/findings.ts";
 import { readHistory } from "../../src/runtimes/history.ts";
 import { SWITCHOVER } from "../../src/operations/actions/switchover/switchover-record.ts";
@@ -253,6 +253,23 @@ describe("a switchover that fails", () => {
     expect((await store.read(SWITCHOVER))?.state).toBe("undone");
     expect(cluster.notes.join("\n")).not.toContain("refuses writes");
     await writer?.wroteAgain();
+  });
+
+  it("because it was frozen past the pause of writes, right before its request, asks nobody either", async () => {
+    cluster = await LiveCluster.started(ONE_SENTINEL);
+    let frozenMs = 0;
+    const clock: Clock = {
+      ...systemClock,
+      monotonic: () => systemClock.monotonic() + frozenMs,
+      // The wait for the moment of the fence is the only one here that is ended from outside.
+      sleep: (ms, signal) => {
+        if (signal !== undefined && signal !== never) frozenMs = 60_000;
+        return systemClock.sleep(ms, signal);
+      },
+    };
+    const doing = switchover({ ...cluster.ctx, clock }, { to: "redis-slave-1", reason: null }, never);
+    await expect(doing).rejects.toThrow("too little is left");
+    expect(await cluster.settled()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
   });
 
   it("because it was interrupted in time gives everything back", async () => {

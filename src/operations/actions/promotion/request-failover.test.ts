@@ -10,12 +10,12 @@ import { requestFailover } from "./request-failover.ts";
 const { topology: seed, snapshot: looked } = seedCluster();
 
 /** A Sentinel that names the master of the look, with these flags by now. */
-async function sentinel(flags: string) {
+async function sentinel(flags: string | Error) {
   const { host, port } = looked.master!;
   const asked: string[] = [];
   const server = await FakeRedis.start((_, [question = ""]) => {
     asked.push(question);
-    if (question === "MASTER") return ["flags", flags];
+    if (question === "MASTER") return flags instanceof Error ? flags : ["flags", flags];
     return question === "GET-MASTER-ADDR-BY-NAME" ? [host, String(port)] : "OK";
   });
   onTestFinished(() => server.stop());
@@ -26,6 +26,12 @@ async function sentinel(flags: string) {
 it("asks no Sentinel that has come to take the master for down: another one may be replacing it", async () => {
   const { ctx, asked } = await sentinel("s_down,master");
   await expect(requestFailover(ctx, "redis-sentinel-1", looked)).rejects.toThrow("takes the master for down");
+  expect(asked).not.toContain("FAILOVER");
+});
+
+it("asks no Sentinel that does not tell what it takes the master for, and says why", async () => {
+  const { ctx, asked } = await sentinel(new Error("NOPERM not for you"));
+  await expect(requestFailover(ctx, "redis-sentinel-1", looked)).rejects.toThrow("NOPERM not for you");
   expect(asked).not.toContain("FAILOVER");
 });
 

@@ -116,14 +116,18 @@ async function askForFailover(
   const { name } = ctx.topology;
   const before = now.sentinels.find(({ node }) => node === leader.id);
   const ask = async (redis: RedisConnection) => {
-    const [id, address, master] = await redis.callAll([
+    const replies = await redis.callAll([
       ["SENTINEL", "MYID"],
       ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
       ["SENTINEL", "MASTER", name],
     ]);
-    if (id instanceof Error) throw id;
+    for (const reply of replies) if (reply instanceof Error) throw reply;
+    const [id, address, master] = replies;
     const change = changeSince(before, address, master);
-    if (change !== null) throw new VedetteError(`asking ${leader.id} for a failover: ${change} by now`);
+    if (change !== null)
+      throw new VedetteError(`asking ${leader.id} for a failover: ${change} by now`, {
+        next: "vedette status",
+      });
     planned?.assertInTime();
     await redis.call("SENTINEL", "FAILOVER", name);
     return String(id);

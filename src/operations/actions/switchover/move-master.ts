@@ -8,6 +8,7 @@ import { accessAt } from "../../../redis/access.ts";
 import { connect, askInfo, type RedisConnection } from "../../../redis/client.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, persistenceInfo, replicationInfo, serverInfo } from "../../../redis/info.ts";
+import { START_FENCE } from "../../../topology/durability.ts";
 import { dialAt, findNode, type ClusterNode, type NodeId, type RedisNode } from "../../../topology/model.ts";
 import { withoutOwnOperation } from "../../preconditions.ts";
 import { candidatesFor } from "../../history/promotion-choice.ts";
@@ -16,7 +17,7 @@ import { glance, look } from "../../look.ts";
 import { behindProxy } from "../../inspect/proxied.ts";
 import { requestFailover } from "../promotion/request-failover.ts";
 import { COMMAND_DEADLINE_MS as TELL_MS } from "../promotion/spread.ts";
-import { fenceAgainstDetachment, fenceIfLate } from "./switchover-settings.ts";
+import { fenceAgainstDetachment, guardPause } from "./switchover-settings.ts";
 import { change, ownSwitchover, SWITCHOVER, type Moved } from "./switchover-record.ts";
 import type { StepOf } from "../../steps.ts";
 import { proxyRuns } from "../companions.ts";
@@ -28,8 +29,6 @@ const COMMAND_DEADLINE_MS = 1_000;
 /** The failover may still be under way when we are gone; the old master must not start as master so long: ms. */
 const HOLD_MS = 60_000;
 const AGREEMENT_DEADLINE_MS = 5_000;
-/** After this share of the pause the old master is fenced, if nobody is promoted yet; the rest is the time for that. */
-const FENCE_AT = 0.7;
 /** Some checks of the proxy: ms. */
 const PROXY_MS = 3_000;
 /** Should we end meanwhile, a steward tells the old master whom to follow, or a Sentinel does some 10 s later: ms. */
@@ -120,17 +119,9 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
   const caughtUpMs = since();
   const sentinel = lastSentinel(now);
   await ctx.runtime.store.write(SWITCHOVER, { ...(await ownSwitchover(ctx)), asked: sentinel });
-  // One write to a slow disk may outlast the pause. The master takes writes again then, and its successor could miss the last of them.
-  const fenceInMs = FENCE_AT * pauseMs - since();
-  if (fenceInMs < 0) throw tooLate(from);
   const late = new AbortController();
-  let isFencedInTime = false;
-  const fencing = fenceIfLate(ctx, from, fenceInMs, late.signal).then((isUp) => {
-    isFencedInTime = isUp && since() < pauseMs;
-  });
-  const assertInTime = () => {
-    if (since() >= pauseMs && !isFencedInTime) throw tooLate(from);
-  };
+  const pause = { from, pauseMs, endsAt: begun + pauseMs };
+  const { assertInTime, over } = guardPause(ctx.clock, pause, () => fence(ctx, from), late.signal);
   let demotion = { at: since(), written: stopped };
   const demoteFor = async (chosen: RedisNode) => {
     const at = since();
@@ -164,13 +155,14 @@ async function pauseAndMove(ctx: Context, moving: Moving): Promise<Moved> {
     };
   } finally {
     late.abort();
-    await fencing;
+    await over;
   }
 }
 
-function tooLate(from: string): VedetteError {
-  const message = `asking for the failover: too little is left of the pause of writes on ${from}`;
-  return new VedetteError(message, { next: "this machine or its disk was busy; try again" });
+/** Safe start's own fence, so that the steward lifts it should we be gone. */
+async function fence(ctx: Context, from: string): Promise<void> {
+  await change(ctx, from, "min-replicas-to-write", String(START_FENCE));
+  ctx.report(`${from} refuses writes until the Sentinels have decided: the promotion is late`);
 }
 
 interface Written {

@@ -1,4 +1,4 @@
-import { readUntil } from "../../../clock.ts";
+import { readUntil, type Clock } from "../../../clock.ts";
 import { VedetteError } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";
 import type { Context } from "../../context.ts";
@@ -8,7 +8,6 @@ import { shortenInfoPeriod } from "../sentinel-timing/sentinel-periods.ts";
 import { change } from "./switchover-record.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 import { parseInfo, replicationInfo } from "../../../redis/info.ts";
-import { START_FENCE } from "../../../topology/durability.ts";
 
 // Settings that a switchover changes for a while. `change` notes each, so that whoever ends it can give it back.
 
@@ -59,23 +58,40 @@ export async function fenceAgainstDetachment(
   await change(ctx, from, "min-replicas-to-write", String(Math.max(1, good.length)));
 }
 
+/** After this share of the pause the old master is fenced, if nobody is promoted yet; the rest is the time for that. */
+const FENCE_AT = 0.7;
+
 /**
- * Closes the gap between the end of the pause and a promotion that comes late: a write that the old master took in it
- * would be lost. Safe start's own fence, so that the steward lifts it should we be gone. True when it has been put up.
+ * Closes the gap between the end of the pause of writes and a promotion that comes late: a write that the old master took in it would be
+ * lost. `fence` is called near that end, unless `needless` has aborted.
+ *
+ * Throws when that moment has passed already: one write to a slow disk may outlast the pause. `assertInTime` throws when the pause is
+ * over (`endsAt`: monotonic ms) and the fence did not stand by then. `over` never rejects.
  */
-export async function fenceIfLate(
-  ctx: Context,
-  from: string,
-  inMs: number,
-  done: AbortSignal,
-): Promise<boolean> {
-  await ctx.clock.sleep(inMs, done);
-  if (done.aborted) return false;
-  try {
-    await change(ctx, from, "min-replicas-to-write", String(START_FENCE));
-    ctx.report(`${from} refuses writes until the Sentinels have decided: the promotion is late`);
-    return true;
-  } catch {
-    return false; // It does not answer: then it takes no writes from others, either.
-  }
+export function guardPause(
+  clock: Clock,
+  { from, endsAt, pauseMs }: { from: string; endsAt: number; pauseMs: number },
+  fence: () => Promise<void>,
+  needless: AbortSignal,
+): { assertInTime: () => void; over: Promise<void> } {
+  let cause: unknown;
+  let isFenced = false;
+  const leftMs = () => endsAt - clock.monotonic();
+  const tooLate = () =>
+    new VedetteError(`asking for the failover: too little is left of the pause of writes on ${from}`, {
+      cause,
+      next: cause === undefined ? "this machine or its disk was busy; try again" : "vedette status",
+    });
+  const fenceInMs = leftMs() - (1 - FENCE_AT) * pauseMs;
+  if (fenceInMs < 0) throw tooLate();
+  const fenceWhenDue = async () => {
+    await clock.sleep(fenceInMs, needless);
+    if (needless.aborted) return;
+    await fence();
+    isFenced = leftMs() > 0;
+  };
+  const assertInTime = () => {
+    if (leftMs() <= 0 && !isFenced) throw tooLate();
+  };
+  return { assertInTime, over: fenceWhenDue().catch((error: unknown) => void (cause = error)) };
 }
