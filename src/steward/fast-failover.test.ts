@@ -6,11 +6,9 @@ import { decideFastFailover, type MasterDeath } from "./fast-failover.ts";
 const DEATH: MasterDeath = {
   master: "redis-master",
   epoch: 0,
-  evidence: "process-ended",
   wanted: true,
   operation: null,
   tilted: false,
-  handled: false,
 };
 
 type Seen = ReturnType<typeof seedCluster>["snapshot"];
@@ -55,8 +53,6 @@ describe("a master whose process has ended", () => {
   });
 
   it.each<[string, Partial<MasterDeath>]>([
-    ["silence is no evidence", { evidence: "silence" }],
-    ["this death was acted on before", { handled: true }],
     ["the master was stopped on request", { wanted: false }],
     ["`switchover` is at work", { operation: "switchover" }],
     ["we were frozen or the clock jumped", { tilted: true }],

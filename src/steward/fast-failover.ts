@@ -9,25 +9,21 @@ import { nodeAt, type NodeId, type Topology } from "../topology/model.ts";
 /**
  * Whether the steward asks Sentinel for a failover at once.
  *
- * Sentinel waits for down-after because silence is ambiguous; the end of a process is not. A forced failover needs
- * no votes, so the evidence must be certain and nothing else may be under way: in every doubt the case is left to
- * Sentinel's own pace, which ends in the same place.
+ * Sentinel waits for down-after because silence is ambiguous; the end of a process is not. Only the runtime's report of
+ * it counts (`MasterWatch.ended`): a refused connection may be a firewall's. A forced failover needs no votes, so nothing
+ * else may be under way: in every doubt the case is left to Sentinel's own pace, which ends in the same place.
  */
 export interface MasterDeath {
   /** The node that the last calm look showed as master. */
   master: NodeId;
   /** The config epoch of that look. */
   epoch: number | null;
-  /** Only the runtime's report counts: a refused connection may be a firewall's. */
-  evidence: "process-ended" | "silence";
   /** The user wants the node up: it did not end on request. */
   wanted: boolean;
   /** An operation that held the lease when the process ended. */
   operation: string | null;
   /** We were frozen, or our clock jumped. */
   tilted: boolean;
-  /** This death was acted on before. */
-  handled: boolean;
 }
 
 /**
@@ -73,8 +69,6 @@ export function decideFastFailover(
 
 function ourOwnState(topology: Topology, death: MasterDeath): string | null {
   if (!topology.failover.fast) return "fastFailover is off";
-  if (death.evidence !== "process-ended") return "silence is no evidence";
-  if (death.handled) return "this death was acted on before";
   if (!death.wanted) return "the master was stopped on request";
   if (death.operation !== null) return `\`${death.operation}\` is at work`;
   return death.tilted ? "we were frozen or the clock jumped" : null;

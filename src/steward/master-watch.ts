@@ -86,7 +86,6 @@ export class MasterWatch {
     const process = this.ended(processes);
     const { known } = this;
     if (process === null || known === null) return null;
-    const handled = this.handledPid === known.pid;
     this.handledPid = known.pid;
     const operation = acting(await this.ctx.runtime.store.operation());
     const { runtime, topology } = this.ctx;
@@ -96,12 +95,10 @@ export class MasterWatch {
     const death: MasterDeath = {
       master: known.master,
       epoch: known.epoch,
-      evidence: "process-ended",
       wanted: process.wanted,
       // A drill makes the master fail to see what the cluster does, and this is part of it.
       operation: operation === null || operation.kind === "practise" ? null : operation.name,
       tilted,
-      handled,
     };
     const reaction = await this.decide(death, operation !== null);
     if (early && "left" in reaction && !reaction.asked) await this.ctx.runtime.releaseHold(known.master);
