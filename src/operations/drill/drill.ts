@@ -124,7 +124,7 @@ async function judged(
     before: { master: master.id, epoch: before.epoch },
     ...seen,
     checks,
-    caveat: scenario.caveat,
+    caveat: [scenario.caveat, observer.workload.caveat].filter(Boolean).join(" ") || null,
     ...timeline(observer, begunAt, endedAt, lostAt),
   };
 }

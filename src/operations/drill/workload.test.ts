@@ -34,6 +34,7 @@ it("begins with a master that is slower than a write usually may be", async () =
   const workload = await writing({ reply: ":1", slowMs: 400 });
   await workload.warmUp(2, "a drill");
   expect(workload.acknowledged).toBeGreaterThanOrEqual(2);
+  expect(workload.caveat).toMatch(/waited up to \d+ ms for one, not 250/);
 });
 
 it("grows no more patient after that: waiting at a master that hangs would lengthen the write gap", async () => {

@@ -9,6 +9,7 @@ import { withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { StaleReader, type Read } from "./stale-reader.ts";
 import {
+  PATIENCE_MS,
   WriterLink,
   DrillWriter,
   type Route,
@@ -103,6 +104,13 @@ export class Workload {
       `${doing}: a client has had no write acknowledged for ${STUCK_MS / 1000} s (${why})`,
       "vedette doctor",
     );
+  }
+
+  /** What its figures have to be read with; null when they are as usual. */
+  get caveat(): string | null {
+    const ms = Math.max(...this.writers.map(({ link }) => link.patienceMs));
+    if (ms === PATIENCE_MS) return null;
+    return `Answers were slow before the fault, so clients waited up to ${ms} ms for one, not ${PATIENCE_MS}: the write gap may be longer by that.`;
   }
 
   lastAcknowledged(): Written | null {

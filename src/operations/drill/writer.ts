@@ -130,7 +130,7 @@ function reasonOf(error: unknown): string {
 }
 
 /** A write, or a step of connecting, without an answer for so long is given up and counts as not acknowledged: ms. */
-const PATIENCE_MS = 250;
+export const PATIENCE_MS = 250;
 const MOST_PATIENCE_MS = 2_000;
 
 /** How a client comes to the master. */
