@@ -63,7 +63,7 @@ export function safetyCard({ snapshot, history, backups }: Seen): Html {
       ${kept === null ? null : tile(ago(kept.newestGood, "none"), "last backup that was loaded and whole", kept.newestGood === null ? " bad" : "", true)}
       ${kept === null ? null : tile(kept.oldestGood === null ? "nowhere" : moment(kept.oldestGood, now), reach(kept, now), "", true)}
       ${tile(ago(proved, "never"), "last restore that was practised and passed", "", true)}
-      ${tile(drops === 0 ? "none" : `${drops} times`, "writes dropped by a failover, and not put back yet", drops > 0 ? " bad" : "", true)}
+      ${tile(["none", "once"][drops] ?? `${drops} times`, "writes dropped by a failover, and not put back yet", drops > 0 ? " bad" : "", true)}
     </div>
     ${backups === null ? html`<p class="soft">The list of backups is being read.</p>` : null}
     ${backups !== null && "failed" in backups ? html`<p class="note">The list of backups cannot be read: ${backups.failed}. <code>vedette backup list</code> tries it again.</p>` : null}

@@ -162,6 +162,14 @@ it("says how safe the data is, and in a sentence why nobody can tell", async () 
   expect(await drawn()).toContain("is being read");
 });
 
+it("counts dropped writes whose record cannot be read, and names the command for them", async () => {
+  const { snapshot } = seedCluster();
+  const lostWritesUnread = [{ id: "20260101-000000-redis-master", node: "redis-master", why: "damaged" }];
+  const text = await drawn(seedCluster(), { snapshot: { ...snapshot, lostWritesUnread } });
+  expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes dropped by a failover/s);
+  expect(text).toContain("cannot be read: <code>vedette lost-writes 20260101-000000-redis-master</code>");
+});
+
 it("draws the panels of the dashboards, and says when memory will be full", async () => {
   const { topology } = seedCluster();
   const line = (name: string, of: (minute: number) => number) => ({

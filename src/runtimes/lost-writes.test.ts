@@ -4,7 +4,7 @@ import { memoryStore } from "../../test/kit/memory-store.ts";
 import type { ClusterStore } from "./cluster-store.ts";
 import { noteLostWrites, noteTold, streamOf, surveyLostWrites, type Parting } from "./lost-writes.ts";
 
-const fails = () => Promise.reject(new Error("input/output error"));
+const fails = () => Promise.reject(new Error("input/output error\u001b[2J"));
 
 it("lists what is kept, oldest first, and names an entry that cannot be read", async () => {
   const store = memoryStore();
@@ -19,7 +19,7 @@ it("lists what is kept, oldest first, and names an entry that cannot be read", a
   ];
   expect(await surveyLostWrites({ ...store, read, notesIn })).toMatchObject({
     kept: [{ at: 1 }, { at: 3 }],
-    unread: [{ id: "20260102-000000-a", node: "a", why: "input/output error" }],
+    unread: [{ id: "20260102-000000-a", node: "a", why: "input/output error?[2J" }],
   });
 });
 

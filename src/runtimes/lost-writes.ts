@@ -124,16 +124,13 @@ export async function surveyLostWrites(store: ClusterStore): Promise<Survey> {
   for (const id of await store.notesIn(FOLDER)) {
     const node = /^\d{8}-\d{6}-([\w-]+)$/.exec(id)?.[1];
     if (node === undefined) continue;
-    const tell = (error: unknown) => void unread.push({ id, node, why: reasonOf(error) });
+    // A parser quotes the bytes that it has stumbled over, whatever they would do to a terminal.
+    const tell = (error: unknown) =>
+      void unread.push({ id, node, why: explain(error).replaceAll(/\p{C}/gu, "?") });
     const entry = await store.read(entryOf({ id })).catch(tell);
     if (entry) kept.push(entry);
   }
   return { kept: kept.toSorted((a, b) => a.at - b.at), unread };
-}
-
-/** Of a parser's complaints the beginning is enough, and it may quote any bytes. */
-function reasonOf(error: unknown): string {
-  return explain(error).replaceAll(/\p{C}/gu, "?").slice(0, 300);
 }
 
 export async function readLostWrites(store: ClusterStore): Promise<LostWrites[]> {

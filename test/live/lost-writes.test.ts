@@ -117,6 +117,8 @@ describe("with append-only files", () => {
     expect(JSON.parse((await run("lost-writes", "--json")).out).unread).toMatchObject([{ id, why: told }]);
     expect(await run("lost-writes", "--forget", "--yes")).toMatchObject({ code: 1, err: told });
     expect(await run("lost-writes", id, "--apply", "--yes")).toMatchObject({ code: 1, err: told });
+    writeFileSync(join(dir, `${id}.json`), '{ "schema": 1 }');
+    expect((await run("lost-writes")).err).toMatch(/: id is wrong \([^{}]+\); make that file readable/);
     const found = async () => JSON.parse((await run("status", "--json")).out).findings;
     const finding = expect.objectContaining({ code: "WRITES_DROPPED", node: "redis-master", message: told });
     expect(await found()).toContainEqual(finding);

@@ -1,9 +1,8 @@
 import type { Diagnosis, Remedy } from "../../cluster/doctor/diagnosis.ts";
-import { isHealthy } from "../../cluster/finding.ts";
+import { isHealthy, type Severity } from "../../cluster/finding.ts";
 import type { Examined } from "../../operations/doctor.ts";
 import { sentence } from "../../operations/steps.ts";
 import type { Dismissed } from "../../cluster/upkeep-seen.ts";
-import type { Severity } from "../../cluster/finding.ts";
 import type { ChecklistItem } from "../../cluster/doctor/production.ts";
 import type { Colours } from "./colours.ts";
 import { codedLines, findingIndent } from "./findings.ts";

@@ -181,7 +181,10 @@ export function readNote<T>(root: string, { name, shape, guards }: Note<T>): T |
   if (text === null) return null;
   if (guards === undefined) return shape.safeParse(jsonOrNull(text)).data ?? null;
   try {
-    return shape.parse(JSON.parse(text));
+    const read = shape.safeParse(JSON.parse(text));
+    if (read.success) return read.data;
+    const [first] = read.error.issues; // its own message is all of them, as JSON
+    throw new Error(`${first?.path.join(".") || "all of it"} is wrong (${first?.message})`);
   } catch (cause) {
     throw new VedetteError(`reading ${file}, which tells ${guards.tells}`, { cause, next: guards.next });
   }
