@@ -7,6 +7,8 @@ import { timedWrite, type Accepted } from "./role-timeline.ts";
 
 /** Between two writes of one client: ms. */
 const PERIOD_MS = 5;
+/** While the node takes none, one client goes on at that pace, which is enough to see it begin again, and the others rest so long: ms. */
+const REST_MS = 50;
 /** A frozen server answers when it wakes, and a client without a time limit waits for that: ms. */
 const PATIENCE_MS = 600_000;
 const CONNECT_WITHIN_MS = 300;
@@ -28,26 +30,30 @@ export class StickyClients {
   /** Writes until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     setMaxListeners(0, signal); // one a client, which is no leak
-    await Promise.all(Array.from({ length: this.count }, () => this.runOne(signal)));
+    await Promise.all(
+      Array.from({ length: this.count }, (_, i) => this.runOne(signal, i === 0 ? PERIOD_MS : REST_MS)),
+    );
   }
 
-  private async runOne(signal: AbortSignal): Promise<void> {
+  private async runOne(signal: AbortSignal, restMs: number): Promise<void> {
     const { ctx, key, node } = this;
     let redis: RedisConnection | null = null;
     const end = () => redis?.close();
     signal.addEventListener("abort", end);
     while (!signal.aborted) {
+      let pauseMs = PERIOD_MS;
       try {
         redis ??= await connectNode(ctx, node, CONNECT_WITHIN_MS);
         this.accepted.push(await timedWrite(ctx.clock, redis, key, node.id, PATIENCE_MS));
       } catch (error) {
+        pauseMs = restMs;
         // Refused by a replica or behind a fence it stays where it is; only the server ends its connection.
         if (!(error instanceof RedisError && error.reply !== null)) {
           redis?.close();
           redis = null;
         }
       }
-      await ctx.clock.sleep(PERIOD_MS, signal);
+      await ctx.clock.sleep(pauseMs, signal);
     }
     signal.removeEventListener("abort", end);
     redis?.close();
