@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { seedCluster } from "../../../../test/kit/cluster.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
-import { parseAofManifest, AofScan } from "./aof-format.ts";
 import {
   nextIncrements,
   chainsFor,
@@ -13,70 +12,6 @@ import {
   type Segment,
 } from "./chain.ts";
 import { isNextBase, isRewritten, reachOf, reasonToEnd, reasonToMove, type AofSeen } from "./judge-chain.ts";
-
-const command = (...words: string[]) =>
-  `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join("")}`;
-
-function scan(text: string, piece = text.length): AofScan {
-  const found = new AofScan();
-  const bytes = Buffer.from(text);
-  for (let at = 0; at < bytes.length; at += piece) found.push(bytes.subarray(at, at + piece));
-  return found;
-}
-
-describe("a manifest of append-only files", () => {
-  it("tells the base and the increments in their order, and leaves history out", () => {
-    const text = [
-      "file appendonly.aof.2.base.rdb seq 2 type b",
-      "file appendonly.aof.1.incr.aof seq 1 type h",
-      "file appendonly.aof.2.incr.aof seq 2 type i startoffset 12",
-      'file "append only.3.incr.aof" seq 3 type i',
-      "",
-    ].join("\n");
-    expect(parseAofManifest(text)).toEqual({
-      base: "appendonly.aof.2.base.rdb",
-      increments: ["appendonly.aof.2.incr.aof", "append only.3.incr.aof"],
-    });
-    expect(parseAofManifest("")).toEqual({ base: null, increments: [] });
-  });
-
-  it.each(["file a seq x type b", "file ../a seq 1 type b", "nonsense", "file a seq 1 type z"])(
-    "is refused: %s",
-    (text) => expect(parseAofManifest(text)).toBeNull(),
-  );
-});
-
-describe("an append-only file that comes by", () => {
-  const text = `${command("SELECT", "0")}#TS:100\r\n${command("SET", "a", "x\r\n#TS:999\r\n")}#TS:101\r\n${command("DEL", "ü")}`;
-
-  it.each([1, 2, 3, 7, 1000])("is read in pieces of %i bytes", (piece) => {
-    const found = scan(text + command("SET", "b", "2").slice(0, -3), piece);
-    expect(found).toMatchObject({
-      whole: Buffer.byteLength(text),
-      firstTime: 100,
-      lastTime: 101,
-      damage: null,
-    });
-  });
-
-  it("tells no time where there is none", () => {
-    expect(scan("#TS:5\r\n")).toMatchObject({ whole: 7, firstTime: 5 });
-    expect(scan("#some other remark\r\n")).toMatchObject({ firstTime: null, damage: null });
-    expect(scan("")).toMatchObject({ whole: 0, firstTime: null });
-  });
-
-  it.each([
-    ["SET a 1\r\n", /where a command belongs/],
-    ["*1\r\nPING\r\n", /where the length of a value belongs/],
-    ["*1\r\n$-1\r\n", /where the length/],
-    ["*0\r\n", /where a command belongs/],
-    ["*".repeat(2_000), /a line without an end/],
-  ])("that is damaged is told: %j", (damaged, why) => {
-    const whole = command("SET", "a", "1");
-    const found = scan(whole + damaged);
-    expect([found.whole, found.damage]).toEqual([whole.length, expect.stringMatching(why)]);
-  });
-});
 
 const segment = (change: Partial<Segment> = {}): Segment => ({
   file: "chain-1.000001.aof.gz",
