@@ -1,6 +1,7 @@
 import { describe, it } from "vitest";
 
-const IS_ALL = process.env["TEST_ALL"] === "1";
+/** `make test ALL=1` */
+export const IS_ALL = process.env["TEST_ALL"] === "1";
 
 /**
  * A test that `make test` leaves out and `make test ALL=1` has: it takes long, in containers most often, and what it is

@@ -16,73 +16,69 @@ import { checkPatienceMs, PROXY } from "../../src/topology/proxy.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { FEW_CLIENTS, freePorts, LiveCluster } from "../kit/live-cluster.ts";
 import { secretsOf } from "../kit/secured.ts";
+import { IS_ALL } from "../kit/seldom.ts";
 import { lacks } from "../kit/watched-cluster.ts";
 
 const DEADLINE = { deadlineMs: 30_000, everyMs: 50 };
 
-describe.skipIf(lacks("proxy"))("the proxy of a cluster with users and TLS", () => {
-  let cluster: LiveCluster;
-  let port: number;
-  const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+const TLS = "{ auth: acl, tls: on, clientCertificates: required }";
 
+let cluster: LiveCluster;
+let port: number;
+let masterId = "";
+const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+
+/** Its tests share a cluster with this `security`, and begin when the proxy leads to the master. */
+function withProxy(security: string): void {
   beforeAll(async () => {
     port = await freePorts(2);
-    // Each check is a TLS handshake with every node and Sentinel, which were most of what this file cost.
-    cluster = await LiveCluster.started(
-      `${FEW_CLIENTS}security: { auth: acl, tls: on, clientCertificates: required }
-proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
-`,
-      { steward: true },
-    );
+    const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }`;
+    cluster = await LiveCluster.started(`${FEW_CLIENTS}security: ${security}\n${proxy}\n`, { steward: true });
   }, 60_000);
-
   afterAll(async () => cluster?.destroy());
-
   beforeEach(async () => {
     await cluster.settled();
     await leads();
-  });
-
-  async function leads(): Promise<void> {
-    expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
-  }
-
-  /** As an application, which may do no more than it needs. */
-  function through(
-    at = port,
-    access: Access = cluster.ctx.accessOf("application"),
-  ): Promise<RedisConnection> {
-    return connect({ host: "127.0.0.1", port: at, ...access, deadlineMs: 2_000 });
-  }
-
-  /** The port of whoever answers. */
-  async function whoAnswers(at = port): Promise<number> {
-    const redis = await through(at, cluster.ctx.access);
-    try {
-      return Number(/^tcp_port:(\d+)/m.exec(String(await redis.call("INFO", "server")))?.[1]);
-    } finally {
-      redis.close();
-    }
-  }
-
-  async function masterPort(): Promise<number> {
-    return cluster.topology.redis.nodes.find(({ id }) => id === masterId)?.port ?? 0;
-  }
-  let masterId = "";
-  beforeEach(async () => {
     masterId = await cluster.master();
   });
+}
 
-  async function ended(redis: RedisConnection): Promise<boolean> {
-    let gone = false;
-    redis.onClose(() => (gone = true));
-    return (await until(async () => gone, DEADLINE)) === true;
-  }
+async function leads(): Promise<void> {
+  expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
+}
 
-  async function proxyPid(): Promise<number> {
-    const seen = (await cluster.runtime.companions.inspect()).find(({ node }) => node === PROXY);
-    return seen?.pid ?? 0;
+/** As an application, which may do no more than it needs. */
+function through(at = port, access: Access = cluster.ctx.accessOf("application")): Promise<RedisConnection> {
+  return connect({ host: "127.0.0.1", port: at, ...access, deadlineMs: 2_000 });
+}
+
+/** The port of whoever answers. */
+async function whoAnswers(at = port): Promise<number> {
+  const redis = await through(at, cluster.ctx.access);
+  try {
+    return Number(/^tcp_port:(\d+)/m.exec(String(await redis.call("INFO", "server")))?.[1]);
+  } finally {
+    redis.close();
   }
+}
+
+async function masterPort(): Promise<number> {
+  return cluster.topology.redis.nodes.find(({ id }) => id === masterId)?.port ?? 0;
+}
+
+async function ended(redis: RedisConnection): Promise<boolean> {
+  let gone = false;
+  redis.onClose(() => (gone = true));
+  return (await until(async () => gone, DEADLINE)) === true;
+}
+
+async function proxyPid(): Promise<number> {
+  const seen = (await cluster.runtime.companions.inspect()).find(({ node }) => node === PROXY);
+  return seen?.pid ?? 0;
+}
+
+describe.skipIf(lacks("proxy"))("the proxy of a cluster with users and TLS", () => {
+  withProxy(TLS);
 
   it("leads to the master, and for reading to a replica", async () => {
     expect(await whoAnswers()).toBe(await masterPort());
@@ -138,18 +134,6 @@ proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
     await leads();
   });
 
-  it("leaves places to whoever runs the cluster when an application takes all of a node", async () => {
-    const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];
-    await cluster.call(masterId, "CONFIG", "SET", "maxclients", "60");
-    const at = await masterPort();
-    const taken = await Promise.allSettled(Array.from({ length: 60 }, () => through(at)));
-    expect(taken.map(({ status }) => status)).toContain("rejected");
-    const comesIn = () => whoAnswers(at).then(Boolean, () => false);
-    expect(await until(comesIn, DEADLINE)).toBe(true);
-    await cluster.call(masterId, "CONFIG", "SET", "maxclients", before);
-    for (const each of taken) if (each.status === "fulfilled") each.value.close();
-  });
-
   it("keeps secrets to its owner", async () => {
     const dir = join(cluster.topology.stateDir, "proxy");
     const modes = readdirSync(dir).map((name) => [
@@ -165,37 +149,6 @@ proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
     for (const secret of secretsOf(cluster)) {
       expect(command).not.toContain(secret);
       expect(command).not.toContain(Buffer.from(secret).toString("hex"));
-    }
-  });
-
-  it("turns away newcomers alone when it has no files left, and its checks go on", async () => {
-    const { pid: steward } = await cluster.runtime.steward();
-    // A process that the steward starts has the steward's limits.
-    expect(spawnSync("prlimit", ["--pid", String(steward), "--nofile=256:256"]).status).toBe(0);
-    const before = await proxyPid();
-    process.kill(before, "SIGKILL");
-    await until(async () => ![0, before].includes(await proxyPid()), DEADLINE);
-    await leads();
-    const inside: RedisConnection[] = [];
-    const refused = async () => {
-      const redis = await through().catch(() => null);
-      if (redis !== null) inside.push(redis);
-      return redis === null || inside.length > 130;
-    };
-    await until(refused, { ...DEADLINE, everyMs: 1 });
-    try {
-      expect(inside.length).toBeGreaterThan(40);
-      expect(inside.length).toBeLessThan(80);
-      let gone = 0;
-      for (const redis of inside) redis.onClose(() => (gone += 1));
-      // Two checks that find no place, each as patient as a check may be.
-      const lost = async () => gone > 0;
-      expect(await until(lost, { deadlineMs: 3 * checkPatienceMs(cluster.topology.sentinel) })).toBeNull();
-    } finally {
-      for (const redis of inside) redis.close();
-      await cluster.runtime.killSteward();
-      await cluster.runtime.startSteward();
-      process.kill(await proxyPid(), "SIGKILL");
     }
   });
 
@@ -234,6 +187,71 @@ proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
     await clients;
     expect(errors.length).toBeGreaterThan(0);
     expect(errors.filter((each) => /READONLY|NOREPLICAS/.test(each))).toEqual([]);
+  });
+
+  it("ends the connections to a frozen master, and leads to its successor", async () => {
+    const [idle, reading] = [await through(), await through(port + 1)];
+    const pid = (await cluster.runtime.inspect()).find(({ node }) => node === masterId)?.pid ?? 0;
+    process.kill(pid, "SIGSTOP");
+    try {
+      expect(await ended(idle)).toBe(true);
+      await leads();
+      expect(await whoAnswers()).not.toBe(await masterPort());
+    } finally {
+      process.kill(pid, "SIGCONT");
+      reading.close();
+    }
+  });
+});
+
+// These are not about TLS, with which each check is a handshake with every node and Sentinel: most of what they would cost.
+describe.skipIf(lacks("proxy"))("the proxy of a cluster with users", () => {
+  withProxy(IS_ALL ? TLS : "{ auth: acl }");
+
+  it("leaves places to whoever runs the cluster when an application takes all of a node", async () => {
+    const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];
+    await cluster.call(masterId, "CONFIG", "SET", "maxclients", "60");
+    const at = await masterPort();
+    const taken = await Promise.allSettled(Array.from({ length: 60 }, () => through(at)));
+    expect(taken.map(({ status }) => status)).toContain("rejected");
+    // A check of the proxy that ends leaves a place, too, which is not what is promised.
+    const madeRoom = async () => /ended \d+ connections that took the places of others/.test(cluster.logs());
+    expect(await until(madeRoom, DEADLINE)).toBe(true);
+    const inside = await until(() => through(at, cluster.ctx.access).catch(() => null), DEADLINE);
+    expect(await inside?.call("CONFIG", "SET", "maxclients", before)).toBe("OK");
+    inside?.close();
+    for (const each of taken) if (each.status === "fulfilled") each.value.close();
+  });
+
+  it("turns away newcomers alone when it has no files left, and its checks go on", async () => {
+    const { pid: steward } = await cluster.runtime.steward();
+    // A process that the steward starts has the steward's limits.
+    expect(spawnSync("prlimit", ["--pid", String(steward), "--nofile=256:256"]).status).toBe(0);
+    const before = await proxyPid();
+    process.kill(before, "SIGKILL");
+    await until(async () => ![0, before].includes(await proxyPid()), DEADLINE);
+    await leads();
+    const inside: RedisConnection[] = [];
+    const refused = async () => {
+      const redis = await through().catch(() => null);
+      if (redis !== null) inside.push(redis);
+      return redis === null || inside.length > 130;
+    };
+    await until(refused, { ...DEADLINE, everyMs: 1 });
+    try {
+      expect(inside.length).toBeGreaterThan(40);
+      expect(inside.length).toBeLessThan(80);
+      let gone = 0;
+      for (const redis of inside) redis.onClose(() => (gone += 1));
+      // Two checks that find no place, each as patient as a check may be.
+      const lost = async () => gone > 0;
+      expect(await until(lost, { deadlineMs: 3 * checkPatienceMs(cluster.topology.sentinel) })).toBeNull();
+    } finally {
+      for (const redis of inside) redis.close();
+      await cluster.runtime.killSteward();
+      await cluster.runtime.startSteward();
+      process.kill(await proxyPid(), "SIGKILL");
+    }
   });
 
   it("leaves its clients where they are while nodes take other ports, and leads to those afterwards", async () => {
@@ -311,7 +329,7 @@ proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
     expect(up.err).toContain(`redis-proxy goes on as it was: port ${taken} is taken by`);
     expect(health).toMatchObject({
       code: 1,
-      out: expect.stringContaining(`is still at rediss://127.0.0.1:${port}, `),
+      out: expect.stringContaining(`is still at ${IS_ALL ? "rediss" : "redis"}://127.0.0.1:${port}, `),
     });
     expect(await proxyPid()).toBe(before);
     await leads();
@@ -364,20 +382,6 @@ proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }
     expect(await until(enough, { ...DEADLINE, everyMs: 10 })).toBe(true);
     return written;
   }
-
-  it("ends the connections to a frozen master, and leads to its successor", async () => {
-    const [idle, reading] = [await through(), await through(port + 1)];
-    const pid = (await cluster.runtime.inspect()).find(({ node }) => node === masterId)?.pid ?? 0;
-    process.kill(pid, "SIGSTOP");
-    try {
-      expect(await ended(idle)).toBe(true);
-      await leads();
-      expect(await whoAnswers()).not.toBe(await masterPort());
-    } finally {
-      process.kill(pid, "SIGCONT");
-      reading.close();
-    }
-  });
 });
 
 it.skipIf(lacks("proxy"))("a proxy moves with the master without waiting for its next checks", async () => {
