@@ -19,9 +19,9 @@ import { closingLines, failedFiles, summarize } from "./test-report.mjs";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** Exit code of the command; 1 when a signal ended it or it could not start. */
-function run(command, args) {
+function run(command, args, more = {}) {
   return new Promise((resolve) => {
-    const child = spawn(command, args, { cwd: root, stdio: "inherit" });
+    const child = spawn(command, args, { cwd: root, stdio: "inherit", env: { ...process.env, ...more } });
     child.on("error", (error) => {
       console.error(`running ${command}: ${error.message}`);
       resolve(1);
@@ -106,9 +106,11 @@ async function runTests(args) {
 async function main() {
   const args = process.argv.slice(2).filter((argument) => argument !== "--lint");
   const lint = process.argv.includes("--lint");
-  // Lint has no deadlines: it gets what the tests leave of the processors while they wait.
+  // The type checker, Helm, promtool and Docker are written in Go, and a fifth of their short lives is collecting garbage.
+  process.env.GOGC ??= "300";
+  // Lint has no deadlines: it gets what the tests leave of the processors while they wait. Two checkers would both check what they share.
   const [linted, summary] = await Promise.all([
-    lint ? run("nice", ["-n", "19", "npm", "run", "--silent", "lint"]) : 0,
+    lint ? run("nice", ["-n", "19", "npm", "run", "--silent", "lint"], { GOMAXPROCS: "1" }) : 0,
     runTests(args),
   ]);
   if (linted !== 0) {

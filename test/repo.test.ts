@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { FIRST } from "./order.ts";
 import { files, makeTargets, read, root } from "./repository.ts";
 import {
@@ -30,6 +30,8 @@ const sources = files
   .map((path) => parse(path, read(path)));
 const isTest = ({ path }: Source) => path.endsWith(".test.ts") || !path.startsWith("src/");
 const product = sources.filter((source) => !isTest(source));
+// The worker goes on with other files, and would collect its garbage among these trees until the end.
+afterAll(() => void (sources.length = product.length = 0));
 
 describe("the rules see what they forbid", () => {
   const cases: [string, (source: Source) => string[], string, string][] = [

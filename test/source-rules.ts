@@ -22,8 +22,10 @@ interface Import {
   lazy: boolean;
 }
 
+const PARSING = { languageVersion: ts.ScriptTarget.Latest, jsDocParsingMode: ts.JSDocParsingMode.ParseNone };
+
 export function parse(path: string, text: string): Source {
-  return { path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true) };
+  return { path, text, tree: ts.createSourceFile(path, text, PARSING, true) };
 }
 
 function lineOf(source: Source, node: ts.Node): number {
@@ -44,8 +46,14 @@ function isTypeOnlyImport(node: ts.ImportDeclaration): boolean {
   return bindings.elements.length > 0 && bindings.elements.every((each) => each.isTypeOnly);
 }
 
+/** Most rules ask for them, and each walk through all sources takes a second. */
+const imports = new WeakMap<Source, Import[]>();
+
 export function importsOf(source: Source): Import[] {
+  const known = imports.get(source);
+  if (known !== undefined) return known;
   const found: Import[] = [];
+  imports.set(source, found);
   const add = (node: ts.Node, specifier: ts.Node | undefined, typeOnly: boolean, lazy = false) => {
     if (!specifier || !ts.isStringLiteralLike(specifier)) return;
     const own = specifier.text.startsWith(".");

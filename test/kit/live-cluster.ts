@@ -31,7 +31,7 @@ export const OPEN_DOORS = "security: { auth: off }\n";
 const LOOKS = { everyMs: 200, slowestMs: 300 };
 
 /** Sentinels that see and tell much sooner than the stock ones, so that a test waits for what it is about. */
-const QUICK_PERIODS = "periods: { info: 500ms, publish: 300ms, tilt: 5s }";
+const QUICK_PERIODS = "periods: { info: 500ms, publish: 500ms, tilt: 5s }";
 
 /**
  * For tests in which a master must be found silent or dead by Sentinel alone. Elsewhere a down-after as short as this

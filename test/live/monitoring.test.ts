@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { CompanionSeen } from "../../src/cluster/snapshot.ts";
 import { historyFile, readHistory } from "../../src/runtimes/history.ts";
+import { withNode } from "../../src/operations/context.ts";
 import { prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
 import { keyFigures } from "../../src/operations/monitoring/key-figures.ts";
 import { switchover } from "../../src/operations/switchover.ts";
@@ -31,11 +32,17 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
   afterAll(async () => cluster?.destroy());
 
   async function traffic(): Promise<void> {
-    const master = await cluster.master();
-    for (let i = 0; i < 200; i++) {
-      await cluster.call(master, "SET", `key:${i}`, "value");
-      await cluster.call(master, "GET", `key:${i % 2 === 0 ? i : -i}`);
-    }
+    await withNode(
+      cluster.ctx,
+      await cluster.master(),
+      async (redis) => {
+        for (let i = 0; i < 200; i++) {
+          await redis.call("SET", `key:${i}`, "value");
+          await redis.call("GET", `key:${i % 2 === 0 ? i : -i}`);
+        }
+      },
+      10_000,
+    );
   }
 
   const silent = () =>
