@@ -78,7 +78,7 @@ export class StewardLostWrites {
     if (!(await this.isNoted(snapshot))) return false;
     if ((await findRemains(this.ctx, snapshot)).length === 0) return true;
     const log = `${this.runtime.paths.logs}/lost-writes.log`;
-    const failed = await this.run(this.ctx.topology, log, "lost-writes", "--json");
+    const failed = await this.run(this.ctx.topology, log, "lost-writes");
     if (failed !== null) throw new Error(failed);
     this.trouble.over();
     return false;

@@ -125,7 +125,7 @@ describe("with append-only files", () => {
 
     // The steward collects by this command, and would take every collection for failed.
     vi.stubEnv("VEDETTE_VIA", "steward");
-    expect(await run("lost-writes", "--json").finally(vi.unstubAllEnvs)).toMatchObject({ code: 0, err: "" });
+    expect(await run("lost-writes").finally(vi.unstubAllEnvs)).toEqual({ code: 0, out: "", err: "" });
 
     const file = join(cluster().dir, "saved.aof");
     expect((await run("lost-writes", id, "--export", file)).code).toBe(0);

@@ -36,14 +36,14 @@ export async function run(invocation: Invocation): Promise<number> {
   const ctx = options.apply ? open(io, options) : openAnyway(io, options);
   const [id] = args;
   const isWhole = await collect(io, ctx);
+  // The steward has them collected, and reads no list of them, which may be of gigabytes.
+  if (isBySteward()) return isWhole ? 0 : 1;
   const { kept, unread } = await chosen(ctx, id);
   if (id !== undefined && unread[0] !== undefined) return salvage(invocation, ctx, unread[0]);
-  // The steward wants to know how collecting went, and takes the last line for the reason.
-  const skipped = isBySteward() ? [] : unread;
-  for (const { message, action } of skipped.map(unreadRecord)) io.note(`${message}; ${action}`);
-  const code = await act(invocation, ctx, kept, skipped);
+  for (const { message, action } of unread.map(unreadRecord)) io.note(`${message}; ${action}`);
+  const code = await act(invocation, ctx, kept, unread);
   const isList = !options.apply && !options.forget && options.export === undefined;
-  return skipped.length > 0 || (isList && !isWhole) ? 1 : code;
+  return unread.length > 0 || (isList && !isWhole) ? 1 : code;
 }
 
 async function act(
