@@ -7,7 +7,6 @@ export interface Options {
   /** `drill` takes a file. */
   json?: boolean | string;
   yes?: boolean;
-  debug?: boolean;
   runtime?: string;
   dryRun?: boolean;
   force?: boolean;

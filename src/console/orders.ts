@@ -68,7 +68,6 @@ export function isOrder(name: string): name is OrderName {
 export type Given = Partial<Record<Field, string>>;
 
 export interface Order {
-  name: OrderName;
   /** The arguments to type for it behind `vedette`. */
   words: string[];
   /** Empty where none was given. It may stand in the words, too. */
@@ -100,7 +99,7 @@ export function orderOf(topology: Topology, name: OrderName, given: Given): Orde
     ...(asks.includes("for") ? ["--for", duration] : []),
     ...(takesReason === true && reason !== "" ? [`--reason=${reason}`] : []),
   ];
-  return { name, words, reason };
+  return { words, reason };
 }
 
 /** Typed text as the history takes it: one line of so many characters at most. */

@@ -62,7 +62,7 @@ it("whoever waits for the lease is told for what", async () => {
   const runtime: Partial<Runtime> = {
     lease: async (name, _, wait) => {
       wait?.onWait?.("the steward, which is at work: restart of redis-slave-2");
-      return leaseOf(name);
+      return leaseOf();
     },
   };
   const { topology } = cluster().master("redis-master").sentinels(1);

@@ -12,9 +12,9 @@ it("whether a master may be forced is judged once the steward has ended its repa
   const { topology } = cluster().master("redis-master").replica("redis-slave-1").sentinels(1);
   let leased = false;
   const runtime: Partial<Runtime> = {
-    lease: async (name) => {
+    lease: async () => {
       leased = true;
-      return leaseOf(name);
+      return leaseOf();
     },
     inspect: async () => {
       throw new Error(leased ? "looked under the lease" : "looked before");

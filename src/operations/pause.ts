@@ -4,7 +4,7 @@ import { explain, VedetteError } from "../errors.ts";
 import { lasts } from "../topology/span.ts";
 import type { NodeId } from "../topology/model.ts";
 import { assertCan, assertOurs, withoutOwnOperation } from "./preconditions.ts";
-import { underLease, type Context } from "./context.ts";
+import { tellHistory, underLease, type Context } from "./context.ts";
 import { look } from "./look.ts";
 import { setDownAfter, afterPauseDeadlineMs, endPause } from "./actions/sentinel-timing/pause-timing.ts";
 import { pauseWanted, planPause, planResume, type PauseRequest } from "./plans/plan-pause.ts";
@@ -138,10 +138,8 @@ async function takeBack(ctx: Context, before: PauseRecord | null, error: unknown
 }
 
 async function remember(ctx: Context, { by, reason, since, until }: PauseRecord): Promise<void> {
-  const now = ctx.clock.now();
-  const more = since < now - 1000 ? "extended" : "asked for";
-  await ctx.runtime.store.tell({
-    time: now,
+  const more = since < ctx.clock.now() - 1000 ? "extended" : "asked for";
+  await tellHistory(ctx, {
     kind: "pause",
     cause: `${more} by ${by}${reason === "" ? "" : `: ${reason}`}`,
     durationsMs: { length: until - since },

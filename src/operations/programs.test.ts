@@ -23,11 +23,10 @@ it("says how the program ended, and its last words", async () => {
   );
 });
 
-it("hands the password over in the environment, and nobody else's", async () => {
+it("hands no password of the user's on", async () => {
   process.env["REDISCLI_AUTH"] = "the user's own";
   try {
     const print = "console.log(process.env.REDISCLI_AUTH)";
-    expect(await node(print, { password: "secret" })).toBe("secret\n");
     expect(await node(print)).toBe("undefined\n");
   } finally {
     delete process.env["REDISCLI_AUTH"];

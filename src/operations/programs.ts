@@ -10,8 +10,6 @@ const PATIENCE_MS = 2_000;
 const MOST_PRINTED = 32 * 1024 * 1024;
 
 export interface ProgramOptions {
-  /** Travels in the environment: argv can be read by everybody on the machine. */
-  password?: string | null;
   /** Ends the program. */
   signal?: AbortSignal;
 }
@@ -26,11 +24,10 @@ export async function runProgram(
   doing: string,
   program: Pick<Program, "path" | "args">,
   args: readonly string[],
-  { password = null, signal }: ProgramOptions = {},
+  { signal }: ProgramOptions = {},
 ): Promise<string> {
   signal?.throwIfAborted();
-  const { REDISCLI_AUTH: _, ...inherited } = process.env;
-  const env = password === null ? inherited : { ...inherited, REDISCLI_AUTH: password };
+  const { REDISCLI_AUTH: _, ...env } = process.env;
   const { path } = program;
   const child = spawn(path, [...program.args, ...args], { env, stdio: ["ignore", "pipe", "pipe"] });
   const printed = { stdout: "", stderr: "" };

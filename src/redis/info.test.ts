@@ -70,10 +70,9 @@ describe("parseInfo", () => {
       masterOffset: 42,
       replicaOffset: null,
       linkUp: null,
-      connectedReplicas: 2,
       replicas: [
-        { host: "127.0.0.1", port: 6380, state: "online", offset: 42, lagSeconds: 1 },
-        { host: "::1", port: 6381, state: "wait_bgsave", offset: 0, lagSeconds: 0 },
+        { host: "127.0.0.1", port: 6380, state: "online", lagSeconds: 1 },
+        { host: "::1", port: 6381, state: "wait_bgsave", lagSeconds: 0 },
       ],
     });
     expect(serverInfo(info)).toEqual({

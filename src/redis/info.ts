@@ -46,7 +46,6 @@ export function replicationInfo(info: Info) {
     lastIoSeconds: field.count("master_last_io_seconds_ago"),
     linkDownSeconds: field.count("master_link_down_since_seconds"),
     priority: field.count("slave_priority"),
-    connectedReplicas: field.count("connected_slaves"),
     /** Those that have acknowledged within `min-replicas-max-lag`; a master that demands none does not count them. */
     goodReplicas: field.count("min_slaves_good_slaves"),
     replicas: listedReplicas(info.get("replication") ?? new Map()),
@@ -71,8 +70,6 @@ function listedReplicas(fields: ReadonlyMap<string, string>) {
       port,
       /** `online`, `wait_bgsave`, `send_bulk`, … */
       state: parts.get("state") ?? "",
-      /** Last acknowledged offset, bytes. */
-      offset: count(parts.get("offset")),
       /** Seconds since its last acknowledgement. */
       lagSeconds: count(parts.get("lag")),
     };
@@ -114,7 +111,6 @@ export function clientsInfo(info: Info) {
   const field = reader(info, "clients");
   return {
     connected: field.count("connected_clients"),
-    blocked: field.count("blocked_clients"),
     /** `maxclients`; null where the server does not tell, as before Redis 6.2. */
     max: field.count("maxclients"),
   };

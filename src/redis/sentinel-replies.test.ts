@@ -91,14 +91,12 @@ describe("SENTINEL replies", () => {
       flat({ port: "6382" }),
     ]);
     expect(replicas).toMatchObject([
-      { port: 6380, linkUp: true, priority: 100, offset: 42, masterHost: "127.0.0.1", masterPort: 6379 },
+      { port: 6380, linkUp: true, priority: 100, offset: 42 },
       {
         port: 6381,
         linkUp: false,
         priority: null,
         flags: ["s_down", "slave", "disconnected"],
-        masterHost: null,
-        masterPort: null,
       },
     ]);
   });

@@ -59,8 +59,6 @@ export function parseReplicas(reply: unknown) {
     flags: flagsOf(fields),
     /** Its link to its master, as of the last INFO that the Sentinel read. */
     linkUp: fields.get("master-link-status") === "ok",
-    masterHost: toldHost(fields.get("master-host")),
-    masterPort: integer(fields.get("master-port")) || null,
     priority: integer(fields.get("slave-priority")),
     offset: integer(fields.get("slave-repl-offset")),
   }));

@@ -31,7 +31,7 @@ export function serviceMark(topology: Topology): string {
 export function renderService(topology: Topology, facts: ServiceFacts): string {
   const { file, baseDir, stateDir } = topology;
   const own = [facts.vedette, ...(file === null ? [] : ["-f", file])];
-  const call = (...verb: string[]) => commandLine(facts.node, ...own, ...verb);
+  const call = (...verb: string[]) => unitCommand(facts.node, ...own, ...verb);
   const system = facts.user !== null;
   const reachable = allNodes(topology).some(({ host, bind }) => ![host, ...bind].every(isLoopback));
   // Addresses of the network must be there before Redis can bind them.
@@ -60,7 +60,7 @@ export function renderService(topology: Topology, facts: ServiceFacts): string {
     "# One node after the other, the master last and after another one took over: clients go on.",
     `ExecReload=${call("restart", "--yes")}`,
     "# A restart does the same. A stop goes in order: Sentinels first, then the nodes, each after it has saved.",
-    `ExecStop=${commandLine("/bin/sh", "-c", stopScript(topology, system), "sh", facts.node, ...own)}`,
+    `ExecStop=${unitCommand("/bin/sh", "-c", stopScript(topology, system), "sh", facts.node, ...own)}`,
     "# systemd itself kills none of them: a node that `down` leaves running has something to save.",
     "KillMode=process",
     "# The kernel killing one node for its memory is a failover, not the end of the cluster.",
@@ -91,12 +91,12 @@ function stopScript(topology: Topology, system: boolean): string {
 }
 
 /** No variable is looked for in the program's own path, so `$` stands for itself there. */
-function commandLine(program: string, ...args: string[]): string {
+export function unitCommand(program: string, ...args: string[]): string {
   return [quoteForUnit(program), ...args.map((word) => quoteForUnit(word).replaceAll("$", "$$$$"))].join(" ");
 }
 
 /** A word of a unit file: in quotes, where `\` escapes, with `%` (specifiers) doubled. */
-export function quoteForUnit(word: string): string {
+function quoteForUnit(word: string): string {
   return `"${specifiers(word).replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
 }
 

@@ -5,7 +5,7 @@
  * Every command that Redis 7.0 flags as `write`, and what frames them on the replication link; a live test compares
  * this with what a server says.
  */
-const WRITES = [
+export const WRITE_COMMANDS: readonly string[] = [
   "append bitfield bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del",
   "expire expireat flushall flushdb function|delete function|flush function|load function|restore geoadd",
   "georadius georadiusbymember geosearchstore getdel getex getset hdel hincrby hincrbyfloat hmset hset hsetnx",
@@ -29,11 +29,7 @@ const FRAMES = [
   "script|flush",
 ];
 
-export function writeCommands(): readonly string[] {
-  return WRITES;
-}
-
 /** A regular expression for the label `cmd`, as it stands within quotes in PromQL. */
 export function replicatedCommands(): string {
-  return [...WRITES, ...FRAMES].map((name) => name.replaceAll("|", String.raw`\\|`)).join("|");
+  return [...WRITE_COMMANDS, ...FRAMES].map((name) => name.replaceAll("|", String.raw`\\|`)).join("|");
 }

@@ -5,7 +5,6 @@ import type { OperationKind, OperationSeen } from "../cluster/snapshot.ts";
 /** An exclusive claim on the cluster. `token` grows with every claim that was ever made. */
 export interface Exclusive {
   readonly token: number;
-  readonly name: string;
   release(): Promise<void>;
 }
 

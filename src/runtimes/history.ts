@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync, readFileSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { errorCode } from "../errors.ts";
-import type { NodeId, Topology } from "../topology/model.ts";
+import type { NodeId } from "../topology/model.ts";
 import { jsonOrNull, withFile, bytesAt } from "./file-reads.ts";
 
 /** A replica that Sentinel could choose, as it was last seen before it chose. Null is what nobody knew. */
@@ -61,11 +61,6 @@ export interface HistoryEvent {
   onRequest?: true;
   /** The asker: `vedette up`, `steward`, … */
   by: string;
-}
-
-/** Where a cluster's events are. */
-export function historyFile(topology: Topology): string {
-  return join(topology.stateDir, "history.jsonl");
 }
 
 /** Appends one line; appends of less than a page are whole even with several writers. */

@@ -107,18 +107,12 @@ export const GUEST_LOGIN: Note<z.infer<typeof GuestLoginShape>> = {
   shape: GuestLoginShape,
 };
 
-/** A time without writes that goes on: wall clock ms. */
-export interface Outage {
-  since: number;
-  /** When it was last seen to be so. */
-  seenAt: number;
-}
+/** A time without writes that goes on, and when it was last seen to be so: wall clock ms. */
+const OutageShape = z.object({ since: z.number(), seenAt: z.number() });
+export type Outage = z.infer<typeof OutageShape>;
 
 /** Kept while it goes on: a steward that finds it here knows until when its predecessor saw it. */
-export const OUTAGE: Note<Outage> = {
-  name: "run/outage",
-  shape: z.object({ since: z.number(), seenAt: z.number() }),
-};
+export const OUTAGE: Note<Outage> = { name: "run/outage", shape: OutageShape };
 
 /** With what nodes ran before the last upgrade: as `Runtime.ranBy` has it, and its version. */
 export const RAN_BEFORE: Note<{ by: string; version: string | null }> = {

@@ -121,7 +121,7 @@ export class MasterWatch {
     if (decision.do !== "ask") return { from: death.master, left: decision.why, asked: false };
     const ready = await this.prepare(death, decision.sentinel, now);
     if ("left" in ready) return { from: death.master, left: ready.left, asked: false };
-    return this.ask(death.master, ready.sentinel, ready.now, leased);
+    return this.ask(death.master, decision.sentinel, ready, leased);
   }
 
   private async judge(death: MasterDeath): Promise<{ decision: FastDecision; now: Snapshot }> {
@@ -140,15 +140,15 @@ export class MasterWatch {
     death: MasterDeath,
     sentinel: NodeId,
     now: Snapshot,
-  ): Promise<{ sentinel: NodeId; now: Snapshot } | { left: string }> {
+  ): Promise<Snapshot | { left: string }> {
     const { topology } = this.ctx;
     const judged = await refreshReplicaInfo(this.ctx, sentinel, now);
-    if (judged === now) return { sentinel, now };
+    if (judged === now) return now;
     if (judged === null && topology.durability === "confirmed")
       return { left: "durability is confirmed, and the Sentinel does not know who has the most data" };
     const later = await glance(this.ctx);
     const again = decideFastFailover(topology, death, later, sentinel);
-    return again.do === "ask" ? { sentinel: again.sentinel, now: later } : { left: again.why };
+    return again.do === "ask" ? later : { left: again.why };
   }
 
   private async ask(from: NodeId, sentinel: NodeId, now: Snapshot, leased: boolean): Promise<Reaction> {

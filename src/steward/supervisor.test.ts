@@ -47,7 +47,7 @@ beforeEach(() => {
       if (operation !== null && !(kind === "repair" && waits)) throw new Error(`${operation} is at work`);
       leased += 1;
       meanwhile();
-      return leaseOf(name, 1, () => (leased -= 1));
+      return leaseOf(1, () => (leased -= 1));
     },
     start: async (node) => {
       events.push(`start ${node}`);

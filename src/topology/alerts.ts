@@ -70,6 +70,3 @@ export const ALERTS = {
 export type AlertName = keyof typeof ALERTS;
 
 export const ALERT_NAMES = Object.keys(ALERTS) as AlertName[];
-
-/** The settings in force for each alert; null where the topology has switched it off. */
-export type AlertSettings = Record<AlertName, { forMs: number; threshold: number | null } | null>;

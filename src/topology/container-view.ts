@@ -1,4 +1,4 @@
-import { isAlone, type Directive, type RedisNode, type SentinelNode, type Topology } from "./model.ts";
+import { isAlone, mapNodes, type ClusterNode, type Directive, type Topology } from "./model.ts";
 import { keptIn, type TlsFiles, type SecuritySettings } from "./security.ts";
 import { objectName, type KubernetesSettings } from "./kubernetes.ts";
 
@@ -25,42 +25,23 @@ export const INSIDE_CONFIG = "/vedette";
 
 /** The cluster as it is seen from a container in the nodes' network, with a state directory there. */
 export function networkView(topology: Topology): Topology {
-  const direct = <Node extends RedisNode | SentinelNode>(node: Node): Node => ({
-    ...node,
-    reach: { host: node.host, port: node.port },
-  });
-  const { name, redis, sentinel } = topology;
-  return {
-    ...topology,
-    stateDir: `${INSIDE_STATE}/${name}`,
-    redis: { nodes: mapped(redis.nodes, direct) },
-    sentinel: { ...sentinel, nodes: mapped(sentinel.nodes, direct) },
-  };
+  const direct = mapNodes(topology, (node) => ({ ...node, reach: { host: node.host, port: node.port } }));
+  return { ...direct, stateDir: `${INSIDE_STATE}/${topology.name}` };
 }
 
 /** The cluster as its own processes see it in their containers. */
 export function containerView(topology: Topology): Topology {
-  const { redis, sentinel } = topology;
-  return {
-    ...topology,
-    redis: { nodes: mapped(redis.nodes, (node) => ({ ...open(topology, node), dataDir: INSIDE_DATA })) },
-    sentinel: { ...sentinel, nodes: mapped(sentinel.nodes, (node) => open(topology, node)) },
-  };
-}
-
-/** `map` would forget that there is a first one. */
-function mapped<Node>(
-  [first, ...others]: [Node, ...Node[]],
-  change: (node: Node) => Node,
-): [Node, ...Node[]] {
-  return [change(first), ...others.map(change)];
+  return mapNodes(topology, (node) => ({
+    ...open(topology, node),
+    ...(node.kind === "redis" && { dataDir: INSIDE_DATA }),
+  }));
 }
 
 /**
  * In a network of their own nodes listen on all its addresses: who reaches them from outside is a matter of published
  * ports. Protected mode would refuse the peers, which do not come from 127.0.0.1.
  */
-function open<Node extends RedisNode | SentinelNode>(topology: Topology, node: Node): Node {
+function open<Node extends ClusterNode>(topology: Topology, node: Node): Node {
   if (!isAlone(topology)) return node;
   const unprotected: Directive = {
     name: "protected-mode",

@@ -120,3 +120,8 @@ function ipv6(host: string): string | null {
 export function toldHost(text: string | null | undefined): string | null {
   return text != null && /^[\w.:%-]{1,255}$/.test(text) && !text.startsWith("-") ? text : null;
 }
+
+/** False where one of them is not known. Spellings are not compared: `localhost` is not `127.0.0.1`. */
+export function sameAddress(a: { host: string; port: number } | null, b: typeof a): boolean {
+  return a !== null && b !== null && a.host === b.host && a.port === b.port;
+}

@@ -1,5 +1,5 @@
 import { isMap, parseDocument } from "yaml";
-import { ALERT_NAMES, ALERTS, type AlertName, type AlertSettings } from "./alerts.ts";
+import { ALERT_NAMES, ALERTS, type AlertName } from "./alerts.ts";
 import type { Topology } from "./model.ts";
 import type { Monitoring } from "./monitoring.ts";
 import { proxyPorts } from "./proxy.ts";
@@ -116,7 +116,7 @@ function watching({ alerts }: Monitoring, port: number, nodes: number): Record<s
 }
 
 /** The pace applies to how long a condition must hold, and not to what is measured. */
-function paced(name: AlertName, settings: AlertSettings[AlertName]): unknown {
+function paced(name: AlertName, settings: Monitoring["alerts"][AlertName]): unknown {
   if (settings === null) return "off";
   const { forMs, threshold } = settings;
   const hold = forMs === ALERTS[name].forMs ? {} : { for: `${forMs}ms` };

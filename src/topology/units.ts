@@ -67,3 +67,6 @@ function hasOwn<T extends object>(table: T, key: PropertyKey): key is keyof T {
 export function showBytes(bytes: number): string {
   return prettyBytes(bytes, { binary: true });
 }
+
+/** `1.5 s` */
+export const showSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

@@ -12,8 +12,8 @@ export function memoryStore(
   const events: HistoryEvent[] = [];
   const stored = new Map<string, Buffer>();
   const store: ClusterStore = {
-    lease: async (name) => leaseOf(name),
-    exclusive: async (work) => leaseOf(work),
+    lease: async () => leaseOf(),
+    exclusive: async () => leaseOf(),
     operation: async () => null,
     read: async <T>({ name, shape }: Note<T>) => (notes.has(name) ? shape.parse(notes.get(name)) : null),
     write: async ({ name }, value) => void (value === null ? notes.delete(name) : notes.set(name, value)),

@@ -17,7 +17,7 @@ import { withScratch } from "../../src/operations/backup/proof/scratch-server.ts
 import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
 import { verifyBackups } from "../../src/operations/backup/verify-backups.ts";
 import type { Context } from "../../src/operations/context.ts";
-import { historyFile, readHistory } from "../../src/runtimes/history.ts";
+import { readHistory } from "../../src/runtimes/history.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import type { Program, RedisProgram, Runtime } from "../../src/runtimes/runtime.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
@@ -157,7 +157,7 @@ describe("a backup", () => {
     expect(statSync(dir).mode & 0o777).toBe(0o700);
     for (const name of listing()) expect(statSync(join(dir, name)).mode & 0o777).toBe(0o600);
     expect(await loaded(join(dir, manifest.file))).toEqual(await onMaster(contents));
-    expect(readHistory(historyFile(cluster.topology)).at(-1)).toMatchObject({
+    expect(readHistory(cluster.runtime.paths.history).at(-1)).toMatchObject({
       kind: "backup",
       node: manifest.source.node,
       by: "vedette backup",

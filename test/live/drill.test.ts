@@ -11,7 +11,7 @@ import type { ScenarioId } from "../../src/operations/drill/scenario.ts";
 import { runDrills } from "../../src/operations/drill/suite.ts";
 import { clientsIn } from "../../src/operations/examine/replies.ts";
 import { connect } from "../../src/redis/client.ts";
-import { historyFile, readHistory } from "../../src/runtimes/history.ts";
+import { readHistory } from "../../src/runtimes/history.ts";
 import { dial, type RedisNode } from "../../src/topology/model.ts";
 import { cutShort, expectNothingLeft, named, practise } from "../kit/drills.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
@@ -181,7 +181,7 @@ describe("several drills", () => {
       expect(checks.filter((check) => check.ok === false).map((check) => check.id)).toEqual(["writeGap"]);
     expect(skipped).toEqual(["steward-loss: no steward runs that could be killed"]);
     expect(suite.scenarios[0]?.summary.writeGapMs).toMatchObject({ runs: 2 });
-    const told = readHistory(historyFile(cluster.topology)).filter((event) => event.kind === "drill");
+    const told = readHistory(cluster.runtime.paths.history).filter((event) => event.kind === "drill");
     expect(told.map((event) => event.by).slice(-2)).toEqual([
       "vedette drill replica-loss",
       "vedette drill replica-loss",

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { CompanionSeen } from "../../src/cluster/snapshot.ts";
-import { historyFile, readHistory } from "../../src/runtimes/history.ts";
+import { readHistory } from "../../src/runtimes/history.ts";
 import { withNode } from "../../src/operations/context.ts";
 import { prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
 import { keyFigures } from "../../src/operations/monitoring/key-figures.ts";
@@ -13,7 +13,7 @@ import { switchover } from "../../src/operations/switchover.ts";
 import { alertRules } from "../../src/render/alert-rules.ts";
 import { BOARDS, filledIn } from "../../src/render/dashboards/catalog.ts";
 import { recordingRules } from "../../src/render/recording-rules.ts";
-import { writeCommands } from "../../src/render/write-commands.ts";
+import { WRITE_COMMANDS } from "../../src/render/write-commands.ts";
 import { lookUp } from "../../src/runtimes/state/binaries.ts";
 import { ALERT_NAMES } from "../../src/topology/alerts.ts";
 import { vedetteInline } from "../kit/cli.ts";
@@ -85,7 +85,7 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
     };
     (reply as unknown[][]).forEach(walk);
     expect(writes.length).toBeGreaterThan(100);
-    expect(writes.filter((name) => !writeCommands().includes(name))).toEqual([]);
+    expect(writes.filter((name) => !WRITE_COMMANDS.includes(name))).toEqual([]);
   });
 
   it("stays silent through a switchover", async () => {
@@ -384,7 +384,7 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
     };
     expect(await until(serves, { deadlineMs: 30_000 }), cluster.logs()).toBe(true);
     expect(readdirSync(join(dir, "aside"))).toEqual([expect.stringContaining(block)]);
-    const told = readHistory(historyFile(cluster.topology)).filter(({ node }) => node === "redis-prometheus");
+    const told = readHistory(cluster.runtime.paths.history).filter(({ node }) => node === "redis-prometheus");
     expect(told.map(({ cause }) => cause)).toContainEqual(expect.stringContaining(`could not read ${block}`));
   });
 

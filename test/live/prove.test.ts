@@ -8,7 +8,7 @@ import type { Failure } from "../../src/operations/drill/scenario.ts";
 import { benchmark } from "../../src/operations/benchmark/benchmark.ts";
 import { readSettings } from "../../src/operations/benchmark/benchmark-plan.ts";
 import { beforeFlush, flushAll } from "../../src/operations/flush-all.ts";
-import { historyFile, readHistory } from "../../src/runtimes/history.ts";
+import { readHistory } from "../../src/runtimes/history.ts";
 import { periodWords } from "../../src/cluster/sentinel-timing.ts";
 import type { DrillEvent } from "../../src/operations/drill/record.ts";
 import {
@@ -170,7 +170,7 @@ describe("test-failover", () => {
       expect(snapshot.nodes.every((node) => node.wanted)).toBe(true);
       expect(existsSync(cluster.runtime.paths.hold(master))).toBe(false);
       await expectOnly(10);
-      const last = readHistory(historyFile(cluster.topology)).at(-1);
+      const last = readHistory(cluster.runtime.paths.history).at(-1);
       expect(last).toMatchObject({
         kind: "failover",
         from: master,
@@ -359,7 +359,7 @@ describe("flush-all", () => {
     expect(flush.deleted).toEqual({ db0: 10, db3: 1 });
     expect(flush.replicas.map((each) => each.empty)).toEqual([true, true, true]);
     for (const { keys } of (await cluster.look()).nodes) expect(keys).toEqual({});
-    expect(readHistory(historyFile(cluster.topology)).at(-1)).toMatchObject({ kind: "flush", node: master });
+    expect(readHistory(cluster.runtime.paths.history).at(-1)).toMatchObject({ kind: "flush", node: master });
     expect((await beforeFlush(cluster.ctx)).keys).toEqual({});
   });
 

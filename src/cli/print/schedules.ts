@@ -1,4 +1,4 @@
-import { quoteForUnit } from "../../render/systemd-unit.ts";
+import { unitCommand } from "../../render/systemd-unit.ts";
 import type { Topology } from "../../topology/model.ts";
 
 const NIGHTLY = "0 2 * * *";
@@ -7,15 +7,9 @@ const NIGHTLY = "0 2 * * *";
 export function printSchedules(topology: Topology, node: string, vedette: string): string {
   const { baseDir, backup, name, file } = topology;
   const where = file === null ? [] : ["-f", file];
-  const words = (...command: string[]) => [node, vedette, ...where, ...command];
   const inShell = (...command: string[]) =>
-    words(...command)
-      .map(quoteForShell)
-      .join(" ");
-  const inUnit = (...command: string[]) =>
-    words(...command)
-      .map((word, i) => (i === 0 ? quoteForUnit(word) : quoteForUnit(word).replaceAll("$", "$$$$")))
-      .join(" ");
+    [node, vedette, ...where, ...command].map(quoteForShell).join(" ");
+  const inUnit = (...command: string[]) => unitCommand(node, vedette, ...where, ...command);
   const prune = inShell("backup", "prune", "--apply", "--yes");
   const nightly = `cd ${quoteForShell(baseDir)} && ${inShell("backup")} && ${prune}`;
   return [

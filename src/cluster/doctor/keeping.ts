@@ -11,65 +11,56 @@ const OLD_MS = 7 * 86_400_000;
 export function judgeKeeping({ topology, examination: { backups }, now }: Case): Symptom[] {
   if ("failed" in backups)
     return [
-      {
-        node: null,
-        code: "NO_BACKUP",
-        severity: "warning",
+      symptom("NO_BACKUP", "warning", null, {
         message: `the place of the backups cannot be asked: ${backups.failed}`,
         action: "vedette backup list",
         risk: "nobody knows whether there is anything to restore",
-      },
+      }),
     ];
   const { newest, newestGood, ahead, expectedEveryMs } = backups;
   const found: Symptom[] = [];
   const [first] = ahead;
   if (first !== undefined)
-    found.push({
-      node: null,
-      code: "BACKUP_IN_FUTURE",
-      severity: "warning",
-      message: `${first.id} says that it was made at ${new Date(first.time).toISOString()}, which is later than now${ahead.length === 1 ? "" : `, and so do ${ahead.length - 1} more`}`,
-      action: `set this machine's clock, if that is wrong; else vedette backup delete ${first.id}, once you know who made it`,
-      risk: "a clock was wrong when it was made, or somebody else wants it to be the newest; until it is deleted it is never the latest, and no other goes for it",
-      evidence: { count: ahead.length },
-    });
+    found.push(
+      symptom("BACKUP_IN_FUTURE", "warning", null, {
+        message: `${first.id} says that it was made at ${new Date(first.time).toISOString()}, which is later than now${ahead.length === 1 ? "" : `, and so do ${ahead.length - 1} more`}`,
+        action: `set this machine's clock, if that is wrong; else vedette backup delete ${first.id}, once you know who made it`,
+        risk: "a clock was wrong when it was made, or somebody else wants it to be the newest; until it is deleted it is never the latest, and no other goes for it",
+        evidence: { count: ahead.length },
+      }),
+    );
   if (newest === null)
     return [
       ...found,
-      {
-        node: null,
-        code: "NO_BACKUP",
-        severity: "info",
+      symptom("NO_BACKUP", "info", null, {
         message: `${topology.name} has no backup${expectedEveryMs === null ? " and no schedule for one" : " yet"}`,
         action:
           expectedEveryMs === null
             ? 'vedette backup; set backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up'
             : "vedette backup",
         risk: "what is deleted by mistake is gone: replicas delete it, too",
-      },
+      }),
     ];
   if (!newest.good)
-    found.push({
-      node: null,
-      code: "BACKUP_UNVERIFIED",
-      severity: "warning",
-      message: `the newest backup (${agoOf(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been proven good${newestGood === null ? ", and there is no other" : `; the newest good one is from ${agoOf(newestGood.time, now)}`}`,
-      action: "vedette backup verify --all, or vedette backup for a new one",
-      risk: "a backup that was never loaded may not load when it is needed",
-      evidence: { newest: new Date(newest.time).toISOString() },
-    });
+    found.push(
+      symptom("BACKUP_UNVERIFIED", "warning", null, {
+        message: `the newest backup (${agoOf(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been proven good${newestGood === null ? ", and there is no other" : `; the newest good one is from ${agoOf(newestGood.time, now)}`}`,
+        action: "vedette backup verify --all, or vedette backup for a new one",
+        risk: "a backup that was never loaded may not load when it is needed",
+        evidence: { newest: new Date(newest.time).toISOString() },
+      }),
+    );
   const allowed = expectedEveryMs === null ? OLD_MS : LATE * expectedEveryMs;
   const last = newestGood ?? newest;
   if (now - last.time > allowed)
-    found.push({
-      node: null,
-      code: "BACKUP_OLD",
-      severity: expectedEveryMs === null ? "info" : "warning",
-      message: `the newest good backup is from ${agoOf(last.time, now)}${expectedEveryMs === null ? ", and there is no schedule" : `, and one is due every ${spanOf(expectedEveryMs)}`}`,
-      action: "vedette backup; vedette logs steward tells why the schedule made none",
-      risk: `a restore loses what was written in the last ${spanOf(now - last.time)}`,
-      evidence: { ageSeconds: Math.round((now - last.time) / 1000) },
-    });
+    found.push(
+      symptom("BACKUP_OLD", expectedEveryMs === null ? "info" : "warning", null, {
+        message: `the newest good backup is from ${agoOf(last.time, now)}${expectedEveryMs === null ? ", and there is no schedule" : `, and one is due every ${spanOf(expectedEveryMs)}`}`,
+        action: "vedette backup; vedette logs steward tells why the schedule made none",
+        risk: `a restore loses what was written in the last ${spanOf(now - last.time)}`,
+        evidence: { ageSeconds: Math.round((now - last.time) / 1000) },
+      }),
+    );
   return found;
 }
 

@@ -34,7 +34,8 @@ import {
   type KeysOfBoth,
   type Login,
 } from "./server.ts";
-import { keysOf, nameOf, sumOf, whyNot, type ServerSeen } from "./why-not.ts";
+import { keysOf, nameOf, whyNot, type ServerSeen } from "./why-not.ts";
+import { totalOf } from "../backup/manifest.ts";
 
 export interface AdoptRequest {
   /**
@@ -82,7 +83,7 @@ async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposa
   const server = await resolveServer(request.server ?? "");
   const snapshot = await look(ctx);
   const seen = await assertAdoptable(ctx, snapshot, server, request);
-  const keys = sumOf(seen.keys);
+  const keys = totalOf(seen.keys);
   const { name, security } = ctx.topology;
   const told = security.auth === "off" ? "" : " It is told the users and passwords of this cluster.";
   const text = `Copy ${nameOf(server)} (${keysOf(keys)}) into ${name}, and have the Sentinels lead there?${told}`;

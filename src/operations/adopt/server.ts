@@ -11,7 +11,8 @@ import { isIp } from "../../topology/names.ts";
 import { ASK_DEADLINE_MS, withGuest, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { admissionTo, admitting, dismissing, obeyed, usersOf } from "./users-there.ts";
-import { nameOf, sumOf, type ServerSeen } from "./why-not.ts";
+import { nameOf, type ServerSeen } from "./why-not.ts";
+import { totalOf } from "../backup/manifest.ts";
 
 /** How somebody gets into the server that is to be adopted. */
 export type Login = Pick<Access, "username" | "password">;
@@ -130,5 +131,5 @@ export async function countKeys(ctx: Context, guest: Guest): Promise<KeysOfBoth>
   const redis = await enter(ctx, guest);
   const there = await examineServer(redis).finally(() => redis.close());
   const [first] = (await look(ctx)).nodes;
-  return { there: sumOf(there.keys), here: sumOf(first?.keys ?? {}) };
+  return { there: totalOf(there.keys), here: totalOf(first?.keys ?? {}) };
 }

@@ -63,7 +63,6 @@ export function dismissing(users: readonly ConfLine[], admission: Admission): st
 }
 
 export async function obeyed(redis: RedisConnection, commands: readonly string[][]): Promise<void> {
-  if (commands.length === 0) return;
   const replies = await redis.callAll(commands.map(([name = "", ...args]) => [name, ...args] as const));
   const refused = replies.find((reply) => reply instanceof Error);
   if (refused instanceof Error) throw refused;

@@ -2,6 +2,7 @@ import type { Refusal } from "../../cluster/view.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { isBridged, nodeAt, type Topology } from "../../topology/model.ts";
 import { isLoopback } from "../../topology/names.ts";
+import { totalOf } from "../backup/manifest.ts";
 
 /** A Redis that is to be adopted, as it tells of itself. */
 export interface ServerSeen {
@@ -18,8 +19,6 @@ export interface ServerSeen {
 }
 
 export const nameOf = ({ host, port }: Address) => `${host}:${port}`;
-export const sumOf = (keys: Record<string, number>) =>
-  Object.values(keys).reduce((sum, each) => sum + each, 0);
 export const keysOf = (count: number) => `${count} ${count === 1 ? "key" : "keys"}`;
 
 /**
@@ -36,7 +35,7 @@ export function whyNot(
 ): Refusal | null {
   const { name, security, sentinel } = topology;
   const own = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
-  const held = sumOf(own?.keys ?? {});
+  const held = totalOf(own?.keys ?? {});
   if (nodeAt(topology, server.host, server.port) !== null)
     return { reason: `it is a node of ${name}`, next: "vedette switchover makes another node master" };
   if (held > 0 && !isBegun)

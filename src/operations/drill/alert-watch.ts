@@ -6,6 +6,7 @@ import type { Monitoring } from "../../topology/monitoring.ts";
 import { clusterAlerts, prometheusOf, type FiringAlert } from "../monitoring/prometheus.ts";
 import type { Context } from "../context.ts";
 import type { AlertSeen } from "./record.ts";
+import { showSeconds } from "../../topology/units.ts";
 
 /** These look back over minutes, so that they fire when what they tell of is over; the others only while it lasts. */
 const LOOK_BACK: ReadonlySet<AlertName> = new Set([
@@ -84,7 +85,7 @@ export class AlertWatch {
   private excuse(lastedMs: number, needsMs: number): string | null {
     if (this.known.size > 0) return "it was active already when the drill began";
     if (lastedMs >= needsMs + slackMs(this.ctx.topology.monitoring)) return null;
-    return `the fault lasted ${seconds(lastedMs)}, and the alert needs ${seconds(needsMs)} and some scrapes`;
+    return `the fault lasted ${showSeconds(lastedMs)}, and the alert needs ${showSeconds(needsMs)} and some scrapes`;
   }
 
   private async look(deadlineMs: number, signal: AbortSignal): Promise<void> {
@@ -145,8 +146,4 @@ function slackMs(monitoring: Monitoring | null): number {
 
 function scrapeMs(monitoring: Monitoring | null): number {
   return monitoring === null ? 0 : scrapeEveryMs(monitoring);
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
 }

@@ -1,7 +1,7 @@
 import { readUntil, until } from "../../clock.ts";
 import { pauseSentence } from "../../cluster/pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { explain, VedetteError } from "../../errors.ts";
+import { explain, untouched } from "../../errors.ts";
 import { assertCan, withoutOwnOperation, namedMaster } from "../preconditions.ts";
 import { underLease, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
@@ -88,17 +88,16 @@ export async function drill(
 
 function refusePaused({ pause, observedAt }: Snapshot, doing: string): void {
   if (pause === null) return;
-  throw new VedetteError(`${doing}: ${pauseSentence(pause, observedAt)}; nothing was touched`, {
-    next: "vedette resume",
-  });
+  throw untouched(`${doing}: ${pauseSentence(pause, observedAt)}`, "vedette resume");
 }
 
 async function proveProxy(ctx: Context, doing: string): Promise<void> {
   const leads = () => leadsToMaster(ctx);
   if (await until(leads, { deadlineMs: PROXY_DEADLINE_MS, everyMs: 100, clock: ctx.clock })) return;
-  throw new VedetteError(`${doing}: the proxy does not lead to the master; nothing was touched`, {
-    next: "vedette ps, then vedette logs redis-proxy",
-  });
+  throw untouched(
+    `${doing}: the proxy does not lead to the master`,
+    "vedette ps, then vedette logs redis-proxy",
+  );
 }
 
 /** The measurements, and the verdict. */

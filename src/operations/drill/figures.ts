@@ -4,6 +4,7 @@ import { tenths } from "./failover-marks.ts";
 import type { Accepted } from "./role-timeline.ts";
 import type { RoleTimelineRecord, ObservedRole, SecondMaster, Throughput, DrillRun } from "./record.ts";
 import type { Written } from "./writer.ts";
+import { sameAddress } from "../../topology/names.ts";
 
 /** The figures that a run measured, computed from what was noted. Times that come in are monotonic ms. */
 
@@ -37,10 +38,7 @@ type Lost = Pick<Written, "at" | "sentAt" | "by">;
 export function lostThoughReplicated(lost: readonly Lost[], old: Address, faultAt: number): number {
   // By when it was sent: a busy client reads the answer long after.
   const inFlight = ({ at, sentAt, by }: Lost) =>
-    by.host === old.host &&
-    by.port === old.port &&
-    at > faultAt - HANDED_OVER_MS &&
-    sentAt < faultAt + STRIKES_WITHIN_MS;
+    sameAddress(by, old) && at > faultAt - HANDED_OVER_MS && sentAt < faultAt + STRIKES_WITHIN_MS;
   return lost.filter((each) => !inFlight(each)).length;
 }
 

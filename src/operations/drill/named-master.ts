@@ -4,6 +4,7 @@ import { ConnectionPool } from "../../redis/pool.ts";
 import { parseAddress } from "../../redis/sentinel-replies.ts";
 import { majority, type NodeId, type SentinelNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
+import { authority, sameAddress } from "../../topology/names.ts";
 
 /** How often every Sentinel is asked, and how long it may take: ms. */
 const ASK_EVERY_MS = 25;
@@ -31,22 +32,21 @@ export class NamedMasterPoll {
 
   /** Takes note of what a Sentinel names now. */
   note(sentinel: NodeId, address: Address): void {
-    const known = this.opinions.get(sentinel);
-    if (known?.host === address.host && known.port === address.port) return;
+    if (sameAddress(this.opinions.get(sentinel) ?? null, address)) return;
     this.opinions.delete(sentinel);
     this.opinions.set(sentinel, address);
   }
 
   /** Every address that some Sentinel names, the one that was named last first. */
   candidates(): Address[] {
-    const seen = new Map([...this.opinions.values()].map((each) => [keyOf(each), each]));
+    const seen = new Map([...this.opinions.values()].map((each) => [authority(each), each]));
     return [...seen.values()].toReversed();
   }
 
   /** The address that a majority of all configured Sentinels names, or null. */
   majority(): Address | null {
-    const named = [...this.opinions.values()].map(keyOf);
-    const votes = (address: Address) => named.filter((key) => key === keyOf(address)).length;
+    const named = [...this.opinions.values()];
+    const votes = (address: Address) => named.filter((each) => sameAddress(each, address)).length;
     return this.candidates().find((address) => votes(address) >= majority(this.ctx.topology)) ?? null;
   }
 
@@ -58,8 +58,4 @@ export class NamedMasterPoll {
     const address = "error" in heard ? null : parseAddress(heard.replies[0]);
     if (address !== null) this.note(sentinel.id, address);
   }
-}
-
-function keyOf({ host, port }: Address): string {
-  return `${host} ${port}`;
 }

@@ -2,7 +2,7 @@ import { masterName } from "../../cluster/view.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { endPause } from "../actions/sentinel-timing/pause-timing.ts";
-import { underLease, type Context } from "../context.ts";
+import { tellHistory, underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { votersOf } from "../events/sentinel-events.ts";
 import { candidatesFor } from "../history/promotion-choice.ts";
@@ -166,8 +166,7 @@ async function remember(
   { practice, startedAt, begunAt, faultAt }: Practised,
 ): Promise<void> {
   if (after === null) return;
-  await ctx.runtime.store.tell({
-    time: ctx.clock.now(),
+  await tellHistory(ctx, {
     kind: "failover",
     from: before,
     to: after,

@@ -16,6 +16,7 @@ import { spanMs, type DrillStep } from "./scenario.ts";
 import type { DrillObserver } from "./observer.ts";
 import { isCalm } from "./undo-fault.ts";
 import { askInfo } from "../../redis/client.ts";
+import { sameAddress } from "../../topology/names.ts";
 
 /** Writes of each client before the fault: they show what is usual. */
 const WARM_UP_WRITES = 60;
@@ -147,9 +148,7 @@ export class DrillTrial {
 
   private otherMaster(): Address | null {
     const named = this.observer.namedMaster.majority();
-    const { host, port } = this.ordeal.master;
-    const isOld = named?.host === host && named.port === port;
-    return named === null || isOld ? null : named;
+    return sameAddress(named, this.ordeal.master) ? null : named;
   }
 
   private async othersFollow(master: Address, limitMs: number): Promise<void> {

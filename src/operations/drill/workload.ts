@@ -146,17 +146,14 @@ export class Workload {
 
   /** The writes that one node lacks, and holds twice; null when it could not be asked. */
   async countOn(id: NodeId): Promise<Count | null> {
+    const count = async (redis: RedisConnection) => {
+      const counts: Count[] = [];
+      for (const writer of this.writers) counts.push(await writer.countOn(redis));
+      const twice = counts.reduce((sum, each) => sum + each.twice, 0);
+      return { missing: counts.flatMap(({ missing }) => missing), twice };
+    };
     try {
-      return await this.onNode(id, async (redis) => {
-        const missing: Written[] = [];
-        let twice = 0;
-        for (const writer of this.writers) {
-          const count = await writer.countOn(redis);
-          missing.push(...count.missing);
-          twice += count.twice;
-        }
-        return { missing, twice };
-      });
+      return await withNode(this.ctx, id, count, BATCH_DEADLINE_MS);
     } catch (error) {
       this.ctx.report(`what was written to practise could not be read back from ${id}: ${explain(error)}`);
       return null;
@@ -171,7 +168,7 @@ export class Workload {
       try {
         const master = (await look(this.ctx)).master?.node ?? null;
         if (master === null) return false;
-        await this.onNode(master, (redis) => redis.call("UNLINK", ...keys));
+        await withNode(this.ctx, master, (redis) => redis.call("UNLINK", ...keys), BATCH_DEADLINE_MS);
         return true;
       } catch (error) {
         why = explain(error);
@@ -182,10 +179,6 @@ export class Workload {
     this.ctx.report(
       `keys that were written to practise could not be deleted and go within 15 minutes: ${why}`,
     );
-  }
-
-  private async onNode<T>(id: NodeId, use: (redis: RedisConnection) => Promise<T>): Promise<T> {
-    return withNode(this.ctx, id, use, BATCH_DEADLINE_MS);
   }
 }
 

@@ -59,7 +59,6 @@ export interface SentinelListener {
 
 /** A subscription to everything that one Sentinel says. A restart of the Sentinel ends it; it can be made again. */
 export class SentinelSubscription {
-  readonly sentinel: NodeId;
   private redis: RedisConnection | null = null;
   /** Of the process that the last look found. */
   private runId: string | null = null;
@@ -71,9 +70,7 @@ export class SentinelSubscription {
     private readonly ctx: Context,
     private readonly node: SentinelNode,
     private readonly listener: SentinelListener,
-  ) {
-    this.sentinel = node.id;
-  }
+  ) {}
 
   /** Subscribes, unless it is subscribed. Never throws for a Sentinel that cannot be heard: `lost` tells why. */
   async open(): Promise<void> {
@@ -91,7 +88,7 @@ export class SentinelSubscription {
 
   /** Subscribes once a look has found it to be ours: another cluster may answer at the address of one that is down. */
   follow({ sentinels }: Snapshot): void {
-    const seen = sentinels.find(({ node, up }) => up && node === this.sentinel);
+    const seen = sentinels.find(({ node, up }) => up && node === this.node.id);
     if (seen === undefined) return;
     // A Sentinel that ended with its machine has not closed the connection, on which nothing is said any more. The next look makes another.
     if (seen.runId !== this.runId) this.redis?.close();

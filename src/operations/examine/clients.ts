@@ -1,6 +1,6 @@
 import { ask, type Question } from "../../cluster/ask.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { writeCommands } from "../../render/write-commands.ts";
+import { WRITE_COMMANDS } from "../../render/write-commands.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, type Context } from "../context.ts";
 import { figuresOf, clientsIn, slowOf } from "./replies.ts";
@@ -29,7 +29,7 @@ export interface ClientsSeen {
 
 /** In the `CLIENT LIST` of a replica: whose last command was a write. */
 export function astrayIn(reply: unknown): Astray[] {
-  const writes = new Set(writeCommands());
+  const writes = new Set(WRITE_COMMANDS);
   return clientsIn(reply)
     .filter(({ cmd = "", flags = "" }) => writes.has(cmd.toLowerCase()) && !/[MS]/.test(flags))
     .map(({ addr = "?", name = "", cmd = "" }) => ({

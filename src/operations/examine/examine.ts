@@ -2,7 +2,7 @@ import { createConnection } from "node:net";
 import { until } from "../../clock.ts";
 import type { Examination, SentinelExamined } from "../../cluster/doctor/examination.ts";
 import type { Snapshot, Address } from "../../cluster/snapshot.ts";
-import { nodeAt, type NodeId, type SentinelNode, type ClusterNode } from "../../topology/model.ts";
+import { nodeAt, type NodeId, type SentinelNode } from "../../topology/model.ts";
 import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { installedServer } from "../inspect/installed.ts";
@@ -14,6 +14,7 @@ import { examineService } from "./service.ts";
 import { parseMaster } from "../../redis/sentinel-replies.ts";
 import { pairs } from "./replies.ts";
 import { explain } from "../../errors.ts";
+import { sameAddress } from "../../topology/names.ts";
 
 export interface ExamineOptions {
   /** Between the two looks from which rates are made: ms. */
@@ -143,7 +144,7 @@ async function deadAddresses(ctx: Context, snapshot: Snapshot): Promise<Examinat
   const byKey = new Map(told.map(({ host, port }) => [`${host} ${port}`, { host, port }]));
   const asked = [...byKey.values()].map(async (address) => {
     const node = nodeAt(ctx.topology, address.host, address.port);
-    if (node === null || !answers(snapshot, node.id) || isReached(node, address)) return null;
+    if (node === null || !answers(snapshot, node.id) || sameAddress(node.reach, address)) return null;
     const reason = await whyUnreachable(address);
     return reason === null ? null : { ...address, node: node.id, reason };
   });
@@ -152,10 +153,6 @@ async function deadAddresses(ctx: Context, snapshot: Snapshot): Promise<Examinat
 
 function answers({ nodes }: Snapshot, id: NodeId): boolean {
   return nodes.some(({ node, state }) => node === id && state === "up");
-}
-
-function isReached({ reach }: ClusterNode, { host, port }: Address): boolean {
-  return reach.host === host && reach.port === port;
 }
 
 /** Null when somebody accepts a connection there. */

@@ -2,7 +2,7 @@ import { persistenceInfo, parseInfo, serverInfo } from "../../redis/info.ts";
 import { parseLatencyLatest, parseSlowlog } from "../../redis/slow.ts";
 import type { LostWrites, Parting } from "../../runtimes/lost-writes.ts";
 import type { RedisNode, Topology } from "../../topology/model.ts";
-import { formatDuration } from "../../topology/units.ts";
+import { showSeconds, formatDuration } from "../../topology/units.ts";
 import { withNode, type Context } from "../context.ts";
 
 /** Nobody waits for it, and a node may be busy with the data that it copies: ms. */
@@ -32,13 +32,13 @@ export async function whyReplaced(ctx: Context, node: RedisNode, { at, place }: 
   if (longest !== undefined) {
     // Without its arguments: this stands in the history, and in what is sent to others.
     const name = longest.command[0]?.toUpperCase() ?? "command";
-    return { cause: `${name} held it up for ${seconds(longest.micros / 1000)}`, advice: advice.stall };
+    return { cause: `${name} held it up for ${showSeconds(longest.micros / 1000)}`, advice: advice.stall };
   }
   const [event] = parseLatencyLatest(latency)
     .filter(({ time, ms }) => time >= since - 1000 && ms >= LONG_MS)
     .toSorted((a, b) => b.ms - a.ms);
   if (event !== undefined)
-    return { cause: `${event.event} held it up for ${seconds(event.ms)}`, advice: advice.stall };
+    return { cause: `${event.event} held it up for ${showSeconds(event.ms)}`, advice: advice.stall };
   const disk = persistenceInfo(server).lastAofWriteOk === false ? ", and its disk refused writes" : "";
   return { cause: `it answered the Sentinels no more${disk}`, advice: advice.stall };
 }
@@ -50,8 +50,4 @@ function adviceFor({ durability, sentinel }: Topology): { crash: string; stall: 
       : "durability: confirmed lets clients know of such writes";
   const longer = `a sentinel.downAfter above ${formatDuration(sentinel.downAfterMs)} would have waited for it`;
   return { crash: confirmed, stall: `${confirmed}; ${longer}` };
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
 }

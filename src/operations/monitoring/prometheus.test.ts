@@ -25,8 +25,8 @@ it("gives the value of each series, infinities too", async () => {
     JSON.stringify({ status: "success", data: { resultType: "vector", result } }),
   );
   expect(await api.query("x")).toEqual([
-    { labels: { instance: "a" }, value: 0.5, time: 12.5 },
-    { labels: { instance: "b" }, value: Infinity, time: 12.5 },
+    { labels: { instance: "a" }, value: 0.5 },
+    { labels: { instance: "b" }, value: Infinity },
   ]);
 });
 

@@ -17,8 +17,6 @@ export interface Sample {
   labels: Record<string, string>;
   /** NaN and infinities come as they are. */
   value: number;
-  /** Seconds. */
-  time: number;
 }
 
 export interface FiringAlert {
@@ -60,11 +58,7 @@ export class PrometheusApi {
   async query(expr: string, time?: number): Promise<Sample[]> {
     const at = time === undefined ? "" : `&time=${time}`;
     const { result } = await this.ask(`/api/v1/query?query=${encodeURIComponent(expr)}${at}`, Vector);
-    return result.map(({ metric, value: [seconds, text] }) => ({
-      labels: metric,
-      value: numberOf(text),
-      time: seconds,
-    }));
+    return result.map(({ metric, value: [, text] }) => ({ labels: metric, value: numberOf(text) }));
   }
 
   /** The values of each series of an expression over a span: wall clock ms and value, NaN where it has none for a while. */

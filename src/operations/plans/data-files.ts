@@ -13,8 +13,8 @@ import type { RedisNode } from "../../topology/model.ts";
  */
 export function dataFiles(node: RedisNode, version: string | null, rdb: string): InstalledFile[] {
   const { file, dir } = dataPlace(node.directives);
-  if (dir === null) return [{ path: file, content: { from: rdb } }];
-  if (Number.parseInt(version ?? "7", 10) < 7) return [{ path: file, content: { from: rdb } }];
+  if (dir === null || Number.parseInt(version ?? "7", 10) < 7)
+    return [{ path: file, content: { from: rdb } }];
   const base = `${file}.1.base.rdb`;
   return [
     { path: `${dir}/${base}`, content: { from: rdb } },

@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../errors.ts";
+import { untouched } from "../../errors.ts";
 import { freeMemory } from "../inspect/memory-headroom.ts";
 import type { Context } from "../context.ts";
 import { capacityProblems, type DataSize } from "../plans/capacity-problems.ts";
@@ -25,7 +25,8 @@ export async function assertFits(
   };
   const problems = capacityProblems(nodes, machine, size);
   if (problems.length === 0) return;
-  throw new VedetteError(`${doing}: ${problems.join("; ")}; nothing was touched`, {
-    next: "make room, or change what vedette.yaml allows (databases, maxmemory); then type it again",
-  });
+  throw untouched(
+    `${doing}: ${problems.join("; ")}`,
+    "make room, or change what vedette.yaml allows (databases, maxmemory); then type it again",
+  );
 }

@@ -1,6 +1,6 @@
 import { nothingKept } from "../../cluster/key-fall.ts";
 import type { KeysKept } from "../../cluster/upkeep-seen.ts";
-import { explain, UsageError, VedetteError } from "../../errors.ts";
+import { explain, untouched, UsageError, VedetteError } from "../../errors.ts";
 import { keyspaceInfo } from "../../redis/info.ts";
 import { RESTORE, type RestoreRecord } from "../../runtimes/restore-record.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
@@ -135,7 +135,7 @@ export async function assertNoRestore({ runtime }: Context, doing: string): Prom
       ? "vedette restore --commit deletes the old data, vedette restore --rollback brings it back"
       : RESUME_OR_ROLL_BACK;
   const how = phase === "done" ? "is not committed yet" : "was cut short";
-  throw new VedetteError(`${doing}: the restore of ${what} ${how}; nothing was touched`, { next });
+  throw untouched(`${doing}: the restore of ${what} ${how}`, next);
 }
 
 /** Throws for one that somebody has begun to roll back: what lies in its place may be old or new. */

@@ -45,7 +45,7 @@ function journal(): { state: string; error: string | null; steps: { done: boolea
 
 describe("the runner", () => {
   it("runs steps in order and notes the whole plan before the first, and each step as it is done", async () => {
-    await run(ctx, "up", leaseOf("up", 3), [start("a"), start("b")]);
+    await run(ctx, "up", leaseOf(3), [start("a"), start("b")]);
     expect(started).toEqual(["a", "b"]);
     expect(journals).toMatchObject([
       {
@@ -71,7 +71,7 @@ describe("the runner", () => {
 
   it("lets others repair while a step only waits, and no longer", async () => {
     const waited: string[] = [];
-    const lease = leaseOf("reset");
+    const lease = leaseOf();
     lease.waiting = async (work) => {
       waited.push(`after ${started.join()}`);
       return work();
@@ -81,7 +81,7 @@ describe("the runner", () => {
   });
 
   it("stops at the first step that fails, and says which", async () => {
-    const failure = run(ctx, "up", leaseOf("up", 1), [start("a"), start("bad"), start("b")]);
+    const failure = run(ctx, "up", leaseOf(1), [start("a"), start("bad"), start("b")]);
     await expect(failure).rejects.toThrow(VedetteError);
     await expect(failure).rejects.toThrow("up: could not start bad");
     expect(started).toEqual(["a"]);
@@ -90,13 +90,13 @@ describe("the runner", () => {
   });
 
   it("passes on what is explained already", async () => {
-    await expect(run(ctx, "up", leaseOf("up", 1), [start("refused")])).rejects.toThrow(
+    await expect(run(ctx, "up", leaseOf(1), [start("refused")])).rejects.toThrow(
       /^starting refused: it is not wanted$/,
     );
   });
 
   it("tells the next operation that one was cut short", async () => {
-    await run(ctx, "up", leaseOf("up", 1), [start("a"), start("b")]);
+    await run(ctx, "up", leaseOf(1), [start("a"), start("b")]);
     const file = join(dir, "plans", "last.json");
     const cut = {
       ...journal(),
@@ -105,7 +105,7 @@ describe("the runner", () => {
     };
     writeFileSync(file, JSON.stringify(cut));
     notes = [];
-    await run(ctx, "down", leaseOf("down", 2), []);
+    await run(ctx, "down", leaseOf(2), []);
     expect(notes).toEqual([expect.stringContaining("`up`, was cut short before it could start b")]);
   });
 
@@ -115,13 +115,13 @@ describe("the runner", () => {
       writeFileSync(dir, "a file in the place of the directory");
       throw new VedetteError("the real reason");
     };
-    await expect(run(ctx, "up", leaseOf("up", 1), [start("a")])).rejects.toThrow("the real reason");
+    await expect(run(ctx, "up", leaseOf(1), [start("a")])).rejects.toThrow("the real reason");
     expect(notes).toEqual([expect.stringMatching(/could not write the journal: .*E(NOTDIR|EXIST)/)]);
   });
 
   it("leaves nothing behind of what it deletes", async () => {
     mkdirSync(join(dir, "run"), { recursive: true });
-    await run(ctx, "clean", leaseOf("clean", 1), [{ do: "delete", what: { kind: "path", name: dir } }]);
+    await run(ctx, "clean", leaseOf(1), [{ do: "delete", what: { kind: "path", name: dir } }]);
     expect(existsSync(dir)).toBe(false);
   });
 });

@@ -7,8 +7,9 @@ import { askSentinels, sentinelOptions, beingPromoted, chooseMaster, isConfirmed
 import { scattered } from "./back-off.ts";
 import { askRole, openSocket } from "./node-role.ts";
 import { reactionTo } from "./reaction.ts";
-import { nodeAccess, reachable, sameAddress, type NodeAccess, type SentinelSettings } from "./settings.ts";
+import { nodeAccess, reachable, type NodeAccess, type SentinelSettings } from "./settings.ts";
 import { lineTo, type Listener, type SentinelLine } from "./sentinel-line.ts";
+import { sameAddress } from "../../topology/names.ts";
 
 /** A search that lasts longer hands back to ioredis, so that its retries are counted and its commands can expire: ms. */
 const PATIENCE_MS = 2_000;

@@ -1,6 +1,6 @@
 import { connect as connectPlain, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { connect } from "../client.ts";
+import { withConnection } from "../client.ts";
 import type { EventAddress } from "../events.ts";
 import { RedisError } from "../redis-error.ts";
 import type { NodeAccess } from "./settings.ts";
@@ -29,13 +29,9 @@ export function askRole(address: EventAddress, access: NodeAccess, deadlineMs: n
 async function look({ address, access, deadlineMs }: Look): Promise<Role> {
   const { username, password, tls } = access;
   try {
-    const node = await connect({ ...address, username, password, tls, deadlineMs, background: true });
-    try {
-      const reply = await node.call("ROLE");
-      return Array.isArray(reply) && String(reply[0]) === "master" ? "master" : "replica";
-    } finally {
-      node.close();
-    }
+    const options = { ...address, username, password, tls, deadlineMs, background: true };
+    const reply = await withConnection(options, (node) => node.call("ROLE"));
+    return Array.isArray(reply) && String(reply[0]) === "master" ? "master" : "replica";
   } catch (error) {
     if (!(error instanceof RedisError)) throw error;
     if (error.kind === "auth" || error.reply === "NOPERM") return "hidden";

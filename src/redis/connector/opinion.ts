@@ -6,11 +6,12 @@ import {
   type SentinelMaster,
   type SentinelReplica,
 } from "../sentinel-replies.ts";
-import { sameAddress, type SentinelSettings } from "./settings.ts";
+import type { SentinelSettings } from "./settings.ts";
 import { systemClock } from "../../clock.ts";
 import { explain } from "../../errors.ts";
-import { connect, type ConnectOptions } from "../client.ts";
+import { withConnection, type ConnectOptions } from "../client.ts";
 import { SharedQuestions } from "./shared-questions.ts";
+import { sameAddress } from "../../topology/names.ts";
 
 /** The answer of one Sentinel. */
 export interface Opinion {
@@ -114,9 +115,8 @@ interface Question {
 /** A caller that asks later may know more, and asks anew. */
 const questions = new SharedQuestions(askOne, "at-once");
 
-async function askOne({ options, name }: Question): Promise<Opinion | null> {
-  const sentinel = await connect(options);
-  try {
+function askOne({ options, name }: Question): Promise<Opinion | null> {
+  return withConnection(options, async (sentinel) => {
     const [master, address, replicas] = await sentinel.callAll([
       ["SENTINEL", "MASTER", name],
       ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
@@ -125,7 +125,5 @@ async function askOne({ options, name }: Question): Promise<Opinion | null> {
     const opinion = toOpinion(parseMaster(master), parseAddress(address), parseReplicas(replicas));
     if (opinion === null && master instanceof Error) throw master;
     return opinion;
-  } finally {
-    sentinel.close();
-  }
+  });
 }

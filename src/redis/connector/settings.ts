@@ -52,7 +52,3 @@ export function reachable(address: EventAddress, natMap: NatMap | undefined): Ev
   const mapped = typeof natMap === "function" ? natMap(key) : natMap?.[key];
   return mapped ?? address;
 }
-
-export function sameAddress(a: EventAddress | null, b: EventAddress | null): boolean {
-  return a !== null && b !== null && a.host === b.host && a.port === b.port;
-}

@@ -6,6 +6,8 @@ import { recordingRules } from "../recording-rules.ts";
 import { dashboards } from "./build.ts";
 
 interface Built {
+  uid: string;
+  title: string;
   panels: {
     id: number;
     type: string;
@@ -22,7 +24,7 @@ const BUILT = dashboards().map(({ file, json }) => [file, JSON.parse(json) as Bu
 
 describe("the dashboards", () => {
   it("keep their names: links and bookmarks are made of them", () => {
-    expect(dashboards().map(({ uid, title, file }) => [uid, title, file])).toEqual([
+    expect(BUILT.map(([file, { uid, title }]) => [uid, title, file])).toEqual([
       ["vedette-overview", "Redis Cluster Monitoring", "redis-cluster.json"],
       ["vedette-node", "Redis Node", "redis-node.json"],
       ["vedette-sentinels", "Redis Sentinels", "redis-sentinels.json"],

@@ -19,10 +19,8 @@ import type { Board, NodeChoice, Panel, Row } from "./panel.ts";
 const TAGS = ["redis", "vedette"];
 
 /** The dashboards as Grafana reads them: made with Grafana's own SDK, so that their shape is checked by its types. */
-export function dashboards(): { uid: string; title: string; file: string; json: string }[] {
+export function dashboards(): { file: string; json: string }[] {
   return BOARDS.map((board) => ({
-    uid: board.uid,
-    title: board.title,
     file: board.file,
     json: `${JSON.stringify(build(board), inSight, 2)}\n`,
   }));

@@ -24,7 +24,7 @@ export class ContainerTable {
   private readonly endings = new Map<NodeId, string>();
   /** Nodes of which the kernel has killed a process for memory, and that have not ended yet. */
   private readonly starved = new Set<NodeId>();
-  private watching: AbortController | null = null;
+  private isWatching = false;
 
   constructor(
     private readonly engine: Pick<Engine, "json" | "stream">,
@@ -34,7 +34,7 @@ export class ContainerTable {
   ) {}
 
   async all(): Promise<Container[]> {
-    if (this.known === null || this.watching === null) return this.list();
+    if (this.known === null || !this.isWatching) return this.list();
     const { known } = this;
     for (const id of this.stale) this.refreshing.set(id, this.refresh(known, id));
     // Also those that another caller has begun: what they were begun for is not known before they are done.
@@ -49,7 +49,6 @@ export class ContainerTable {
 
   /** Listens to the engine until `signal` aborts, and calls `onChange` for whatever happens to a container of ours. */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
-    const watching = new AbortController();
     const stream = await this.engine.stream("GET", "/events", {
       doing: "listening to Docker",
       query: {
@@ -63,7 +62,7 @@ export class ContainerTable {
       deadlineMs: 0,
     });
     this.known = null; // whatever happened before we listened
-    this.watching = watching;
+    this.isWatching = true;
     const lines = createInterface({ input: stream, crlfDelay: Infinity });
     stream.once("error", () => lines.close()); // the engine has gone
     try {
@@ -72,7 +71,7 @@ export class ContainerTable {
         onChange();
       }
     } finally {
-      this.watching = null;
+      this.isWatching = false;
     }
   }
 

@@ -18,7 +18,6 @@ const Inspected = z.object({
     Status: z.enum(["created", "running", "paused", "restarting", "removing", "exited", "dead"]),
     Pid: z.number(),
     StartedAt: z.string(),
-    FinishedAt: z.string(),
     ExitCode: z.number(),
     OOMKilled: z.boolean(),
   }),
@@ -65,7 +64,6 @@ export function parseContainer(answer: unknown) {
     pid: lives && State.Pid > 0 ? State.Pid : null,
     /** Wall clock ms. */
     startedAt: lives ? timeOf(State.StartedAt) : null,
-    finishedAt: timeOf(State.FinishedAt),
     exitCode: lives || State.Status === "created" ? null : State.ExitCode,
     oomKilled: State.OOMKilled,
     /** Compose's directory of the project that made it; null when it was not Compose. */

@@ -40,7 +40,6 @@ describe("a container", () => {
       state: "running",
       pid: 4242,
       startedAt: Date.UTC(2026, 10, 26, 9, 2, 5, 123),
-      finishedAt: null,
       exitCode: null,
       oomKilled: false,
       project: "/srv/app",

@@ -1,5 +1,5 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
-import { VedetteError, orNull } from "../../errors.ts";
+import { orNull, untouched, VedetteError } from "../../errors.ts";
 import { POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import { parseTopology } from "../../topology/load.ts";
@@ -42,7 +42,7 @@ export async function assertMayChange(topology: Topology, pods: number | null): 
     (pods === null ? null : whyNotOtherDisks(there, topology)) ?? whyNotOneByOne(there, topology, runs);
   if (refusal === null) return;
   const [why, next] = refusal;
-  throw new VedetteError(`${doing}: ${why}; nothing was touched`, { next });
+  throw untouched(`${doing}: ${why}`, next);
 }
 
 /** One of another Vedette's that this one refuses must not keep a sound one away. */

@@ -4,7 +4,7 @@ import type { ConfigMap, Pod } from "kubernetes-types/core/v1.d.ts";
 import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
 import { until, type Clock } from "../../clock.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../errors.ts";
+import { untouched } from "../../errors.ts";
 import { metadata } from "../../render/kubernetes/objects.ts";
 import { NOTES, STEWARD } from "../../render/kubernetes/steward.ts";
 import { objectName } from "../../topology/kubernetes.ts";
@@ -93,11 +93,9 @@ export class ObjectStore extends FileStore {
     if (await until(isOurs, patience)) return;
     signal?.throwIfAborted();
     const lease = objectName(this.topology.name, STEWARD);
-    throw new VedetteError(
-      `beginning ${operation}: this pod does not have the Lease ${lease}; nothing was touched`,
-      {
-        next: `see who has: kubectl get lease ${lease}, vedette logs steward`,
-      },
+    throw untouched(
+      `beginning ${operation}: this pod does not have the Lease ${lease}`,
+      `see who has: kubectl get lease ${lease}, vedette logs steward`,
     );
   }
 

@@ -1,4 +1,3 @@
-import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import type { LetIn } from "../secrets.ts";
 import { applyChanges, type ConfChange } from "../../render/merge-conf.ts";
@@ -64,8 +63,8 @@ export class LocalCopy {
   bringUpToDate(first: InitialMaster | null): void {
     const [copy, next] = [this.read(), this.template()];
     const live = broughtUpToDate(this.topology, this.node, copy, next, first);
-    if (live !== copy.live) install(this.files.live, live);
-    install(this.files.installed, next);
+    if (live !== copy.live) replaceFile(this.files.live, live);
+    replaceFile(this.files.installed, next);
   }
 
   /** Has that of a node that is about to start say what holds for now. */
@@ -79,8 +78,8 @@ export class LocalCopy {
   /** Overrules what a stopped node remembers of roles and epochs. */
   appoint(first: InitialMaster): void {
     const next = this.template();
-    install(this.files.live, appointed(this.topology, this.node, this.read(), next, first));
-    install(this.files.installed, next);
+    replaceFile(this.files.live, appointed(this.topology, this.node, this.read(), next, first));
+    replaceFile(this.files.installed, next);
   }
 
   /** The node's notes, with the others where they are now. */
@@ -92,7 +91,7 @@ export class LocalCopy {
   readdress(placed: readonly Placed[]): void {
     const { conf, started } = this.readdressed(placed);
     if (started !== null) replaceFile(this.files.started, started);
-    if (conf !== null) install(this.files.live, conf);
+    if (conf !== null) replaceFile(this.files.live, conf);
   }
 
   /** Has a node that is to be told of its master's new address not take that for a failover at its next start. */
@@ -104,13 +103,13 @@ export class LocalCopy {
   /** Notes that a running node has taken these changes, and no others, and that all nodes are where the topology has them. */
   markTaken(changes: readonly ConfChange[]): void {
     const { live, installed } = this.read();
-    if (live !== null) install(this.files.live, withPlaces(this.topology, live));
-    if (installed !== null) install(this.files.installed, applyChanges(installed, changes));
+    if (live !== null) replaceFile(this.files.live, withPlaces(this.topology, live));
+    if (installed !== null) replaceFile(this.files.installed, applyChanges(installed, changes));
   }
 
   /** Notes that pending changes are in force (set on the running server), so that they are not carried over again. */
   markUpToDate(): void {
-    install(this.files.installed, this.template());
+    replaceFile(this.files.installed, this.template());
   }
 
   /** The rendered configuration plus what only this machine knows. */
@@ -131,9 +130,4 @@ export class LocalCopy {
   private memory(): Memory {
     return { conf: readText(this.files.live), started: readText(this.files.started) };
   }
-}
-
-function install(path: string, text: string): void {
-  replaceFile(path, text);
-  chmodSync(path, 0o600); // an atomic write keeps the mode of the file it replaces
 }

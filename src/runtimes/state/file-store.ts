@@ -99,7 +99,7 @@ export class FileStore implements ClusterStore {
 
   async exclusive(work: SideWork): Promise<Exclusive> {
     const held = claim(this.paths.claims(work), work, this.clock.now());
-    if (isClaim(held)) return { token: held.token, name: work, release: async () => held.release() };
+    if (isClaim(held)) return { token: held.token, release: async () => held.release() };
     throw new VedetteError(
       `beginning a ${work}: another one (pid ${held.pid}) is under way on cluster ${this.topology.name}`,
       { next: "wait until it has ended, or end it" },
@@ -219,7 +219,6 @@ function claimRepair(paths: StatePaths, repair: Operation, now: number): Claim |
 function leaseOf(topology: Topology, paths: StatePaths, name: string, clock: Clock, held: Claim): Lease {
   return {
     token: held.token,
-    name,
     release: async () => held.release(),
     waiting: async (work) => {
       held.note(true);

@@ -127,9 +127,9 @@ function openSockets(pid: string): string[] {
  * themselves have the address there, too: `redis-server 127.0.0.1:6379`.
  */
 function commandOf(pid: string): string {
-  const [first = ""] = read(`/proc/${pid}/cmdline`).split("\0");
+  const [first = ""] = textOrNull(`/proc/${pid}/cmdline`)?.split("\0") ?? [];
   const [program, place] = first.trim().split(/\s+/);
-  if (!program) return read(`/proc/${pid}/comm`).trim() || "a process";
+  if (!program) return textOrNull(`/proc/${pid}/comm`)?.trim() || "a process";
   return place !== undefined && /^\S*:\d+$/.test(place) ? `${program} ${place}` : program;
 }
 
@@ -139,8 +139,4 @@ function holderByLsof(port: number): Holder | null {
   const pid = /^p(\d+)$/m.exec(out)?.[1];
   if (pid === undefined) return null;
   return { process: `${/^c(.+)$/m.exec(out)?.[1] ?? "a process"} (pid ${pid})`, found: true, cluster: null };
-}
-
-function read(path: string): string {
-  return textOrNull(path) ?? "";
 }
