@@ -12,10 +12,13 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
 import { withScratch } from "../../src/operations/backup/proof/scratch-server.ts";
+import { handOver } from "../../src/operations/one-by-one.ts";
+import { restoreVerb } from "../../src/operations/restore/restore.ts";
+import { rollBackVerb } from "../../src/operations/restore/undo.ts";
 import type { RestoreRecord } from "../../src/runtimes/restore-record.ts";
 import { vedette, vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
@@ -160,8 +163,35 @@ describe("a restore", () => {
     const info = String(await cluster.call(node, "INFO", "stats"));
     expect(Number(/total_forks:(\d+)/.exec(info)?.[1])).toBeGreaterThanOrEqual(2);
     expect((await cluster.runtime.inspect()).filter(({ wanted }) => !wanted)).toEqual([]);
+    const { plan } = await rollBackVerb.propose(cluster.ctx, null, true);
     await done("restore", "--commit", "--yes");
     expect(await aside()).toEqual([]);
+    await expect(rollBackVerb.run(cluster.ctx, null, plan, never)).rejects.toThrow(
+      "another command has ended this restore meanwhile; nothing was touched",
+    );
+  });
+
+  it("notes the master of now for the way back, though another one was master at its question", async () => {
+    const size = { memoryBytes: 1, rdbBytes: 1, databases: 1 };
+    const data = {
+      what: "/never-read.rdb",
+      place: null,
+      rdb: "/never-read.rdb",
+      keys: {},
+      expires: {},
+      size,
+    };
+    const source = { ...data, serverVersion: null, expired: 0 };
+    const request = { source, node: null, parallel: null, keepExpired: false };
+    const { plan } = await restoreVerb.propose(cluster.ctx, request, true);
+    await handOver(cluster.ctx, await cluster.master(), never);
+    onTestFinished(() => cluster.runtime.store.write(RESTORE, null));
+    const beforeFirstStep = AbortSignal.abort(new Error("far enough"));
+    await expect(restoreVerb.run(cluster.ctx, request, plan, beforeFirstStep)).rejects.toThrow("far enough");
+    const noted = await cluster.runtime.store.read(RESTORE);
+    expect(noted).toMatchObject({ master: plan.record.master, previous: await cluster.master() });
+    expect(noted?.previous).not.toBe(plan.record.previous);
+    expect(noted?.epoch).toBeGreaterThan(plan.record.epoch);
   });
 
   it("looks into a backup or somebody's append-only directory without touching the cluster", async () => {

@@ -1,7 +1,9 @@
 import { nothingKept } from "../../cluster/key-fall.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { KeysKept } from "../../cluster/upkeep-seen.ts";
 import { explain, untouched, UsageError, VedetteError } from "../../errors.ts";
 import { keyspaceInfo } from "../../redis/info.ts";
+import type { Records } from "../../runtimes/records.ts";
 import { RESTORE, type RestoreRecord } from "../../runtimes/restore-record.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
@@ -64,13 +66,23 @@ export const restoreVerb: Verb<RestoreRequest & { source: RestoreSource }, Resto
     plan: await planRestore(ctx, source, request),
     question: { text: `Put it in the place of all data of ${ctx.topology.name}?`, answer: "yes" },
   }),
-  run: (ctx, { source }, { record }, signal) => restore(ctx, { record, source, signal }),
+  run: (ctx, { source }, { record: shown }, signal) =>
+    underLease(ctx, `restore ${shown.what}`, "restore", async (lease) => {
+      await assertNoRestore(ctx, `restoring ${shown.what}`);
+      // After a failover at the question a rollback would make the deposed master's data everybody's.
+      const record = { ...shown, ...succession(await look(ctx), await ctx.runtime.records()) };
+      return restoreLeased(ctx, lease, { record, source, signal });
+    }),
 };
 
 /** Goes on with one that was cut short. */
 export const resumeRestoreVerb: Verb<Omit<RestoreJob, "signal">, object, RestoreResult> = {
   propose: async () => ({ plan: {}, question: null }),
-  run: (ctx, job, _, signal) => restore(ctx, { ...job, signal }),
+  run: async (ctx, job, _, signal) => {
+    assertResumable(job.record);
+    const goOn = (lease: Lease) => restoreLeased(ctx, lease, { ...job, signal });
+    return underLeaseOf(ctx, job.record, `restore ${job.record.what}`, goOn);
+  },
 };
 
 /** The plan of a restore: the steps, and what is in the way. Nothing is touched. */
@@ -94,8 +106,7 @@ export async function planRestore(
     stamp: ctx.clock.now(),
     kept: await keptIn(ctx),
     master: node.id,
-    previous: snapshot.master?.node ?? records.positions?.master ?? null,
-    epoch: restoreEpoch(snapshot, records),
+    ...succession(snapshot, records),
     keys: source.keys,
     expires: source.expires,
     parallel,
@@ -107,6 +118,11 @@ export async function planRestore(
     ...stepsInstall(ctx.topology, node, { version: source.serverVersion, rdb: source.rdb }, record),
   ];
   return { record, steps };
+}
+
+function succession(snapshot: Snapshot, records: Records): Pick<RestoreRecord, "previous" | "epoch"> {
+  const previous = snapshot.master?.node ?? records.positions?.master ?? null;
+  return { previous, epoch: restoreEpoch(snapshot, records) };
 }
 
 export function assertRedis({ topology }: Context, node: NodeId, doing: string): void {
@@ -159,18 +175,28 @@ export interface RestoreJob {
   signal: AbortSignal;
 }
 
+/** Works on a restore that was read before the lease was had. Throws if somebody else has gone on with it, or ended it, in between. */
+export function underLeaseOf<T>(
+  ctx: Context,
+  shown: RestoreRecord,
+  operation: string,
+  work: (lease: Lease) => Promise<T>,
+): Promise<T> {
+  return underLease(ctx, operation, "restore", async (lease) => {
+    const now = await ctx.runtime.store.read(RESTORE);
+    if (now?.stamp === shown.stamp && now.phase === shown.phase) return work(lease);
+    const since = now?.stamp === shown.stamp ? "gone on with" : "ended";
+    throw untouched(
+      `${operation}: another command has ${since} this restore meanwhile`,
+      "vedette status shows where it stands",
+    );
+  });
+}
+
 /**
  * Puts data in the place of all that the cluster holds, which is kept aside; or goes on with that from the phase that was
  * written down. Cut short anywhere, it can be taken up again or rolled back.
  */
-async function restore(ctx: Context, job: RestoreJob): Promise<RestoreResult> {
-  assertResumable(job.record);
-  return underLease(ctx, `restore ${job.record.what}`, "restore", async (lease) =>
-    restoreLeased(ctx, lease, job),
-  );
-}
-
-/** As `restore`, for whoever has the lease already. */
 export async function restoreLeased(ctx: Context, lease: Lease, job: RestoreJob): Promise<RestoreResult> {
   const { record } = job;
   const begun = ctx.clock.monotonic();

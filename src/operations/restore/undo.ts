@@ -3,12 +3,12 @@ import { UsageError, VedetteError } from "../../errors.ts";
 import { RESTORE, type RestoreRecord } from "../../runtimes/restore-record.ts";
 import type { Topology } from "../../topology/model.ts";
 import { readBy } from "../plans/data-files.ts";
-import { underLease, type Context } from "../context.ts";
+import type { Context } from "../context.ts";
 import { look } from "../look.ts";
 import { restoreEpoch, stepsBack } from "../plans/plan-restore.ts";
 import { run } from "../run/runner.ts";
 import type { Verb } from "../verb.ts";
-import { nodeOf, remember, startWith, RESUME_OR_ROLL_BACK } from "./restore.ts";
+import { nodeOf, remember, startWith, RESUME_OR_ROLL_BACK, underLeaseOf } from "./restore.ts";
 import { KEYS } from "../../runtimes/notes.ts";
 
 interface Ended {
@@ -28,7 +28,7 @@ export const commitVerb: Verb<null, RestoreRecord, Ended> = {
       throw new VedetteError(`committing the restore of ${record.what}: it was cut short`, {
         next: RESUME_OR_ROLL_BACK,
       });
-    await underLease(ctx, "restore --commit", "restore", async () => deleteOldData(ctx));
+    await underLeaseOf(ctx, record, "restore --commit", () => deleteOldData(ctx));
     return { what: record.what, state: "committed" };
   },
 };
@@ -61,7 +61,7 @@ async function rollBack(ctx: Context, record: RestoreRecord): Promise<void> {
   const operation = `restore --rollback of ${record.what}`;
   assertRead(topology, record);
   const master = nodeOf(ctx, record.previous ?? record.master);
-  await underLease(ctx, operation, "restore", async (lease) => {
+  await underLeaseOf(ctx, record, operation, async (lease) => {
     const begun = ctx.clock.monotonic();
     const [snapshot, records] = [await look(ctx), await runtime.records()];
     // Since the restore there may have been failovers.
