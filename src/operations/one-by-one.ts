@@ -49,7 +49,7 @@ export async function oneByOne(
         await handOver(ctx, master, signal, early ?? null);
         continue;
       }
-      await restartNode(ctx, next);
+      await restartNode(ctx, next, false);
       due.delete(next);
       restarted.push(next);
       ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + due.size})`);

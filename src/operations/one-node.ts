@@ -59,11 +59,12 @@ export const startVerb: Verb<OneNode, object, { node: NodeId; state: "started" }
 export const stopVerb: Verb<OneNode, { isMaster: boolean }, { node: NodeId; state: "stopped" }> = {
   propose: async (ctx, { node }) => {
     const snapshot = await look(await asItRuns(ctx));
-    const text = `${node} is the master: ${writesWithout(ctx.topology, snapshot, node)}. Stop it?`;
-    return {
-      plan: { isMaster: actsAsMaster(snapshot, node) },
-      question: snapshot.master?.node === node ? { text, answer: "yes" } : null,
-    };
+    const isMaster = actsAsMaster(snapshot, node);
+    const text =
+      snapshot.master?.node === node
+        ? `${node} is the master: ${writesWithout(ctx.topology, snapshot, node)}. Stop it?`
+        : `${node} answers as master, though no majority of the Sentinels names it: clients may write there. Stop it?`;
+    return { plan: { isMaster }, question: isMaster ? { text, answer: "yes" } : null };
   },
   run: async (ctx, { node, force }, { isMaster }) => {
     await stopNode(ctx, node, force, isMaster);
@@ -95,15 +96,25 @@ function actsAsMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
   return master?.node === id || nodes.some(({ node, role }) => node === id && role === "master");
 }
 
-/** Stops and starts one node under one lease, so that nothing comes between. */
-export async function restartNode(ctx: Context, id: NodeId): Promise<void> {
+/**
+ * Stops and starts one node under one lease, so that nothing comes between.
+ *
+ * @param mayBeMaster false: it is refused if the Sentinels name the node by now. One that only takes itself for master is cured by a restart.
+ */
+export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true): Promise<void> {
   const node = requireNode(ctx.topology, id);
   await assertRehearsed(ctx);
   await underLease(ctx, `restart ${id}`, "change", async (lease) => {
     await assertPlace(ctx, id);
     const first = firstMaster(ctx.topology, await ctx.runtime.records(), null);
+    const snapshot = await lookToStop(ctx);
+    if (!mayBeMaster && snapshot.master?.node === id)
+      throw untouched(
+        `restarting ${id}: it has become the master meanwhile`,
+        "type it again: another node takes over first",
+      );
     await run(ctx, `restart ${id}`, lease, [
-      ...(await planStop(ctx, await lookToStop(ctx), id, false, "down-for-now")),
+      ...(await planStop(ctx, snapshot, id, false, "down-for-now")),
       ...planStart(node, isRefused(first) ? null : first),
     ]);
   });

@@ -148,7 +148,8 @@ async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPla
     costs: evicted === null ? [] : [evicted],
   };
   const question = askWhere(plan.costs, `Restart ${id}?`);
-  if (servingMaster(snapshot)?.node !== id) return { plan, question };
+  if (snapshot.master?.node !== id) return { plan, question };
+  if (servingMaster(snapshot)?.node !== id) return { plan: { ...plan, asMaster: true }, question };
   const refusal = can(ctx.topology, await look(ctx), { operation: "switchover", to: null, lastMoveAt: null });
   if (refusal === null) return { plan: { ...plan, handsOver: id }, question };
   const long = await whyLongStart(ctx, snapshot, id);
@@ -157,7 +158,10 @@ async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPla
     `nobody can write until it is back${long === null ? "" : `, and ${long}`}`,
     ...plan.costs,
   ];
-  return { plan: { ...plan, costs }, question: askWhere(costs, `Restart ${id} all the same?`) };
+  return {
+    plan: { ...plan, asMaster: true, costs },
+    question: askWhere(costs, `Restart ${id} all the same?`),
+  };
 }
 
 async function restartAll(ctx: Context, { way }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
@@ -178,8 +182,9 @@ async function restartOne(
   waitMs: number | null,
   signal: AbortSignal,
 ): Promise<NodeId[]> {
-  if (plan.handsOver !== null) await handOver(ctx, id, signal);
-  await restartNode(ctx, id);
+  // After a failover at the question a switchover might bring the master back here.
+  if (plan.handsOver !== null && (masterName(await look(ctx)) ?? id) === id) await handOver(ctx, id, signal);
+  await restartNode(ctx, id, plan.asMaster === true);
   const over = ctx.clock.monotonic() + (waitMs ?? Infinity);
   const isAlone = (seen: Snapshot) => seen.master?.node !== id && servingMaster(seen) === undefined;
   const { snapshot, missing } = await awaitCluster(ctx, {

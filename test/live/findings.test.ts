@@ -155,6 +155,10 @@ describe("the master", () => {
     const found = await patient.finds(`MASTER_NOT_NAMED ${other?.id}`);
     expect(found.action).toBe(`vedette restart ${other?.id}`);
     await cluster.call("redis-master", "REPLICAOF", "NO", "ONE");
+    expect(await vedetteInline(cluster.dir, "stop", other?.id ?? "")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("answers as master, though no majority"),
+    });
     await type("restart", other?.id ?? "");
     await cluster.eventually("it follows again", ({ nodes }) => nodes[1]?.follows?.port === port);
     await patient.isWell();

@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { handOver } from "../../src/operations/one-by-one.ts";
 import { stopNode } from "../../src/operations/one-node.ts";
+import type { RestartPlan } from "../../src/operations/plans/plan-restart.ts";
+import { restartVerb } from "../../src/operations/restart.ts";
 import { vedetteInline } from "../kit/cli.ts";
 import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
 import { Writer } from "../kit/writer.ts";
@@ -117,6 +119,22 @@ it("has another node take over before a master is restarted, and returns when it
     await writer.stop();
   }
   expect(await writer.lost(true)).toEqual([]);
+});
+
+it("goes by who is master now, and not by a plan from before another one took over", async () => {
+  await cluster.settled();
+  const [old, never] = [await cluster.master(), new AbortController().signal];
+  const requestOf = (node: string) => ({ node, allAtOnce: false, waitMs: null });
+  const plans = new Map<string, RestartPlan>();
+  for (const node of cluster.redis())
+    plans.set(node, (await restartVerb.propose(cluster.ctx, requestOf(node), true)).plan);
+  const asPlanned = (node: string) => restartVerb.run(cluster.ctx, requestOf(node), plans.get(node)!, never);
+  expect(plans.get(old)?.handsOver).toBe(old);
+  await handOver(cluster.ctx, old, never);
+  const [master, before] = [await cluster.master(), await pids()];
+  await expect(asPlanned(master)).rejects.toThrow(`restarting ${master}: it has become the master meanwhile`);
+  expect(await pids()).toEqual(before);
+  expect(await asPlanned(old)).toMatchObject({ restarted: [old], master });
 });
 
 it("hands the master over once no node writes its append-only file anew", async () => {

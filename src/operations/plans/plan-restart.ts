@@ -9,6 +9,8 @@ export interface RestartPlan {
   order: NodeId[];
   /** The master, where another node takes over before its turn; else null. */
   handsOver: NodeId | null;
+  /** A single node is the master, and nobody takes over from it first. */
+  asMaster?: true;
   /** The costs to the cluster meanwhile, a clause each. */
   costs: string[];
 }
