@@ -12,6 +12,8 @@ export interface ResetRequest {
   /** Every Sentinel, also those without stale entries. */
   all: boolean;
   spacingMs?: number;
+  /** No other Sentinels than these, to which a person has agreed. */
+  only?: readonly NodeId[];
 }
 
 /** The stale entries of each Sentinel, and the steps that `reset` would take about them. Throws when it is not allowed now. */
@@ -22,7 +24,8 @@ export async function beforeReset(
   // Another cluster's Sentinels tell us nothing, which would look like nothing to forget.
   await assertOurs(ctx, `resetting the Sentinels of ${ctx.topology.name}`);
   const stale = staleOf(ctx.topology, await look(ctx));
-  const nodes = stale.filter(({ entries }) => request.all || entries.length > 0).map(({ node }) => node);
+  const due = stale.filter(({ entries }) => request.all || entries.length > 0).map(({ node }) => node);
+  const nodes = due.filter((node) => request.only?.includes(node) !== false);
   if (nodes.length > 0) await assertReset(ctx);
   return { stale, steps: planReset(nodes, request.spacingMs ?? RESET_SPACING_MS) };
 }
@@ -49,7 +52,7 @@ export const resetVerb: Verb<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> 
   run: async (ctx, request, { stale, reset: nodes }) => ({
     stale,
     reset: nodes,
-    left: nodes.length === 0 ? stale : await reset(ctx, request),
+    left: nodes.length === 0 ? stale : await reset(ctx, { ...request, only: nodes }),
   }),
 };
 
@@ -60,8 +63,7 @@ export const resetVerb: Verb<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> 
 export async function reset(ctx: Context, request: ResetRequest): Promise<Stale[]> {
   return underLease(ctx, "reset", "change", async (lease) => {
     const { steps } = await beforeReset(ctx, request);
-    if (steps.length === 0) return [];
-    await run(ctx, "reset", lease, steps);
+    if (steps.length > 0) await run(ctx, "reset", lease, steps);
     return staleOf(ctx.topology, await look(ctx)).filter(({ entries }) => entries.length > 0);
   });
 }

@@ -8,6 +8,7 @@ import { connect } from "../../src/redis/client.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { findings } from "../../src/cluster/findings.ts";
 import { GUEST } from "../../src/runtimes/notes.ts";
+import { adoptVerb } from "../../src/operations/adopt/adopt.ts";
 import { goBack } from "../../src/operations/adopt/go-back.ts";
 import { underLease } from "../../src/operations/context.ts";
 import { dismissSentinels } from "../../src/operations/adopt/old-sentinels.ts";
@@ -80,6 +81,8 @@ it.each<Case>([
   const writer = new Writer(cluster).start();
   await writer.wroteAgain();
 
+  const back = { do: "back", server: null, login: OPEN } as const;
+  const { plan: toLeave } = await adoptVerb.propose(running.ctx, back, true);
   await type("switchover");
   await writer.wroteAgain();
   expect(await writer.lost(true)).toEqual([]);
@@ -89,6 +92,9 @@ it.each<Case>([
   ]);
 
   await knownAsWayBack(running);
+  await expect(adoptVerb.run(running.ctx, back, toLeave, new AbortController().signal)).rejects.toThrow(
+    "it has become a replica meanwhile",
+  );
   await type("adopt", "--back");
   await cluster.eventually("the old server is master again", ({ master }) => master?.port === old?.port);
   await writer.wroteAgain();

@@ -1,7 +1,16 @@
 import { spawn, spawnSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Readable } from "node:stream";
@@ -11,6 +20,9 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import { VedetteError } from "../../src/errors.ts";
 import { backup as backupWith } from "../../src/operations/backup/backup.ts";
+import { deleteVerb } from "../../src/operations/backup/kept/delete-backups.ts";
+import { ownerOf } from "../../src/operations/backup/kept/owner.ts";
+import { pruneVerb } from "../../src/operations/backup/kept/retention.ts";
 import type { BackupRequest } from "../../src/operations/backup/take.ts";
 import { totalOf, type BackupManifest } from "../../src/operations/backup/manifest.ts";
 import { withScratch } from "../../src/operations/backup/proof/scratch-server.ts";
@@ -482,6 +494,23 @@ describe("a backup is good only when it holds what its source held", () => {
 describe("the commands", () => {
   const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
 
+  /** The newer of two backups is lost after the deletion of the `older` one was shown. */
+  async function keepsLastGoodSince(older: string): Promise<void> {
+    const { ctx } = cluster;
+    const shelf = { store: store(), owner: await ownerOf(ctx) };
+    const request = { ...shelf, ids: [older], force: false, judged: [] };
+    const { plan } = await deleteVerb.propose(ctx, request, true);
+    const newer = join(
+      dir,
+      listing().find((name) => name.endsWith(".json") && name !== `${older}.json`) ?? "",
+    );
+    renameSync(newer, join(cluster.dir, "away"));
+    const signal = new AbortController().signal;
+    await expect(deleteVerb.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
+    await expect(pruneVerb.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
+    renameSync(join(cluster.dir, "away"), newer);
+  }
+
   it("make, list, show, verify, prune and delete", async () => {
     const made = await run("backup", "--json");
     expect(made.code, made.err).toBe(0);
@@ -509,6 +538,7 @@ describe("the commands", () => {
     expect([prune.code, prune.out]).toEqual([0, expect.stringMatching(/hourly 1.*the last good one/)]);
     expect(prune.err).toContain("--apply");
     expect(listing()).toHaveLength(4);
+    await keepsLastGoodSince(id);
     expect((await run("backup", "prune", "--apply", "--yes")).code).toBe(0);
     expect(listing()).toHaveLength(2);
     const [last = ""] = listing().map((name) => name.split(".")[0] ?? "");

@@ -5,7 +5,7 @@ import { findings } from "../../src/cluster/findings.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { staleOf } from "../../src/operations/plans/plan-reset.ts";
 import { pause } from "../../src/operations/pause.ts";
-import { beforeReset, reset } from "../../src/operations/reset.ts";
+import { beforeReset, reset, resetVerb } from "../../src/operations/reset.ts";
 import { vedette } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 
@@ -36,7 +36,18 @@ describe("reset", () => {
     expect(codes(before)).toContain("SENTINEL_STALE_ENTRY");
     expect(vedette(cluster.dir, "reset", "--dry-run").out).toContain("wait 30s");
 
-    const left = await reset(cluster.ctx, { all: false, spacingMs: 300 });
+    // As if the others had had nothing to forget when a person was asked.
+    const request = { all: false, spacingMs: 300 };
+    const shown = {
+      ...(await resetVerb.propose(cluster.ctx, request, true)).plan,
+      reset: ["redis-sentinel-1"],
+    };
+    const first = await resetVerb.run(cluster.ctx, request, shown, new AbortController().signal);
+    expect(first.left.map(({ node }) => node)).toEqual(
+      expect.arrayContaining(["redis-sentinel-2", "redis-sentinel-3"]),
+    );
+
+    const left = await reset(cluster.ctx, request);
     expect(left).toEqual([]);
     const after = await cluster.settled();
     expect(codes(after)).not.toContain("SENTINEL_STALE_ENTRY");

@@ -53,7 +53,7 @@ export async function prune(invocation: Invocation): Promise<number> {
   const { backups, unread } = await catalogOf(store, owner);
   const judged = judgeRetention(backups, ctx.topology.backup.keep, owner);
   if (options.json !== true) io.out(printRetention(judged, store.place, ctx.clock.now(), io.colours, unread));
-  const request = { store, judged };
+  const request = { store, owner, judged };
   if (options.apply === true)
     return carryOut(invocation, ctx, pruneVerb, request, {
       result: ({ deleted }) => `deleted ${deleted.length} backups`,

@@ -65,10 +65,10 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
     if (request.do === "copy") return proposeCopy(ctx, request);
     return request.do === "back" ? proposeBack(ctx) : proposeFinish(ctx);
   },
-  run: async (ctx, request, { server }) => {
+  run: async (ctx, request, { server, leaves }) => {
     const begun = ctx.clock.monotonic();
     const work = (lease: Lease) =>
-      request.do === "copy" ? copy(ctx, request, lease) : goBack(ctx, lease, request.login);
+      request.do === "copy" ? copy(ctx, request, lease) : goBack(ctx, lease, request.login, leaves);
     const keys =
       request.do === "finish"
         ? await finish(ctx, request.login)

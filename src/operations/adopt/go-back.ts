@@ -34,11 +34,22 @@ export async function proposeBack(ctx: Context): Promise<Proposal<AdoptPlan>> {
     ? `Leave ${server} as it was? ${ctx.topology.name} goes on alone with what it has copied.`
     : `Make ${server} master again? Writes wait for some seconds.`;
   const steps = await stepsTo(ctx, snapshot, leaves ? heir(ctx, snapshot) : guest);
-  return { plan: { server, keys: null, bytes: null, steps }, question: { text, answer: "yes" } };
+  return { plan: { server, keys: null, bytes: null, leaves, steps }, question: { text, answer: "yes" } };
 }
 
-export async function goBack(ctx: Context, lease: Lease, typed: Login): Promise<KeysOfBoth | null> {
+/** @param shown `leaves` of the plan: the other step is the opposite of what a person has agreed to */
+export async function goBack(
+  ctx: Context,
+  lease: Lease,
+  typed: Login,
+  shown?: boolean,
+): Promise<KeysOfBoth | null> {
   const { guest, snapshot, leaves } = await whereWeAre(ctx);
+  if (leaves !== (shown ?? leaves))
+    throw untouched(
+      `going back to ${nameOf(guest)}: it has become ${leaves ? "the master" : "a replica"} meanwhile`,
+      "vedette adopt --back again tells what a step back is now",
+    );
   if (!leaves) {
     await ctx.runtime.store.write(GUEST, { ...guest, leaving: false });
     await giveBack(ctx, snapshot, guest);

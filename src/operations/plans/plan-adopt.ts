@@ -7,6 +7,8 @@ export interface AdoptPlan {
   /** The size of the old server's data: keys of all databases, bytes of memory. Null where it is not asked. */
   keys: number | null;
   bytes: number | null;
+  /** Of a step back: the old server is left alone (true), or becomes master again (false). */
+  leaves?: boolean;
   steps: Step[];
 }
 

@@ -57,8 +57,7 @@ describe("the replies of a Sentinel", () => {
       ...B,
       runId: null,
       linkUp: true,
-      masterHost: null,
-      masterPort: null,
+
       priority: 100,
       offset: 1,
     };

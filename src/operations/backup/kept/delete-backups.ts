@@ -21,7 +21,8 @@ export const deleteVerb: Verb<DeleteRequest, { going: BackupManifest[] }, Deleti
     const text = `Delete ${going.length} in ${store.place}?`;
     return { plan: { going }, question: { text, answer: "yes" } };
   },
-  run: async (ctx, { store }, { going }) => {
+  run: async (ctx, { store, owner, force }, { going }) => {
+    if (!force) await refuseLastGoodNow(ctx, { store, owner }, going);
     const done = await deleteBackups(ctx, store, going);
     await missNoMore(
       ctx,
@@ -42,8 +43,17 @@ export function refuseLastGood(
   if (!going.some(isGood) || left.some(isGood)) return;
   throw new VedetteError(
     `deleting backups: no good backup of ${topology.name} would be left; nothing was deleted`,
-    { next: "make another one first (vedette backup), or add --force" },
+    { next: "make another one first (vedette backup), or vedette backup delete --force" },
   );
+}
+
+/** The one that was to stay may have been deleted, or found bad, while a person was asked. */
+export async function refuseLastGoodNow(
+  ctx: Context,
+  { store, owner }: Shelf,
+  going: readonly BackupManifest[],
+): Promise<void> {
+  if (going.some(isGood)) refuseLastGood(ctx, (await catalogOf(store, owner)).backups, going);
 }
 
 export interface Deletion {

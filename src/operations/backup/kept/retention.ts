@@ -2,9 +2,8 @@ import { FEW_KEYS } from "../../../cluster/key-fall.ts";
 import type { Keep } from "../../../topology/backup.ts";
 import type { Verb } from "../../verb.ts";
 import { isBad, isGood, totalOf, type BackupManifest } from "../manifest.ts";
-import type { BackupStore } from "../store/store.ts";
-import { keptOf } from "./catalog.ts";
-import { deleteBackups, type Deletion } from "./delete-backups.ts";
+import { keptOf, type Shelf } from "./catalog.ts";
+import { deleteBackups, refuseLastGoodNow, type Deletion } from "./delete-backups.ts";
 import { isBeforeFall } from "./falls.ts";
 import { isFromFuture } from "./future.ts";
 import type { Owner } from "./owner.ts";
@@ -20,8 +19,7 @@ export function goingOf(judged: readonly Judged[]): BackupManifest[] {
   return judged.filter(({ kept }) => kept.length === 0).map(({ backup }) => backup);
 }
 
-interface PruneRequest {
-  store: BackupStore;
+interface PruneRequest extends Shelf {
   judged: readonly Judged[];
 }
 
@@ -35,7 +33,10 @@ export const pruneVerb: Verb<
     const text = `Delete ${going.length} backups in ${store.place}?`;
     return { plan: { going }, question: going.length === 0 ? null : { text, answer: "yes" } };
   },
-  run: async (ctx, { store, judged }, { going }) => ({ ...(await deleteBackups(ctx, store, going)), judged }),
+  run: async (ctx, { judged, ...shelf }, { going }) => {
+    await refuseLastGoodNow(ctx, shelf, going);
+    return { ...(await deleteBackups(ctx, shelf.store, going)), judged };
+  },
   answer: ({ judged }) => retentionJson(judged, goingOf(judged).length > 0),
 };
 
