@@ -36,6 +36,12 @@ afterAll(() => void (sources.length = product.length = 0));
 describe("the rules see what they forbid", () => {
   const cases: [string, (source: Source) => string[], string, string][] = [
     ["an upward import", importDirections, "src/redis/a.ts", 'import { x } from "../cluster/observe.ts";'],
+    [
+      "a verb that knows Kubernetes",
+      importDirections,
+      "src/operations/a.ts",
+      'import { x } from "../runtimes/kubernetes/deploy.ts";',
+    ],
     ["a sibling import", importDirections, "src/cluster/a.ts", 'import { x } from "../runtimes/runtime.ts";'],
     [
       "a lazy upward import",

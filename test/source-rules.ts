@@ -125,6 +125,7 @@ const rooms: Record<string, number> = {
   adopt: 10,
   drill: 10,
   restore: 9,
+  kubernetes: 9,
   benchmark: verbs,
   security: verbs,
   support: verbs,
@@ -173,10 +174,10 @@ export function importDirections(source: Source): string[] {
     const below = (height[other] ?? Infinity) < (height[own] ?? 0);
     if (other !== own && !below && !siblingAllowed(source.path, target, typeOnly))
       complaints.push(`${source.path}:${line}: ${own} may not import ${target}`);
-    if (
-      /^src\/runtimes\/(docker|local|state|watch)\//.test(target) &&
-      !["cli", "library", "runtimes"].includes(own)
-    )
+    const runtime = /^src\/runtimes\/(docker|kubernetes|local|state|watch)\//.exec(target)?.[1];
+    // From outside a Kubernetes there is no `Runtime`, and a room of verbs in its place.
+    const isItsRoom = runtime === "kubernetes" && source.path.startsWith("src/operations/kubernetes/");
+    if (runtime !== undefined && !isItsRoom && !["cli", "library", "runtimes"].includes(own))
       complaints.push(`${source.path}:${line}: only cli and library choose a runtime, not ${own}`);
   }
   return complaints;
@@ -362,9 +363,7 @@ export function noOtherWayOut(source: Source): string[] {
 
 /** The choice of question belongs to the verb (operations/verb.ts), where any face finds it. */
 export function verbsAsk(source: Source): string[] {
-  // From outside a Kubernetes no verb can look at the nodes, and what is deleted there are its objects.
-  if (!source.path.startsWith("src/cli/") || /\/(carry-out|io|from-outside)\.ts$/.test(source.path))
-    return [];
+  if (!source.path.startsWith("src/cli/") || /\/(carry-out|io)\.ts$/.test(source.path)) return [];
   const complaints: string[] = [];
   walk(source.tree, (node) => {
     if (!ts.isCallExpression(node) || !/^(agreed|askYes|askWord)$/.test(node.expression.getText(source.tree)))

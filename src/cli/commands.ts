@@ -126,7 +126,7 @@ const LIFECYCLE = inGroup("Lifecycle", [
   {
     usage: "clean",
     summary: "stop everything and delete all data and state",
-    options: [DRY_RUN],
+    options: [DRY_RUN, JSON_OPTION],
     load: async () => (await import("./commands/down.ts")).clean,
   },
   {

@@ -10,7 +10,7 @@ import { costsOfReinit, planReinit, tooLittleRoom, type ReinitRequest } from "./
 import { assertRehearsed } from "./rehearsal/rehearse.ts";
 import { run } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
-import type { Verb } from "./verb.ts";
+import { assertShown, type Verb } from "./verb.ts";
 
 export interface ReinitPlan {
   steps: Step[];
@@ -44,12 +44,7 @@ export async function reinit(ctx: Context, request: ReinitRequest, shown?: reado
   await assertRehearsed(ctx); // it comes back with what the topology says now
   await underLease(ctx, `reinit ${request.node}`, "change", async (lease) => {
     const { steps, costs } = await plan(ctx, request, withoutOwnOperation(await look(ctx)));
-    const unshown = costs.find((cost) => shown?.includes(cost) === false);
-    if (unshown !== undefined)
-      throw untouched(
-        `rebuilding ${request.node} has a cost that was not shown: ${unshown}`,
-        `vedette status, then vedette reinit ${request.node} again`,
-      );
+    assertShown(`rebuilding ${request.node}`, costs, shown ?? costs);
     try {
       await run(ctx, `reinit ${request.node}`, lease, steps);
     } catch (error) {

@@ -1,3 +1,4 @@
+import { untouched } from "../errors.ts";
 import type { Context } from "./context.ts";
 
 /** A question that a person has to agree to first. */
@@ -27,7 +28,10 @@ export interface Verb<Request, Plan extends object, Result extends object, On = 
    * a verb that asks nothing may leave it empty otherwise.
    */
   propose: (ctx: On, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
-  /** Does what was shown as `plan`, or throws before it touches anything when the world has moved since. */
+  /**
+   * Does what was shown as `plan`. Where the world has moved since, so that it would do or cost something else, it throws before it touches
+   * anything. A verb that only leads to a state (`up`, `down`) plans its steps there anew.
+   */
   run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
   /** The form in which programs are told a result (`--json`); left out where that is the result itself. */
   answer?: (result: Result) => object;
@@ -38,4 +42,21 @@ export function askWhere(costs: readonly string[], question: string): Question |
   if (costs.length === 0) return null;
   const sentences = costs.map((cost) => `${cost.charAt(0).toUpperCase()}${cost.slice(1)}.`);
   return { text: [...sentences, question].join(" "), answer: "yes" };
+}
+
+/**
+ * Throws where the deed has a cost by now that nobody was shown. Figures do not count: sizes and times differ from one look to the next.
+ *
+ * @param costs as they are now; `shown` as they were proposed
+ */
+export function assertShown(doing: string, costs: readonly string[], shown: readonly string[]): void {
+  const known = shown.map(withoutFigures);
+  const unshown = costs.find((cost) => !known.includes(withoutFigures(cost)));
+  if (unshown === undefined) return;
+  throw untouched(`${doing} has a cost that was not shown: ${unshown}`, "vedette status, then type it again");
+}
+
+/** `12.5 MiB`, `3 kB`, `1m 42s`; the number in a node's name stays. */
+function withoutFigures(cost: string): string {
+  return cost.replaceAll(/(?<![\w-])(?:\d[\w.]*(?: (?:[kKMGT]i?)?B\b)? ?)+/g, "");
 }

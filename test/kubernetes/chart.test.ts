@@ -74,7 +74,10 @@ it("a release of the chart is a cluster like any other, but for who changes its 
   await cluster.vedette("flush-all", "--yes");
   await takeOver();
   await cluster.helm("uninstall", "cache");
-  await cluster.vedette("clean", "--yes");
+  const { deleted } = JSON.parse(await cluster.vedette("clean", "--yes", "--json")) as {
+    deleted: { kind: string }[];
+  };
+  expect(deleted.map(({ kind }) => kind)).toContain("persistentvolumeclaim");
   expect(await cluster.kubectl("get", "pvc,lease,service", "-o", "name")).toBe("");
 });
 

@@ -103,7 +103,15 @@ it("no node is restarted beside one that was stopped; the master is, without a l
   expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(`${replica}.*nothing was touched`) });
   await cluster.vedette("start", replica);
   await cluster.whole();
-  const { lost, longestGapMs } = await writingBeside(cluster, () => cluster.vedette("restart", master));
+  let said = "";
+  const { lost, longestGapMs } = await writingBeside(cluster, async () => {
+    said = await cluster.vedette("restart", master, "--json");
+  });
+  expect(JSON.parse(said)).toMatchObject({
+    restarted: [master],
+    master: await cluster.master(),
+    healthy: true,
+  });
   expect(lost).toBe(0);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   expect(await cluster.master()).not.toBe(master);

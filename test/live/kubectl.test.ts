@@ -51,6 +51,47 @@ it("deletes nothing without a person or --yes", () => {
   expect(said.calls).toThrow("ENOENT"); // kubectl was never called
 });
 
+it("answers programs in JSON where it ends or deletes the cluster, too", () => {
+  const asked = (...args: string[]) => {
+    const said = typed('case "$*" in *delete*) echo statefulset.apps/cache-redis ;; esac', ...args, "--json");
+    return JSON.parse(said.out) as unknown;
+  };
+  expect(asked("down", "--dry-run")).toMatchObject({ cluster: "cache", question: null });
+  expect(asked("clean", "--dry-run")).toMatchObject({ question: { answer: "name" } });
+  expect(asked("clean", "--yes")).toEqual({
+    schema: 1,
+    cluster: "cache",
+    deleted: [{ kind: "statefulset", name: "cache-redis" }],
+  });
+});
+
+/** Says one thing when it is first called, and another from then on. */
+const changing = (first: object, then: object) =>
+  `if [ "$(wc -l <calls)" -eq 1 ]; then echo '${JSON.stringify(first)}'; else echo '${JSON.stringify(then)}'; fi`;
+
+it("replaces no pod at a cost that was not shown", () => {
+  const plan = { way: "one-by-one", order: ["redis-1"], handsOver: null, costs: [], question: null };
+  const said = typed(changing(plan, { ...plan, costs: ["nobody can write"] }), "restart", "redis-1");
+  expect(said).toMatchObject({ code: 1, err: expect.stringContaining("not shown: nobody can write") });
+  expect(said.calls()).not.toContain("delete");
+});
+
+const dataNodes = (image: string, ready: number) => ({
+  kind: "StatefulSet",
+  metadata: { name: "cache-redis", generation: 1 },
+  spec: { replicas: 4, template: { spec: { containers: [{ image }] } } },
+  status: { observedGeneration: 1, replicas: 4, updatedReplicas: 4, readyReplicas: ready },
+});
+
+it.each([
+  ["its pods have redis:7.4.3 by now", dataNodes("redis:7.4.3", 4)],
+  ["by now not all pods are ready", dataNodes("redis:7.4.2", 3)],
+])("begins no upgrade that is not the one that was shown: %s", (why, then) => {
+  const said = typed(changing(dataNodes("redis:7.4.2", 4), then), "upgrade", "--to", "8.0.1", "--yes");
+  expect(said).toMatchObject({ code: 1, err: expect.stringMatching(`${why}.*nothing was touched`) });
+  expect(said.calls().trim().split("\n")).toHaveLength(2);
+});
+
 it.each([
   ["1.20", "Error from server: error dialing backend: dial tcp 10.0.0.1:10250: i/o timeout"],
   [

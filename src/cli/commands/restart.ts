@@ -1,5 +1,5 @@
 import { UsageError } from "../../errors.ts";
-import { restartVerb, type Restarted } from "../../operations/restart.ts";
+import { restartVerb, type Restarted, type RestartRequest } from "../../operations/restart.ts";
 import type { RestartPlan } from "../../operations/plans/plan-restart.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
@@ -8,7 +8,18 @@ import { waitMsOf } from "../options.ts";
 import { interruptible } from "../io.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
-  const { io, args, options } = invocation;
+  const { io, options } = invocation;
+  const request = restartRequestOf(invocation);
+  const ctx = await openToStart(io, options);
+  return carryOut(invocation, ctx, restartVerb, request, {
+    plan: printRestartPlan,
+    result: printRestarted,
+    interrupt: (shown) =>
+      interruptible(io, `restarting ${request.node ?? ctx.topology.name}`, atInterrupt(shown)),
+  });
+}
+
+export function restartRequestOf({ args, options }: Invocation): RestartRequest {
   if (args.length > 0 && options.allAtOnce === true)
     throw new UsageError("reading the command line: --all-at-once restarts every node", {
       next: `leave it out to restart ${args[0]} alone`,
@@ -18,17 +29,10 @@ export async function run(invocation: Invocation): Promise<number> {
     throw new UsageError("reading the command line: --wait is for the restart of one node", {
       next: "name it, or leave --wait out: each node is waited for as long as it comes further",
     });
-  const ctx = await openToStart(io, options);
-  const request = { node: args[0] ?? null, allAtOnce: options.allAtOnce === true, waitMs };
-  return carryOut(invocation, ctx, restartVerb, request, {
-    plan,
-    result,
-    interrupt: (shown) =>
-      interruptible(io, `restarting ${request.node ?? ctx.topology.name}`, atInterrupt(shown)),
-  });
+  return { node: args[0] ?? null, allAtOnce: options.allAtOnce === true, waitMs };
 }
 
-function plan({ way, order, handsOver }: RestartPlan): string {
+export function printRestartPlan({ way, order, handsOver }: RestartPlan): string {
   if (way === "start") return "nothing runs: starts the cluster";
   if (way === "all-at-once") return `stops all ${order.length} nodes, then starts them`;
   const turns =
@@ -44,7 +48,7 @@ function atInterrupt({ way }: RestartPlan): string {
     : "goes on to the end, for half a cluster serves nobody";
 }
 
-function result({ restarted, master, seconds }: Restarted): string {
+export function printRestarted({ restarted, master, seconds }: Restarted): string {
   const [only, ...others] = restarted;
   const who = others.length === 0 ? `${only} is back` : `all ${restarted.length} nodes are back`;
   return `${who} after ${seconds.toFixed(1)} s; ${master ?? "nobody"} is master`;

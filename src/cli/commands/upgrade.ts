@@ -1,15 +1,12 @@
 import { statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { buildName } from "../../cluster/build.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
 import type { Context } from "../../operations/context.ts";
+import { imageOf, VERSION, withServer } from "../../operations/named-server.ts";
 import { upgradeVerb, type Upgraded, type UpgradePlan } from "../../operations/upgrade.ts";
 import { RAN_BEFORE } from "../../runtimes/notes.ts";
 import { lookUp } from "../../runtimes/state/binaries.ts";
-import { readText, replaceFile } from "../../runtimes/state/files.ts";
-import { withKey } from "../../topology/edit-file.ts";
-import { displayName, parseTopology } from "../../topology/load.ts";
-import type { Topology } from "../../topology/model.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { contextOf, openToStart } from "../open.ts";
@@ -29,12 +26,12 @@ export async function run(invocation: Invocation): Promise<number> {
   if (options.to === undefined && !request.back)
     return carryOut(invocation, ctx, upgradeVerb, request, screens);
   refuseBoth(options);
-  const { file, text, topology } = withServer(ctx.topology, await programs(ctx, options));
+  const { topology, write } = withServer(ctx.topology, await programs(ctx, options));
   const verb: typeof upgradeVerb = {
     ...upgradeVerb,
     run: (...given) => {
       // Not before all is seen to be well, and a person has agreed.
-      replaceFile(file, text);
+      write();
       return upgradeVerb.run(...given);
     },
   };
@@ -63,14 +60,6 @@ function unlessOnPath(programs: string): string | null {
   return installed !== null && dirname(installed) === programs ? null : programs;
 }
 
-/** As in a tag: `8`, `8.0.1`, `8.0-alpine`. */
-const VERSION = /^\d+(?:\.\d+){0,2}(?:-[\w.-]+)?$/;
-
-/** A version means that tag of the image that the topology has. */
-export function imageOf({ docker }: Topology, to: string): string {
-  return VERSION.test(to) ? `${docker.images.redis.replace(/:[^/:]+$/, "")}:${to}` : to;
-}
-
 function directoryOf(to: string): string {
   const path = resolve(to);
   const stat = statSync(path, { throwIfNoEntry: false });
@@ -79,22 +68,6 @@ function directoryOf(to: string): string {
   throw new UsageError(`upgrading to ${to}: there is no redis-server`, {
     next: `${VERSION.test(to) ? "install that version, then vedette upgrade; or " : ""}name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to`,
   });
-}
-
-/** The topology and its file with other programs, or another image. Nothing is written. */
-export function withServer(
-  topology: Topology,
-  value: string | null,
-): { file: string; text: string; topology: Topology } {
-  const { file: given, baseDir, runtime } = topology;
-  const file = given ?? join(baseDir, "vedette.yaml");
-  const key = runtime !== "local" ? (["docker", "images", "redis"] as const) : (["programs"] as const);
-  const text = withKey(readText(file) ?? "", key, value);
-  return {
-    file,
-    text,
-    topology: parseTopology(text, file, displayName(file, process.cwd()), runtime).topology,
-  };
 }
 
 function plan({ from, to, away, handsOver }: UpgradePlan): string {

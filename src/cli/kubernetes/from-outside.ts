@@ -1,14 +1,12 @@
-import { requireNode } from "../../operations/context.ts";
-import type { Question } from "../../operations/verb.ts";
 import { POD_STATE } from "../../render/kubernetes/places.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
-import { remove, replacePods, scaleDown } from "../../runtimes/kubernetes/deploy.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
-import { agreed, json, untilInterrupted, type Io } from "../io.ts";
+import { inPodOf, podOf } from "../../runtimes/kubernetes/steward-pod.ts";
+import { untilInterrupted } from "../io.ts";
 import { openInBrowser } from "../open-in-browser.ts";
-import { inPod, inPodOf, notThere, podOf, saidInPod, type FromOutside } from "./in-pod.ts";
+import { inPod, notThere, type FromOutside } from "./in-pod.ts";
 import { inPodWithFiles } from "./named-files.ts";
-import { up, upgrade, WHOLE_WITHIN } from "./up.ts";
+import { clean, down, restart, up, upgrade } from "./objects.ts";
 
 /**
  * Carries a command out for a cluster whose nodes cannot be reached from here. What makes and ends its objects is done by kubectl; all else
@@ -26,7 +24,7 @@ export async function fromOutside(outside: FromOutside, typed: readonly string[]
     case "clean":
       return clean(outside);
     case "restart":
-      return restart(outside, own);
+      return restart(outside);
     case "console":
       return page(outside);
     case "adopt":
@@ -41,24 +39,6 @@ export async function fromOutside(outside: FromOutside, typed: readonly string[]
         );
       return inPodWithFiles(outside, own);
   }
-}
-
-/** The verb in the steward's pod says whether it may be done now, and what to ask; Kubernetes does it, so that pods are made anew, too. */
-async function restart(outside: FromOutside, typed: readonly string[]): Promise<number> {
-  const { io, topology, options } = outside;
-  if (options.allAtOnce === true) throw notThere("restart --all-at-once", "vedette down, then vedette up");
-  const nodes = outside.args.map((name) => requireNode(topology, name).id);
-  if (options.dryRun === true) return inPod(outside, typed);
-  const proposed = await saidInPod(topology, `restarting ${topology.name}`, ...typed, "--dry-run", "--json");
-  const { question } = JSON.parse(proposed) as { question: Question | null };
-  if (question !== null && !(await agreed(io, options.yes === true, question, topology.name))) return 1;
-  await replacePods(topology, nodes, (line) => io.note(`  ${line} ...`));
-  return inPod(outside, [
-    "health",
-    "--wait",
-    options.wait ?? WHOLE_WITHIN,
-    ...(options.json === true ? ["--json"] : []),
-  ]);
 }
 
 /** The console runs beside the steward for as long as this command does, and kubectl leads there: nobody else has a way to it. */
@@ -129,34 +109,6 @@ const WITH_LOGIN = [
   `REDISCLI_AUTH=$(cat ${LOGIN}) && export REDISCLI_AUTH && rm ${LOGIN} && exec "$@"`,
   "vedette",
 ];
-
-async function down({ io, topology, options }: FromOutside): Promise<number> {
-  if (options.force === true)
-    throw notThere("down --force", "leave it out: Kubernetes kills what does not end in time");
-  if (options.dryRun === true)
-    return said(io, "the pods of the steward, the Sentinels and the data nodes end; their disks stay");
-  const begun = performance.now();
-  await scaleDown(topology);
-  const [seconds, kept] = [(performance.now() - begun) / 1000, "its data is on its disks"];
-  if (options.json !== true) return said(io, `${topology.name} is down; ${kept}. Start it again: vedette up`);
-  json(io, { schema: 1, cluster: topology.name, state: "down", seconds, kept });
-  return 0;
-}
-
-async function clean({ io, topology, options }: FromOutside): Promise<number> {
-  const { name, kubernetes } = topology;
-  const where = kubernetes.namespace === null ? "" : ` in namespace ${kubernetes.namespace}`;
-  const text = `This deletes all that Kubernetes has of the cluster${where}: pods, passwords, and the disks with its data and backups.`;
-  if (options.dryRun === true) return said(io, text);
-  if (!(await agreed(io, options.yes === true, { text, answer: "name" }, name))) return 1;
-  await remove(topology);
-  return said(io, `${name} is gone. A new one: vedette up`);
-}
-
-function said(io: Io, text: string): number {
-  io.out(text);
-  return 0;
-}
 
 /** Without the options that say which cluster it is: in its pod there is one. */
 function withoutPlace(typed: readonly string[]): string[] {

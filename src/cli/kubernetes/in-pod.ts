@@ -1,7 +1,7 @@
 import { UsageError, VedetteError } from "../../errors.ts";
-import { GUIDE, STEWARD } from "../../render/kubernetes/steward.ts";
-import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
+import { GUIDE } from "../../render/kubernetes/steward.ts";
 import { Kubectl, LOST_MACHINE } from "../../runtimes/kubernetes/kubectl.ts";
+import { inPodOf } from "../../runtimes/kubernetes/steward-pod.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
@@ -14,11 +14,6 @@ export interface FromOutside extends Invocation {
 /** The refusal of an option that would otherwise be passed over in silence. */
 export function notThere(typed: string, next: string): UsageError {
   return new UsageError(`there is no \`vedette ${typed}\` on Kubernetes; nothing was touched`, { next });
-}
-
-/** The output of a command that is run beside the steward. @throws VedetteError with its complaints when it fails */
-export function saidInPod(topology: Topology, doing: string, ...typed: string[]): Promise<string> {
-  return new Kubectl(topology.kubernetes).run(doing, inPodOf(topology, [], typed));
 }
 
 /**
@@ -60,25 +55,3 @@ const LOOKS = new Set([
   "addresses",
   "connect-info",
 ]);
-
-/**
- * The arguments that have kubectl run a command of ours beside the steward.
- *
- * @param through what begins it there
- */
-export function inPodOf(
-  topology: Topology,
-  terminal: readonly string[],
-  typed: readonly string[],
-  through: readonly string[] = [],
-  { name, container } = { name: podOf(topology), container: STEWARD },
-): string[] {
-  const program = [`${POD_PROGRAM}/node`, `${POD_PROGRAM}/dist/vedette.js`];
-  const which = ["-f", `${POD_STATE}/${TOPOLOGY_FILE}`, "--runtime", "kubernetes"];
-  const inside = [name, "--container", container, "--", ...through];
-  return ["exec", "--stdin", ...terminal, ...inside, ...program, ...which, ...typed];
-}
-
-export function podOf({ name }: Topology): string {
-  return objectName(name, `${STEWARD}-0`);
-}

@@ -15,7 +15,8 @@ import { namesPath } from "../../operations/restore/bring-here.ts";
 import { POD_SECRET_VISITORS, POD_VISITORS } from "../../render/kubernetes/places.ts";
 import { STEWARD } from "../../render/kubernetes/steward.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
-import { inPod, podOf, type FromOutside } from "./in-pod.ts";
+import { podOf } from "../../runtimes/kubernetes/steward-pod.ts";
+import { inPod, type FromOutside } from "./in-pod.ts";
 
 /** Files that a command names are those of whoever types it: what it reads goes to the steward's pod before, what it writes comes back. */
 

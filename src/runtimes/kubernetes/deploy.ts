@@ -140,24 +140,27 @@ async function rolledOut(errand: Errand, report: (line: string) => void): Promis
   );
 }
 
-/** Replaces the pods of these nodes, or of all: one after the other, each when the one before takes part again. */
+/** Replaces the pod of a node, or those of all: each when the one before takes part again. Returns the nodes in that order. */
 export async function replacePods(
   topology: Topology,
-  nodes: readonly NodeId[],
+  node: NodeId | null,
   report: (line: string) => void,
-): Promise<void> {
+): Promise<NodeId[]> {
   const errand = new Errand(topology, `restarting ${topology.name}`);
-  for (const node of nodes) {
+  if (node !== null) {
     report(`replaces ${node}`);
     await errand.run(["delete", "pod", "--ignore-not-found", objectName(topology.name, node)]);
+    await rolledOut(errand, report);
+    return [node];
   }
-  for (const kind of ["sentinel", "redis"] as const) {
-    if (nodes.length > 0) break;
+  const kinds = ["sentinel", "redis"] as const;
+  for (const kind of kinds) {
     report(`replaces the pods of ${kind}`);
     await errand.run(["rollout", "restart", `statefulset/${objectName(topology.name, kind)}`]);
     await rolledOut(errand, report);
   }
-  await rolledOut(errand, report);
+  // A StatefulSet begins with its last pod.
+  return kinds.flatMap((kind) => topology[kind].nodes.map(({ id }) => id).toReversed());
 }
 
 /** The changes that `deploy` would make, an object a line. */
@@ -199,15 +202,17 @@ export async function scaleDown(topology: Topology): Promise<void> {
 /** A node without an append-only file saves all of its data first. */
 const DOWN_WITHIN_MS = 20 * 60_000;
 
-/** Every object of the cluster, disks with their data included. */
-export async function remove(topology: Topology): Promise<void> {
+/** Every object of the cluster, disks with their data included. Returns those that there were. */
+export async function remove(topology: Topology): Promise<{ kind: string; name: string }[]> {
   const errand = new Errand(topology, `deleting cluster ${topology.name}`);
   const next = "first: helm uninstall; then vedette clean deletes what that leaves, such as disks";
   await dataNodesUnlessHelms(errand, next);
   const ours =
     "statefulset,deployment,poddisruptionbudget,networkpolicy,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
   const kinds = [ours, ...(await kindsOfOperator(errand))].join();
-  await errand.run(["delete", kinds, "--wait", "-l", selector(topology)]);
+  const said = await errand.run(["delete", kinds, "--wait", "-o", "name", "-l", selector(topology)]);
+  // `statefulset.apps/NAME`; of none it says "No resources found".
+  return [...said.matchAll(/^(\w+)\S*\/(\S+)$/gm)].map(([, kind = "", name = ""]) => ({ kind, name }));
 }
 
 function textOf({ file, name }: Topology): string {

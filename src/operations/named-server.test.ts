@@ -1,0 +1,37 @@
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { parseTopology } from "../topology/load.ts";
+import { imageOf, withServer } from "./named-server.ts";
+
+it.each([
+  ["redis:7.4.2", "8.0.1", "redis:8.0.1"],
+  [
+    "registry.example:5000/valkey/valkey:8.0.2",
+    "8.1-alpine",
+    "registry.example:5000/valkey/valkey:8.1-alpine",
+  ],
+  ["redis:7.4.2", "valkey/valkey:8.0.2", "valkey/valkey:8.0.2"],
+])("in the place of %s, --to %s means %s", (now, to, meant) => {
+  const text = `docker: { images: { redis: "${now}" } }\n`;
+  expect(imageOf(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology, to)).toBe(meant);
+});
+
+it("writes the file only when it is told to, and leaves it to those who could read it", () => {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-named-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const [file, text] = [join(dir, "vedette.yaml"), "name: cache\n"];
+  writeFileSync(file, text, { mode: 0o640 });
+  const { mode } = statSync(file);
+  const { topology, write } = withServer(
+    parseTopology(text, file, "vedette.yaml").topology,
+    "/opt/redis/bin",
+  );
+  expect([topology.programs, readFileSync(file, "utf8")]).toEqual(["/opt/redis/bin", text]);
+  write();
+  expect([readFileSync(file, "utf8"), statSync(file).mode]).toEqual([
+    `${text}programs: /opt/redis/bin\n`,
+    mode,
+  ]);
+});
