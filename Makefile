@@ -38,7 +38,7 @@ ready-monitoring:
 	@$(if $(filter docker,$(RUNTIME)),true,scripts/bootstrap.sh monitoring)
 
 .PHONY: up down restart upgrade start stop pause resume reinit reset adopt clean
-up: | ready ready-monitoring ## Lifecycle: Start the cluster, or bring it to what the topology file says
+up: | ready ready-monitoring ## Lifecycle: Start the cluster, or bring it to what vedette.yaml says
 	@$(call vedette,up)
 down: | ready ## Lifecycle: Stop all services, keep the data
 	@$(call vedette,down)
@@ -156,7 +156,7 @@ rotate-finish: | ready ## Security: Take old passwords away once nobody uses the
 .PHONY: init validate render config completion version
 init: | ready-build ## Configuration: Write a commented vedette.yaml
 	@$(call vedette,init)
-validate: | ready-build ## Configuration: Check the topology file
+validate: | ready-build ## Configuration: Check vedette.yaml
 	@$(call vedette,validate)
 render: | ready-build ## Configuration: Write the Redis and Sentinel configurations into config/
 	@$(call vedette,render)

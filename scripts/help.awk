@@ -18,5 +18,5 @@ BEGIN {
 }
 
 END {
-  print "\nVariables: FILE= topology file, NODE= one node, ARGS= more arguments, YES=1 no questions, RUNTIME= where nodes run"
+  print "\nVariables: FILE= the cluster's file, NODE= one node, ARGS= more arguments, YES=1 no questions, RUNTIME= where nodes run"
 }

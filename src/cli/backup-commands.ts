@@ -1,6 +1,9 @@
 import { DRY_RUN, JSON_OPTION, inGroup } from "./command.ts";
 
-const TO = ["--to <place>", "another place than the topology's: a directory, or s3://bucket/folder"] as const;
+const TO = [
+  "--to <place>",
+  "another place than the one in vedette.yaml: a directory, or s3://bucket/folder",
+] as const;
 const IDENTITY = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
 const FULL = ["--full", "read every key for the digest, instead of some"] as const;
 
@@ -14,7 +17,10 @@ export const BACKUPS = inGroup("Data", [
       ["--from <node>", "from this node"],
       TO,
       FULL,
-      ["--scheduled", "have the steward make the scheduled one now, with the credentials that it has"],
+      [
+        "--scheduled",
+        "have Vedette's supervisor (steward) make the scheduled one now, with its own credentials",
+      ],
       ["--cron", "print lines for cron and units for systemd that do it by a schedule, instead"],
       JSON_OPTION,
     ],
@@ -77,12 +83,12 @@ export const BACKUPS = inGroup("Data", [
       ["--resume", "go on with a restore that was cut short"],
       [
         "--to-time <time>",
-        "what the cluster held then, from the archive: 2026-01-31T12:00:03Z, or 10m ago as 10m",
+        "the cluster's data at that time, from the archive: 2026-01-31T12:00:03Z, or 10m ago as 10m",
       ],
       ["--node <node>", "the node that gets the data and is master then"],
       ["--parallel <n>", "how many replicas copy the data at a time; all of them unless given"],
       ["--keep-expired", "keys that have run out since the backup come back, without a lifetime"],
-      ["--into <file>", "into the cluster of another topology file"],
+      ["--into <file>", "into another cluster, named by its file"],
       ["--look", "redis-cli on a server that has loaded it; no cluster is touched"],
       TO,
       IDENTITY,

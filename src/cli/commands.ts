@@ -11,7 +11,7 @@ const LIFECYCLE = inGroup("Lifecycle", [
     daily: true,
     options: [
       ["--force-master <node>", "start with this node as master, whatever the records say"],
-      ["--no-steward", "do not start the steward"],
+      ["--no-steward", "do not start Vedette's supervisor (steward)"],
       ["--finish", "let clients come in the way of before no more, though some may"],
       ["--stand-in", "only unless the cluster was stopped (an up that is cut short has this called)"],
       DRY_RUN,
@@ -48,7 +48,7 @@ const LIFECYCLE = inGroup("Lifecycle", [
         "--to <programs>",
         "a directory with redis-server, an image, or its version; vedette.yaml says so from then on",
       ],
-      ["--back", "what they ran before the last upgrade"],
+      ["--back", "the version they ran before the last upgrade"],
       DRY_RUN,
       JSON_OPTION,
     ],
@@ -68,10 +68,10 @@ const LIFECYCLE = inGroup("Lifecycle", [
   },
   {
     usage: "pause",
-    summary: "hold failover and the steward for a while, for maintenance",
+    summary: "hold failover and Vedette's supervisor (steward) for a while, for maintenance",
     options: [
       ["--for <duration>", "how long, such as 30m or 2h; it ends by itself then"],
-      ["--reason <text>", "what for: shown wherever the cluster is"],
+      ["--reason <text>", "the reason: shown wherever the cluster is"],
       DRY_RUN,
       JSON_OPTION,
     ],
@@ -156,7 +156,7 @@ const CONNECTING = inGroup("Connecting", [
   },
   {
     usage: "connect-info",
-    summary: "what a client needs to follow the master from here; with --client code to paste",
+    summary: "the settings a client needs to follow the master from here; with --client code to paste",
     options: [
       ["--client <name>", "ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli or url"],
       JSON_OPTION,

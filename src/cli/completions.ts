@@ -19,7 +19,7 @@ export interface Known {
 type Offer = (offer: (value: string, description: string) => void) => void;
 
 const GLOBAL_OPTIONS = [
-  ["-f, --file <file>", "the topology file"],
+  ["-f, --file <file>", "the cluster's file"],
   ["--runtime <name>", "where nodes run"],
   ["-y, --yes", "do not ask before something is destroyed"],
   ["--debug", "show stack traces"],

@@ -37,7 +37,7 @@ function certificateOf({ name, security: { tls } }: Topology): { cert: string; k
   const [cert, key] = files === null ? [null, null] : [readText(files.cert), readText(files.key)];
   if (cert !== null && key !== null) return { cert, key };
   throw new VedetteError(`serving the console of ${name} to other machines: it has no certificate`, {
-    next: "vedette up makes one where the topology says `security: on`",
+    next: "vedette up makes one where vedette.yaml says `security: on`",
   });
 }
 

@@ -21,7 +21,7 @@ async function main(args: string[]): Promise<void> {
   });
   process.chdir(values.dir ?? ".");
   const { topology } = loadTopology(values.file ?? null, process.cwd(), "local");
-  if (topology.console === null) return say("the topology has no console any more");
+  if (topology.console === null) return say("vedette.yaml has no console any more");
   const secrets = secretsAtHand(topology, say);
   const ctx = context(topology, new LocalRuntime(topology, secrets), secrets, say);
   const end = new AbortController();

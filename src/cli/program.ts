@@ -21,7 +21,7 @@ export function buildProgram(io: Io, rest: string[], perform: Perform, all: bool
   const program = new Command("vedette")
     .description("Highly available Redis with Sentinel: stand it up, run it, prove it.")
     .version(VERSION, "-V, --version", "print the version")
-    .option("-f, --file <file>", "the topology file (default ./vedette.yaml, else the built-in defaults)")
+    .option("-f, --file <file>", "the cluster's file (default ./vedette.yaml, else the built-in defaults)")
     .option("--runtime <name>", "where nodes run: local (processes), docker or kubernetes")
     .option("-y, --yes", "do not ask before something is destroyed")
     .option("--debug", "show stack traces")
@@ -107,7 +107,7 @@ export async function usageError(error: CommanderError, args: readonly string[])
   if (error.message.includes("missing required argument 'node'")) return whichNode(args);
   const said = error.code === "commander.help" ? "a subcommand is missing" : error.message;
   const message = said.replace(/^error: /, "").replace(/\n\(Did/, " (did");
-  return new UsageError(`reading the command line: ${message}`, {
+  return new UsageError(message, {
     next: "type `vedette --help` for the list of commands",
   });
 }

@@ -18,10 +18,10 @@ export const TESTING = inGroup("Testing", [
     usage: "drill [scenario]",
     summary: "practise a failure under load, or all of them, and judge what it cost",
     options: [
-      ["--list", "what can be practised"],
+      ["--list", "list the drills"],
       ["--runs <count>", "so often each, with medians (default 1)"],
       ["--through <who>", "clients find the master by sentinels (default) or by the proxy"],
-      ["--sandbox", "on a throw-away copy of the topology, on free ports"],
+      ["--sandbox", "on a throw-away copy of the cluster, on free ports"],
       ["--report <file>", "write a report to be looked at: one HTML file"],
       ["--json <file>", "write all figures as JSON, - for standard output (see docs/json-output.md)"],
     ],

@@ -51,7 +51,7 @@ export const WATCHING = inGroup("Watching", [
   },
   {
     usage: "sentinel-status",
-    summary: "what every Sentinel thinks",
+    summary: "each Sentinel's view of the cluster",
     options: [JSON_OPTION],
     load: async () => (await import("./commands/status.ts")).sentinelStatus,
   },
@@ -76,15 +76,12 @@ export const WATCHING = inGroup("Watching", [
   {
     usage: "metrics",
     summary: "key figures: throughput, hit rate, memory, lag, clients",
-    options: [
-      ["--prefixes", "what takes the memory, by the beginnings of keys' names in a sample"],
-      JSON_OPTION,
-    ],
+    options: [["--prefixes", "memory use, by the beginnings of keys' names in a sample"], JSON_OPTION],
     load: async () => (await import("./commands/metrics.ts")).run,
   },
   {
     usage: "alerts",
-    summary: "what fires now, what it means and what to do",
+    summary: "alerts that fire now, what they mean and what to do",
     options: [["--test", "send one alert to everybody who gets them, and tell whom it reached"], JSON_OPTION],
     load: async () => (await import("./commands/alerts.ts")).run,
   },
@@ -101,7 +98,7 @@ export const WATCHING = inGroup("Watching", [
   },
   {
     usage: "history",
-    summary: "what happened: failovers, restarts, operations, with their times and causes",
+    summary: "past failovers, restarts and operations, with their times and causes",
     options: [
       ["--failovers", "failovers and switchovers only, each with its timeline and why that replica"],
       ["--since <when>", "a duration (2h, 3d) or a time (2026-11-23T09:30)"],
@@ -124,7 +121,7 @@ export const WATCHING = inGroup("Watching", [
   },
   {
     usage: "events",
-    summary: "what each Sentinel says, and what happens to nodes, in the order of time",
+    summary: "events of each Sentinel and of the nodes, in the order of time",
     options: [
       ["-F, --follow", "go on as it happens"],
       ["--since <when>", "a duration (2h, 3d) or a time (2026-11-23T09:30)"],

@@ -120,7 +120,7 @@ export function namedMasterUp({ snapshot, master }: View): Refusal | null {
   if (master === null) {
     const { host, port } = snapshot.master;
     return {
-      reason: `the named master ${host}:${port} is no node of this topology`,
+      reason: `the named master ${host}:${port} is no node of this cluster`,
       next: "vedette sentinel-status",
     };
   }

@@ -27,7 +27,7 @@ const WRITES_STOP = "writes are refused";
 export const FINDINGS = {
   NOT_OURS: {
     group: "node",
-    risk: "what is done to that server hits somebody else, and the other way round",
+    risk: "commands for that server hit somebody else, and the other way round",
   },
   ELSEWHERE: { group: "cluster", risk: "a command may reach another node than the one that it names" },
   NOT_APPLIED: {
@@ -42,18 +42,18 @@ export const FINDINGS = {
   MASTER_UNKNOWN: { group: "master", risk: "clients are sent to a server that is not part of this cluster" },
   MASTER_DOWN: { group: "master", risk: "writes fail until another one is promoted" },
   MASTER_IS_REPLICA: { group: "master", risk: "writes fail: clients are sent to a node that refuses them" },
-  TWO_MASTERS: { group: "master", risk: "what the one that is not named takes is lost when it is demoted" },
-  MASTER_NOT_NAMED: { group: "master", risk: "what it takes is lost when it is demoted" },
+  TWO_MASTERS: { group: "master", risk: "writes to the one that is not named are lost when it is demoted" },
+  MASTER_NOT_NAMED: { group: "master", risk: "writes to it are lost when it is demoted" },
   MASTER_FENCED: { group: "master", risk: WRITES_STOP },
   TOO_FEW_REPLICAS: { group: "master", risk: WRITES_STOP },
   FAILOVER_IN_PROGRESS: { group: "master", risk: "writes fail until it has ended" },
   NODE_AUTH: { group: "node", risk: "Vedette can neither see it nor fix it" },
   OPEN_TO_ALL: {
     group: "node",
-    risk: "whoever reaches the port reads and deletes everything, or makes the node copy another master",
+    risk: "anybody who reaches the port can read and delete everything, or make the node copy another master",
   },
   ADOPTING: { group: "cluster", risk: "two places hold the data, and clients may still be at the old one" },
-  SCRIPTS_REFUSED: { group: "cluster", risk: "what your application does by scripts fails" },
+  SCRIPTS_REFUSED: { group: "cluster", risk: "your application's scripts fail" },
   NODE_FULL: {
     group: "node",
     risk: "new clients are refused, and a Sentinel or a replica that must connect anew, too",
@@ -144,7 +144,7 @@ export const FINDINGS = {
   ALERTS_UNDELIVERED: { group: "monitoring", risk: "nobody is told of the next failure" },
   KEYS_FELL: {
     group: "backups",
-    risk: "what was deleted by mistake is missed, and what is written meanwhile is lost when it is restored",
+    risk: "keys deleted by mistake are missing, and writes made meanwhile are lost when they are restored",
   },
   BACKUP_FAILED: { group: "backups", risk: "a restore brings back older data" },
   PRUNE_FAILED: { group: "backups", risk: "backups pile up until there is no room for the next one" },
@@ -158,7 +158,7 @@ export const FINDINGS = {
   ROTATION_UNFINISHED: { group: "cluster", risk: "the old password still lets everybody in who knows it" },
   OLD_WAY_OPEN: {
     group: "cluster",
-    risk: "who comes in as before the change is let in, and may be heard where TLS was switched on",
+    risk: "clients that connect as before the change are let in, and may be heard where TLS was switched on",
   },
   ONE_HOST: { group: "cluster", risk: "when the machine dies everything is gone with it" },
   SENTINELS_TOGETHER: { group: "cluster", risk: "one machine that dies ends failover" },

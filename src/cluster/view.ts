@@ -43,7 +43,7 @@ export function whyNoMaster(snapshot: Snapshot): string {
   const found = foreignNodes(snapshot);
   if (found.length > 0) return foreignSentence(found);
   if (master === null) return "no majority of the Sentinels names one";
-  return `the Sentinels name ${master.host}:${master.port}, which is no node of this topology`;
+  return `the Sentinels name ${master.host}:${master.port}, which is no node of this cluster`;
 }
 
 /** The master that the Sentinels name: a node of ours, or `HOST:PORT` of another server; null for nobody. */
@@ -107,7 +107,7 @@ export interface Refusal {
  * Whether each node is meant to be up, or was stopped on request. Null where nobody knows: a steward in a container of its own
  * reads no wishes, and a cluster that was stopped as a whole has no steward.
  */
-export function wishes({
+export function wantedByNode({
   nodes,
   sentinels,
 }: Pick<Snapshot, "nodes" | "sentinels">): Map<NodeId, boolean> | null {

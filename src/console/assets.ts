@@ -119,7 +119,7 @@ function bring(old, next) {
     if (old.data !== next.data) old.data = next.data;
     return;
   }
-  // What the reader has opened stays open.
+  // Elements that the reader has opened stay open.
   for (const { name } of [...old.attributes]) if (name !== "open" && !next.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of next.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   const [were, are] = [[...old.childNodes], [...next.childNodes]];

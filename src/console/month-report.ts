@@ -39,7 +39,7 @@ export function monthReport(month: Month): Promise<string> {
             </section>`
       }
       ${card("Moves of the master", moves)} ${card("Drills", drills)}`,
-    "Made by Vedette from the cluster's own history. Times in which it was stopped by name count for nothing. A gap was measured, or seen by the steward, which looks every two seconds: shorter ones that nobody measured are not in it.",
+    "Made by Vedette from the cluster's own history. Times in which it was stopped by name count for nothing. A gap was measured, or seen by Vedette's supervisor (steward), which looks every two seconds: shorter ones that nobody measured are not in it.",
   );
 }
 

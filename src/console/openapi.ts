@@ -112,11 +112,12 @@ const AS_JSON = {
   "/api/history": "The last month: failovers, and what else happened, as `vedette history --json` has it",
   "/api/report": "A month in figures, as `vedette report --json` has it",
   "/api/clusters": "All clusters of this machine, as `vedette clusters --json` has it",
-  "/api/clients": "What nodes refused in the last hour (`refused`), and who writes to a replica (`astray`)",
+  "/api/clients":
+    "Refusals by nodes in the last hour (`refused`), and clients that write to a replica (`astray`)",
   "/api/backups": "How far back one can go; times are wall clock ms",
   "/api/figures":
     "The last hour: `graphs` of lines with points of wall clock ms and a value, and `slow` commands",
-  "/api/memory": "What takes the memory, by how keys' names begin, from a sample",
+  "/api/memory": "Memory use, by how keys' names begin, from a sample",
 };
 
 const month = { name: "month", in: "query", description: "Such as 2026-12", schema: { type: "string" } };
@@ -139,7 +140,7 @@ export function openApi(cluster: string) {
       "/api/status": get("The whole cluster, as `vedette status --json` has it", { 200: current(status) }),
       ...Object.fromEntries(Object.entries(AS_JSON).map(([path, summary]) => [path, sent(path, summary)])),
       "/api/events": get(
-        "What happens from now on, as `vedette events --follow --json` has it: each `data` is one such object",
+        "Events from now on, as `vedette events --follow --json` has them: each `data` is one such object",
         { 200: { description: "Server-sent events", content: stream } },
       ),
       "/readiness": coded("Clients can write, a majority of the Sentinels answers and a replica is in sync"),

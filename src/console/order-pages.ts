@@ -120,7 +120,7 @@ export function orderList({ name }: Topology, orders: readonly OrderSeen[]): Htm
       <span class="code">${stamp(at)}, for ${by}${because(reason)}</span>
     </li>`;
   return plainPage(
-    `What was ordered: ${name}`,
+    `Orders: ${name}`,
     html`${
         orders.length === 0
           ? html`<p>Nothing yet.</p>`

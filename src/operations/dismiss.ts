@@ -38,7 +38,7 @@ export const dismissVerb: Verb<DismissRequest, object, DismissedNotes> = {
     const grave = now.find((each) => each.code === code && each.severity !== "info");
     if (grave !== undefined)
       throw new VedetteError(
-        `${doing}: it is no advice but of the kind "${grave.severity}", and goes when it is mended`,
+        `${doing}: it is no advice but of the kind "${grave.severity}", and goes when it is fixed`,
         {
           next: grave.action,
         },

@@ -79,7 +79,7 @@ export function remediesOf(diagnoses: readonly Diagnosis[]): Remedy[] {
 /** Carries remedies out while nobody else works on the cluster. */
 export async function applyRemedies(ctx: Context, remedies: readonly Remedy[]): Promise<void> {
   await underLease(ctx, "doctor --fix", "change", async (lease) => {
-    await assertOurs(ctx, `mending cluster ${ctx.topology.name}`);
+    await assertOurs(ctx, `fixing cluster ${ctx.topology.name}`);
     await run(ctx, "doctor --fix", lease, [...remedies]);
   });
 }

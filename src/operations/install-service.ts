@@ -40,7 +40,7 @@ export function writeService(
   const file = join(directory, unit);
   const before = textOf(file);
   if (before !== null && before.split("\n", 1)[0] !== serviceMark(topology)) {
-    throw new UsageError(`writing ${file}: it is there, and of another topology file`, {
+    throw new UsageError(`writing ${file}: it is there, and belongs to another cluster's file`, {
       next: "give this cluster another `name`, or remove that unit first",
     });
   }

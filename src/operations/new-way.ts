@@ -93,7 +93,7 @@ export function needsRestart(doing: string, why: string): UsageError {
 /** The refusal of a change after which clients would not come in as before. */
 export function shutsOut({ runtime }: Context, doing: string, { not, next }: NotBoth): UsageError {
   return new UsageError(`${doing}; ${not}; nothing was touched`, {
-    next: `${next}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "who is connected stays, and everybody else"} has to come in the new way; vedette connect-info prints it`,
+    next: `${next}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
   });
 }
 

@@ -21,7 +21,7 @@ import { assertRehearsed } from "./rehearsal/rehearse.ts";
 import { run } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
 import type { Verb } from "./verb.ts";
-import type { Wish } from "../runtimes/runtime.ts";
+import type { Wanted } from "../runtimes/runtime.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /** Starts one node, which is meant to be up from then on. */
@@ -144,7 +144,7 @@ async function planStop(
   snapshot: Snapshot,
   id: NodeId,
   force: boolean,
-  up: Wish = false,
+  up: Wanted = false,
 ): Promise<Step[]> {
   requireNode(ctx.topology, id);
   if (!force) await assertKept(ctx, snapshot, [id]);

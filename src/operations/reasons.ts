@@ -87,7 +87,7 @@ async function complaining<T extends RedisSeen | SentinelSeen>(
     const words = WORDS[trouble](lines);
     if (words !== null) complaints[trouble] = words;
   }
-  // It tells more than an exit code, or that somebody else at its port does not answer. The steward has quoted it.
+  // The log's last words beat an exit code, or that somebody else at its port does not answer. The steward has quoted them.
   const { end } = complaints;
   const reason = end === undefined || seen.reason?.includes(end) ? seen.reason : end;
   return { ...seen, complaints, reason };

@@ -70,7 +70,7 @@ async function proposeAll(ctx: Context, request: RestartRequest): Promise<Propos
     const { master } = running;
     if (master !== null && master.node === null)
       throw untouched(
-        `${doing}: its master is ${master.host}:${master.port}, which is no node of this topology`,
+        `${doing}: its master is ${master.host}:${master.port}, which is not in vedette.yaml`,
         "put that node back, or have another one take over first: vedette switchover --to NODE",
       );
     const long = master?.node == null ? null : await whyLongStart(ctx, running, master.node);

@@ -2,7 +2,7 @@ import type { Address } from "../cluster/snapshot.ts";
 import type { PauseRecord } from "../runtimes/notes.ts";
 import type { OldWay } from "../runtimes/old-way.ts";
 import type { InitialMaster, StopMode } from "../runtimes/node-host.ts";
-import type { OwnedResource, Wish } from "../runtimes/runtime.ts";
+import type { OwnedResource, Wanted } from "../runtimes/runtime.ts";
 import type { InstalledFile } from "../runtimes/node-data.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { User } from "../topology/users.ts";
@@ -26,7 +26,7 @@ export type Condition =
 export type Step =
   | { do: "claim-state" }
   | { do: "prepare"; node: NodeId; first: InitialMaster | null }
-  | { do: "want"; nodes: NodeId[]; up: Wish }
+  | { do: "want"; nodes: NodeId[]; up: Wanted }
   | { do: "forget"; node: NodeId }
   | { do: "start"; node: NodeId; force: boolean }
   | { do: "await-started"; node: NodeId }
@@ -105,7 +105,7 @@ export function resourceName({ kind, name }: OwnedResource): string {
 export function sentence(step: Step): string {
   switch (step.do) {
     case "claim-state":
-      return "mark the state directory as this topology's";
+      return "mark the state directory as this cluster's";
     case "prepare":
       return step.first === null
         ? `bring the configuration of ${step.node} up to date`
@@ -133,7 +133,7 @@ export function sentence(step: Step): string {
     case "stop-steward":
       return "stop the steward";
     case "prepare-companions":
-      return "bring the configuration of what watches the cluster up to date";
+      return "update the configuration of monitoring, proxy and console, where enabled";
     case "start-companion":
       return `start ${step.node}`;
     case "retire-proxy":
@@ -145,7 +145,7 @@ export function sentence(step: Step): string {
     case "reload-companion":
       return `have ${step.node} read its configuration again`;
     case "await-companions":
-      return "wait until what watches the cluster answers";
+      return "wait until monitoring, proxy and console answer, where enabled";
     case "hurry-sentinels":
       return "let the Sentinels look more often for a moment";
     case "set-periods":

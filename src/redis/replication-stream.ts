@@ -45,7 +45,8 @@ export async function* readHistory(
       if (questions.length > 0) {
         answer = Buffer.concat([answer, chunk]);
         const end = answer.indexOf("\n");
-        if (end === -1 && answer.length > LONGEST_LINE) throw new Error("what answers there is no Redis");
+        if (end === -1 && answer.length > LONGEST_LINE)
+          throw new Error("the server that answers there is not Redis");
         if (end === -1) continue;
         refuse(doing, answer.toString("latin1", 0, end).trim(), questions.length === 1);
         rest = answer.subarray(end + 1);

@@ -215,7 +215,7 @@ function asking(
   return section(`backend ${backendAsking(node)}`, [
     "log global",
     ...answerCheck(topology, node, auth),
-    // One that began a moment after it was asked would count as down for a whole `proxy.check`, also once it is master.
+    // A server that began a moment after it was asked would count as down for a whole `proxy.check`, also once it is master.
     `default-server downinter ${Math.min(500, checkMs)}ms`,
     server(topology, node, place),
   ]);

@@ -136,7 +136,7 @@ export class NodeFiles {
   }
 
   /** Overrules what the node remembers of roles and epochs. */
-  async appoint(disk: NodeDisk, node: ClusterNode, first: InitialMaster): Promise<void> {
+  async setInitialMaster(disk: NodeDisk, node: ClusterNode, first: InitialMaster): Promise<void> {
     const template = this.template(node);
     const live = appointed(this.topology, node, await this.copy(disk, node), template, first);
     await write(disk, { [confName(node)]: live, [renderedName(node)]: template });

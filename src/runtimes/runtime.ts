@@ -90,7 +90,7 @@ export interface NewWay {
 }
 
 /** Whether a node is meant to be up. `down-for-now`: not before the operation under way has ended, however it ends. */
-export type Wish = boolean | "down-for-now";
+export type Wanted = boolean | "down-for-now";
 
 /** Where a cluster runs: its nodes, what stands beside them, and what all share who work on it. */
 export interface Runtime extends NodeHost {
@@ -131,7 +131,7 @@ export interface Runtime extends NodeHost {
   /** Where configurations are tried before nodes get them. Throws with what to install when there is no server. */
   stage(): Promise<Stage>;
   /** Records which nodes are meant to be up; the steward restarts those, and only those. */
-  want(wishes: Partial<Record<NodeId, Wish>>): Promise<void>;
+  want(wishes: Partial<Record<NodeId, Wanted>>): Promise<void>;
   /** As whose its backups are known; null for a cluster that was never brought up. */
   origin(): Promise<OwnOrigin | null>;
   /**

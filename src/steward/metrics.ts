@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Finding } from "../cluster/finding.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { wishes } from "../cluster/view.ts";
+import { wantedByNode } from "../cluster/view.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { NewestBackup } from "../operations/backup/kept/safety.ts";
 import type { NodeId } from "../topology/model.ts";
@@ -165,7 +165,7 @@ export class StewardMetrics {
 
   private noteWishes(snapshot: Snapshot): void {
     this.wanted.reset();
-    const known = wishes(snapshot);
+    const known = wantedByNode(snapshot);
     for (const [kind, all] of [
       ["redis", snapshot.nodes],
       ["sentinel", snapshot.sentinels],

@@ -120,10 +120,10 @@ describe("a failover that a Sentinel leads", () => {
 
   it("is left alone when a stranger was chosen, or when spreading is off", () => {
     expect(decide({}, { chosen: { host: "10.9.9.9", port: 1 } })).toBe(
-      "the chosen replica is no node of this topology",
+      "the chosen replica is no node of this cluster",
     );
     expect(decide({}, { chosen: { host: "127.0.0.1", port: 26379 } })).toBe(
-      "the chosen replica is no node of this topology",
+      "the chosen replica is no node of this cluster",
     );
     expect(decide({}, {}, false)).toBe("spreadDecision is off");
   });

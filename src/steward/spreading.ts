@@ -47,7 +47,7 @@ export function decideSpreading(topology: Topology, decided: Decided, facts: Spr
   const id = said.find((each) => each.node === decided.leader)?.id;
   const promoted = nodeAt(topology, decided.chosen.host, decided.chosen.port);
   if (id === undefined || promoted?.kind !== "redis")
-    return { do: "skip", why: "the chosen replica is no node of this topology" };
+    return { do: "skip", why: "the chosen replica is no node of this cluster" };
   if (before === null) return { do: "skip", why: "the steward has not looked around yet" };
   return { do: "spread", id, promoted, others: followers(topology, decided, promoted, before) };
 }

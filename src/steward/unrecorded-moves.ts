@@ -1,5 +1,5 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { wishes } from "../cluster/view.ts";
+import { wantedByNode } from "../cluster/view.ts";
 import { SWITCHOVER } from "../operations/actions/switchover/switchover-record.ts";
 import type { ClusterStore } from "../runtimes/cluster-store.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
@@ -11,7 +11,7 @@ export function onRequest(
   seen: Snapshot | null,
 ): Pick<HistoryEvent, "onRequest"> {
   if (kind !== "failover" || from == null || seen === null) return {};
-  return wishes(seen)?.get(from) === false ? { onRequest: true } : {};
+  return wantedByNode(seen)?.get(from) === false ? { onRequest: true } : {};
 }
 
 /** A move that stands in the history, or is about to, with its config epoch. */
@@ -46,9 +46,9 @@ export class UnrecordedMoves {
     if (from === to) return null;
     // A later failover may go the same way as one that was told of, and is another one.
     const isThis = (told: Told) => told.promoted === to && (epoch === null || epoch <= told.epoch);
-    const whose = await this.whose(from, isThis, operation !== null);
-    if (whose === "open") this.left = from;
-    if (whose !== "nobody's") return null;
+    const owner = await this.ownerOfMove(from, isThis, operation !== null);
+    if (owner === "open") this.left = from;
+    if (owner !== "nobody's") return null;
     if (this.told === null || !isThis(this.told)) return { from, to };
     this.told = null;
     return null;
@@ -58,7 +58,7 @@ export class UnrecordedMoves {
    * A switchover writes its own event once all Sentinels were told, and we hear of the move from the first. It may still
    * fail in between: then nobody else tells.
    */
-  private async whose(
+  private async ownerOfMove(
     from: NodeId,
     isThis: (told: Told) => boolean,
     atWork: boolean,

@@ -12,7 +12,7 @@ export function commentedTopology(schema: string | null = null, secure = false):
   return modeline + (secure ? TEXT.replace(/^security:$/m, "security: on") : TEXT);
 }
 
-const TEXT = `# What this Redis cluster should be. Every key is optional; what stands here is the default.
+const TEXT = `# The settings of this Redis cluster. Every key is optional; what stands here is the default.
 # Check it with \`vedette validate\`, see every effective value and its origin with \`vedette config show\`.
 # Durations have a unit (500ms, 5s, 2m); sizes are read as Redis reads them (1k = 1000, 1kb = 1024).
 
@@ -67,7 +67,7 @@ backup:
   # identityFile: ./backup-identity
   # The newest of each of the last so many hours, days, weeks and months stays: vedette backup prune.
   keep: { hourly: 24, daily: 7, weekly: 4, monthly: 12 }
-  # When the steward makes one by itself and lets old ones go, as cron has it; never, unless this is set.
+  # When Vedette's supervisor (steward) makes one and lets old ones go, as cron has it; never, unless set.
   # schedule: "0 2 * * *"
   # When it drills a restore in a throw-away copy of the cluster (vedette drill restore --sandbox).
   # drill: "0 3 1 * *"
@@ -137,7 +137,7 @@ lostWrites:
   maxSize: 1gb
   keep: 30d
 
-# What a drill is judged against: the longest time without an acknowledged write, and acknowledged writes lost.
+# The limits for a drill: the longest time without an acknowledged write, and acknowledged writes lost.
 slo:
   writeGap: 10s
   lostWrites: 0

@@ -120,7 +120,7 @@ class Converter {
 
   #tooMuch(): null {
     if (!this.#overflow)
-      this.problems.errorAt(null, null, "is nested too deeply or too large to be a topology");
+      this.problems.errorAt(null, null, "is nested too deeply or too large to be a cluster's file");
     this.#overflow = true;
     return null;
   }

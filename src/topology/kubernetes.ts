@@ -80,7 +80,7 @@ const KEYS = {
   vedetteImage: optional(
     image,
     "its program comes with the cluster's objects",
-    "One with Vedette in it, made with its Dockerfile, in place of that",
+    "An image with Vedette in it, made with its Dockerfile, in place of that",
   ),
   usersSecret: optional(ownSecret, "one that is made", "A Secret of yours with the passwords"),
   tlsSecret: optional(

@@ -43,7 +43,7 @@ describe("files", () => {
     try {
       loadTopology("nowhere.yaml", dir);
     } catch (error) {
-      expect(explain(error)).toContain(`reading the topology ${path.join(dir, "nowhere.yaml")}: ENOENT`);
+      expect(explain(error)).toContain(`reading ${path.join(dir, "nowhere.yaml")}: ENOENT`);
     }
     expect(() => loadTopology(".", dir)).toThrow(UsageError);
   });
@@ -57,7 +57,7 @@ describe("files", () => {
       expect(error).toBeInstanceOf(UsageError);
       expect((error as UsageError).exitCode).toBe(2);
       expect((error as Error).message.split("\n")).toEqual([
-        'vedette.yaml:1:1 nmae: is not a key of a topology; did you mean "name"?',
+        'vedette.yaml:1:1 nmae: is not a key of vedette.yaml; did you mean "name"?',
         "vedette.yaml:3:9 redis.port: must be a whole number from 1 to 65535 (found 0)",
       ]);
     }

@@ -43,7 +43,7 @@ export function parseTopology(
 function defaultFile(cwd: string): string {
   const [usual, other] = [DEFAULT_FILE, OTHER_NAME].map((name) => existsSync(path.resolve(cwd, name)));
   if (usual === true && other === true)
-    throw new UsageError(`choosing the topology: there are ${DEFAULT_FILE} and ${OTHER_NAME}`, {
+    throw new UsageError(`choosing the cluster's file: there are ${DEFAULT_FILE} and ${OTHER_NAME}`, {
       next: "delete one of them, or name the one that counts with -f",
     });
   return other === true ? OTHER_NAME : DEFAULT_FILE;
@@ -72,7 +72,7 @@ function readTopology(file: string, required: boolean): string | null {
   } catch (cause) {
     if (errorCode(cause) === "ENOENT" && !required) return null;
     const next = errorCode(cause) === "ENOENT" ? "Write a commented one with: vedette init" : undefined;
-    throw new UsageError(`reading the topology ${file}`, { cause, ...(next === undefined ? {} : { next }) });
+    throw new UsageError(`reading ${file}`, { cause, ...(next === undefined ? {} : { next }) });
   }
 }
 

@@ -41,8 +41,8 @@ const ALERTMANAGER = {
   webhookFile: file("Holds such a link, where it is a secret"),
   email: maybe(
     section({
-      to: required(address, "Who gets alerts"),
-      from: required(address, "Who sends them"),
+      to: required(address, "The recipient of alerts"),
+      from: required(address, "The sender of alerts"),
       smarthost: required(smarthost, "The mail server, host:port"),
       username: withoutDefault(() => text("a name", /^.+$/), "For the mail server"),
       passwordFile: file("Holds the mail server's password"),
@@ -81,7 +81,7 @@ function webhookOf({ webhook, webhookFile }: AlertmanagerSettings): string {
 function alertKey({ forMs, threshold }: AlertDefault) {
   const compared = key<number, number | null>(
     () => z.number(must("be a number")).positive(must("be more than 0")),
-    "What its value is compared with",
+    "The threshold that its value is compared with",
     (written, path, values) => (threshold === null ? null : values.pick(path, written, threshold)),
   );
   const hold = key<string, number>(
@@ -144,7 +144,7 @@ const KEYS = {
 /** The settings of the monitoring that watches the cluster from beside it. */
 export type Monitoring = ValuesOf<typeof KEYS>;
 
-export const MONITORING = shownWhenOn(switchable(section(KEYS), "on", "What watches the cluster; on"));
+export const MONITORING = shownWhenOn(switchable(section(KEYS), "on", "Monitoring of the cluster; on"));
 
 /** Files with what Alertmanager authenticates with: absolute paths. */
 export function secretFiles({ alertmanager }: Monitoring): string[] {

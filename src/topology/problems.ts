@@ -42,7 +42,7 @@ export class TopologyError extends UsageError {
 
   constructor(problems: readonly Problem[]) {
     super(problems.map(formatProblem).join("\n"), {
-      next: `Mend ${problems.length === 1 ? "it" : "them"} and check with: vedette validate`,
+      next: `Fix ${problems.length === 1 ? "it" : "them"} and check with: vedette validate`,
     });
     this.problems = problems;
   }

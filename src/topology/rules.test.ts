@@ -12,7 +12,7 @@ const BAD: [what: string, text: string, problems: string[]][] = [
   ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be plain text"]],
   ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to &b, which is not defined"]],
   ["an unknown tag", "name: !x a\n", ["vedette.yaml:1:7 not valid YAML"]],
-  ["a prototype key", "__proto__: 1\n", ["vedette.yaml:1:1 __proto__: is not a key of a topology"]],
+  ["a prototype key", "__proto__: 1\n", ["vedette.yaml:1:1 __proto__: is not a key of vedette.yaml"]],
   [
     "a nested unknown key",
     "sentinel:\n  downafter: 5s\n",

@@ -90,7 +90,7 @@ function report(issue: Issue, value: unknown, problems: Problems): void {
   }
   const known = keysAt(issue.path);
   for (const unknown of issue.keys) {
-    const around = key === "" ? "a topology" : key;
+    const around = key === "" ? "vedette.yaml" : key;
     problems.error(key === "" ? unknown : `${key}.${unknown}`, `is not a key of ${around}`, {
       atKey: true,
       hint: didYouMean(unknown, known) ?? `known keys: ${known.join(", ")}`,

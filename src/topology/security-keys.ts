@@ -44,7 +44,7 @@ const application = section(
     name: defaulted(
       () => text("letters, digits, - or _, and no name of Vedette's own", NAME),
       APPLICATION.name,
-      "What the application calls itself",
+      "The application's user name",
     ),
     keys: texts("a pattern of keys without spaces", /^[^\s"'\\]+$/, APPLICATION.keys),
     channels: texts("a pattern of channels without spaces", /^[^\s"'\\]+$/, APPLICATION.channels),
@@ -54,7 +54,7 @@ const application = section(
       APPLICATION.commands,
     ),
   },
-  "What the application may do with auth: acl",
+  "The application's permissions with auth: acl",
 );
 
 /** Null where the file says nothing: what holds then follows from the other keys. */
@@ -90,7 +90,11 @@ const KEYS = {
 const keys = section(KEYS);
 type Given = ValuesOf<typeof KEYS>;
 
-const whole = switchable(keys, "off", "Who may come in, and how; on is users and TLS; off; docs/security.md");
+const whole = switchable(
+  keys,
+  "off",
+  "Authentication and encryption; on is users and TLS; off; docs/security.md",
+);
 
 /** Paths of what is made are relative to the state directory. */
 export const SECURITY: Key<SecuritySettings> = { shape: () => whole.shape(), read, rows };

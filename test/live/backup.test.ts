@@ -603,7 +603,7 @@ describe("the commands", () => {
     );
     const empty = await saved();
     expect((await run("restore", "latest", "--yes")).err).toMatch(
-      new RegExp(`which one\\? ${empty}.* has 0 keys; ${full}.*vedette restore ${full}`, "s"),
+      new RegExp(`Which backup\\? ${empty}.* has 0 keys; ${full}.*vedette restore ${full}`, "s"),
     );
     // An intruder who may write there may say that he is this cluster.
     const theirs = join(cluster.topology.backupDir, "dump-theirs");

@@ -115,7 +115,7 @@ describe("a server that is none of the cluster's and copies its master", () => {
     for (const up of ["up", "up --force-master redis-slave-2 --yes"])
       expect(await typed(up, up === "up" ? 2 : 1)).toContain("vedette switchover --to");
     await typed("down");
-    expect(await typed("up", 2)).toContain(`its master is 127.0.0.1:${port}, which is no node`);
+    expect(await typed("up", 2)).toContain(`its master is 127.0.0.1:${port}, which is not in vedette.yaml`);
     await typed("up --force-master redis-slave-2 --yes");
     expect(await cluster.master()).toBe("redis-slave-2");
     expect(await cluster.call("redis-slave-2", "GET", "taken")).toBe("1");

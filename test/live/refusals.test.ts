@@ -48,7 +48,7 @@ it("another topology file may not touch the state", async () => {
   writeFileSync(join(cluster.dir, "other.yaml"), readFileSync(join(cluster.dir, "vedette.yaml")));
   const refused = await vedetteInline(cluster.dir, "-f", "other.yaml", "down");
   expect(refused.code).toBe(2);
-  expect(refused.err).toContain("belongs to the topology file");
+  expect(refused.err).toContain("belongs to the file");
   expect(await alive()).toHaveLength(6);
 });
 

@@ -30,7 +30,7 @@ export async function run(invocation: Invocation): Promise<number> {
 }
 
 const WHO: Record<User, string> = {
-  operator: "Vedette itself: commands and the steward",
+  operator: "Vedette itself: commands and its supervisor (steward)",
   application: "your application",
   replication: "replicas, at their master",
   sentinel: "Sentinels, at nodes and at each other",
@@ -68,7 +68,7 @@ function wrapped(line: string): string[] {
 
 function matrix(users: readonly UserReport[]): string[] {
   const [first] = users;
-  if (first?.permissions == null) return ["What they may do is told by a node of Redis 7 that is up."];
+  if (first?.permissions == null) return ["Permissions are shown only when a node of Redis 7 is up."];
   const columns = ["MAY", ...users.map(({ name }) => name)];
   const rows = first.permissions.map(({ command }, at) => [
     command,

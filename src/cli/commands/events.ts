@@ -22,7 +22,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const past = await stream.last(count, (event) => worth(event) && event.time >= since);
   past.forEach(show);
   if (signal !== null) {
-    if (!options.json) io.note("what happens is shown as it happens; Ctrl-C ends");
+    if (!options.json) io.note("events are shown as they happen; Ctrl-C ends");
     await stream.follow(signal, (event) => {
       if (worth(event)) show(event);
     });

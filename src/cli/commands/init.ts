@@ -10,8 +10,8 @@ import type { Options } from "../options.ts";
 
 /** The words of `--security`, as a person is asked for them. The first is what Enter chooses, and what nobody is asked for. */
 const CHOICES = {
-  off: "whoever is on this machine, without a password (security: off)",
-  on: "who has a password, over TLS; all that it needs is made (security: on)",
+  off: "anybody on this machine, without a password (security: off)",
+  on: "clients with a password, over TLS; all that it needs is made (security: on)",
 } as const;
 
 export async function run({ io, options }: Invocation): Promise<number> {
@@ -41,7 +41,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
     `wrote ${shown}: every key with its default${security === "on" ? ", but security: on" : ""}. Edit it, then: vedette validate${flag} && vedette up${flag}`,
   );
   if (security === "on")
-    io.out(`What your application needs then, with code to paste: vedette connect-info${flag}`);
+    io.out(`Connection details for your application, with code to paste: vedette connect-info${flag}`);
   return 0;
 }
 

@@ -32,7 +32,7 @@ const SHOWN_BYTES = 200;
 export async function run(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   if ([options.apply, options.forget, options.export].filter(Boolean).length > 1)
-    throw new UsageError("reading the command line: --apply, --forget and --export are one at a time");
+    throw new UsageError("--apply, --forget and --export are one at a time");
   const ctx = options.apply ? open(io, options) : openAnyway(io, options);
   const [id] = args;
   const isWhole = await collect(io, ctx);
@@ -74,7 +74,7 @@ async function act(
   return 0;
 }
 
-/** What can be done without a record. It takes its name: one that cannot be read now may be whole. */
+/** The actions that need no record. It takes its name: one that cannot be read now may be whole. */
 async function salvage(invocation: Invocation, ctx: Context, unread: Unread): Promise<number> {
   const { io, options } = invocation;
   const entries = [{ id: unread.id, commands: 0 }];

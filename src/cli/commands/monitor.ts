@@ -77,7 +77,7 @@ function chooseNodes(topology: Topology, name: string | undefined): readonly Red
   const node = requireNode(topology, name);
   if (node.kind === "redis") return [node];
   throw new UsageError(`monitoring ${name}: a Sentinel keeps no slow log`, {
-    next: `what it does is in its log: vedette logs --follow ${name}`,
+    next: `its log shows what it does: vedette logs --follow ${name}`,
   });
 }
 

@@ -21,12 +21,12 @@ export async function run(invocation: Invocation): Promise<number> {
 
 export function restartRequestOf({ args, options }: Invocation): RestartRequest {
   if (args.length > 0 && options.allAtOnce === true)
-    throw new UsageError("reading the command line: --all-at-once restarts every node", {
+    throw new UsageError("--all-at-once restarts every node", {
       next: `leave it out to restart ${args[0]} alone`,
     });
   const waitMs = waitMsOf(options);
   if (args.length === 0 && waitMs !== null)
-    throw new UsageError("reading the command line: --wait is for the restart of one node", {
+    throw new UsageError("--wait is for the restart of one node", {
       next: "name it, or leave --wait out: each node is waited for as long as it comes further",
     });
   return { node: args[0] ?? null, allAtOnce: options.allAtOnce === true, waitMs };

@@ -63,7 +63,7 @@ export async function run(invocation: Invocation): Promise<number> {
   if (options.resume === true) return resume(invocation, ctx);
   const what = wantedOf(id, options);
   if (what === undefined)
-    throw new UsageError("restoring: which backup?", {
+    throw new UsageError("Which backup?", {
       next: "vedette backup list; `latest` is the newest good one, and the path of a dump.rdb will do as well",
     });
   const asked = { io, ctx, what, options, signal: interruptible(io, `restoring ${what}`) };
@@ -148,7 +148,7 @@ async function latest(io: Io, shelf: Shelf, yes: boolean, looks: boolean): Promi
     return id;
   }
   if (yes || !io.interactive)
-    throw new UsageError(`restoring latest: which one? ${doubts}`, {
+    throw new UsageError(`Which backup? ${doubts}`, {
       next: choices.map((each) => `vedette restore ${each}`).join(", or "),
     });
   const { askWhich } = await import("../prompts.ts");

@@ -45,7 +45,7 @@ function advice(topology: Topology, book: AddressBook): string[] {
   if (book.addresses.some(({ answeredMs, instead }) => answeredMs === null && instead === null)) {
     return [
       "Some addresses cannot be reached from here, so a client here cannot follow a failover there.",
-      "Who is down tells `vedette status`; docs/docker.md tells which address to announce.",
+      "`vedette status` tells which nodes are down; docs/docker.md tells which address to announce.",
     ];
   }
   if (natMap === null) return ["A client on this machine reaches every address that the Sentinels tell it."];

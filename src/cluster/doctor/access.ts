@@ -8,7 +8,7 @@ import { userName, USERS } from "../../topology/users.ts";
 /** Refused logins and commands older than this are history: ms. */
 const REFUSALS_MS = 3_600_000;
 
-/** Who gets in, and who does not? */
+/** Access: plain text beside TLS, logins, and recent refusals. */
 export function judgeAccess(given: Case): Symptom[] {
   const found = [...plainText(given), ...masterLogin(given), applicationPassword(given)];
   return [...found, ...given.nodes.map((node) => refusedOfLate(given, node))].filter((each) => each !== null);

@@ -38,7 +38,7 @@ export function judgeKeeping({ topology, examination: { backups }, now }: Case):
           expectedEveryMs === null
             ? 'vedette backup; set backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up'
             : "vedette backup",
-        risk: "what is deleted by mistake is gone: replicas delete it, too",
+        risk: "data deleted by mistake is gone: replicas delete it, too",
       }),
     ];
   if (!newest.good)

@@ -8,7 +8,7 @@ const BIG_BYTES = 10 * 2 ** 20;
 /** New connections a second that no pool makes. */
 const CHURN = 20;
 
-/** What do clients do to it? */
+/** The load that clients put on the nodes. */
 export function judgeLoad(given: Case): Symptom[] {
   return given.nodes.flatMap((node) =>
     [slowCommands(given, node), bigKeys(node), churn(node)].filter((each) => each !== null),

@@ -23,7 +23,7 @@ export function judgeScripts({ topology, snapshot: { scriptsRefused } }: View): 
   const { since, ended } = scriptsRefused;
   return finding("SCRIPTS_REFUSED", "error", null, {
     message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${ended} that did not end held nodes within minutes`,
-    action: "mend the script, then vedette acl --allow-scripts",
+    action: "fix the script, then vedette acl --allow-scripts",
   });
 }
 

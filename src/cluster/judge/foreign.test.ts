@@ -114,7 +114,5 @@ it("one that has become master can be left for the best of ours", () => {
   expect(
     can(topology, snapshot, { operation: "switchover", to: "redis-slave-1", lastMoveAt: null }),
   ).toBeNull();
-  expect(can(topology, snapshot, { operation: "testFailover" })?.reason).toContain(
-    "no node of this topology",
-  );
+  expect(can(topology, snapshot, { operation: "testFailover" })?.reason).toContain("no node of this cluster");
 });

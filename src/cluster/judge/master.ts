@@ -46,7 +46,7 @@ function masterUnknown(view: View): Finding | null {
   // A replica that the Sentinels have not polled yet is fit a moment later.
   const heir = bestCandidate(view) ?? replicasWithLink(view)[0]?.node ?? null;
   return finding("MASTER_UNKNOWN", "error", null, {
-    message: `the Sentinels name ${master.host}:${master.port} as master, which is no node of this topology`,
+    message: `the Sentinels name ${master.host}:${master.port} as master, which is no node of this cluster`,
     action:
       heir === null
         ? "vedette down, then vedette up --force-master NODE, with the node whose data you want to keep"

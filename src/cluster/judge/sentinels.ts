@@ -161,7 +161,7 @@ function staleEntry({ topology, snapshot }: View, sentinel: SentinelSeen): Findi
   const strangers = staleEntries(topology, snapshot.sentinels.length, { ...sentinel, replicas });
   if (strangers.length === 0) return null;
   return finding("SENTINEL_STALE_ENTRY", "warning", sentinel.node, {
-    message: `${sentinel.node} remembers ${listed(strangers)}, which this topology does not have`,
+    message: `${sentinel.node} remembers ${listed(strangers)}, which vedette.yaml does not have`,
     action: "vedette reset",
   });
 }

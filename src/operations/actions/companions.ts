@@ -23,9 +23,7 @@ async function orTold(ctx: Context, doing: string, work: () => Promise<void>): P
 }
 
 export async function prepareCompanions(ctx: Context): Promise<void> {
-  await orTold(ctx, "could not prepare what stands beside the cluster", () =>
-    ctx.runtime.companions.prepare(),
-  );
+  await orTold(ctx, "could not prepare monitoring, proxy or console", () => ctx.runtime.companions.prepare());
 }
 
 export async function startCompanion(ctx: Context, id: NodeId): Promise<void> {

@@ -64,7 +64,7 @@ export async function backupAsScheduled(ctx: Context, signal: AbortSignal): Prom
   const done = await untilFound(options, over);
   if (done.failed !== null)
     throw new VedetteError(`${doing}: ${done.failed}`, {
-      next: "mend that; vedette up gives the steward what your shell has now",
+      next: "fix that; vedette up gives the steward what your shell has now",
     });
   return done;
 }

@@ -129,7 +129,7 @@ function identity({ labels, activeAt }: FiringAlert): string {
 
 function impossible(alert: AlertName, monitoring: Monitoring | null): string | null {
   if (monitoring === null || monitoring.prometheus === null) return "no Prometheus watches this cluster";
-  return monitoring.alerts[alert] === null ? "the topology has switched it off" : null;
+  return monitoring.alerts[alert] === null ? "it is switched off in vedette.yaml" : null;
 }
 
 /** How long a fault must last until the alert fires, at the topology's pace: ms. */

@@ -158,7 +158,7 @@ export class DrillObserver {
     this.heard.push(heard);
     if (event.kind === "switch-master") {
       this.namedMaster.note(sentinel, event.to);
-      this.workload.leave(event.to);
+      this.workload.switchTo(event.to);
     }
     this.tell({ node: sentinel, kind: "sentinel", text: event.raw, channel: event.channel }, heard.at);
   }

@@ -118,7 +118,7 @@ export function spanMs({ downAfters, ms }: Span, downAfterMs: number): number {
 }
 
 /** Facts about the place that a topology does not tell. */
-export interface Place {
+export interface Surroundings {
   /** A steward supervises the cluster. */
   steward: boolean;
   /** The master's data is on a small file system of its own, which may be filled. */
@@ -128,7 +128,7 @@ export interface Place {
 }
 
 /** Why this scenario cannot be run there, or null when it can. */
-export function notApplicable(scenario: Scenario, topology: Topology, place: Place): string | null {
+export function notApplicable(scenario: Scenario, topology: Topology, place: Surroundings): string | null {
   for (const need of scenario.needs) {
     const missing = MISSING[need](topology, place);
     if (missing !== null) return missing;
@@ -141,7 +141,7 @@ const MISSING = {
     redis.nodes.filter((node) => node.priority > 0).length > 1
       ? null
       : "no other node may be promoted: there is none, or all have replica-priority 0",
-  replica: ({ redis }) => (redis.nodes.length > 1 ? null : "the topology has no replica"),
+  replica: ({ redis }) => (redis.nodes.length > 1 ? null : "the cluster has no replica"),
   "spare-sentinel": (topology) =>
     topology.sentinel.nodes.length > votes(topology)
       ? null
@@ -155,7 +155,7 @@ const MISSING = {
   "append-only": ({ redis }) =>
     redis.nodes.every((node) => node.appendOnly)
       ? null
-      : "a node keeps no append-only file: what it holds ends with its process, as the topology says",
+      : "a node keeps no append-only file: what it holds ends with its process, as vedette.yaml says",
   steward: ({ runtime }, place) => {
     if (runtime === "kubernetes") return "the drill runs in the steward's pod, and would end with it";
     return place.steward ? null : "no steward runs that could be killed";
@@ -166,7 +166,7 @@ const MISSING = {
       : "only in a --sandbox, as root on Linux: it needs a small file system of its own to fill",
   "throw-away": (_, place) =>
     place.throwAway ? null : "only in a --sandbox: it deletes the data of every node",
-} satisfies Record<string, (topology: Topology, place: Place) => string | null>;
+} satisfies Record<string, (topology: Topology, place: Surroundings) => string | null>;
 
 /** How many Sentinels must answer for a failover. */
 function votes(topology: Topology): number {

@@ -2,7 +2,7 @@ import { masterFails, type Expectations, type Judged, type Scenario } from "./sc
 
 const JUDGED: Judged = { judge: true };
 
-function told(why: string): Judged {
+function reportedOnly(why: string): Judged {
   return { judge: false, told: why };
 }
 
@@ -18,7 +18,9 @@ const ONE_FAILOVER: Expectations = { ...ONE_MOVE, lostWrites: { judge: "replicat
 
 const NO_FAILOVER: Expectations = { ...ONE_MOVE, promotions: 0 };
 
-const REFUSED_MEANWHILE = told("nobody can take writes until the fault is over: refusing them is right");
+const REFUSED_MEANWHILE = reportedOnly(
+  "nobody can take writes until the fault is over: refusing them is right",
+);
 /** It comes back as master, and finds word that it is none any more. */
 const WOKEN_MASTER = { judge: "returning", withinMs: 10 } as const;
 /** Its clients may reach it before whoever brings it word; Sentinel alone would take 10 s. */
@@ -134,10 +136,10 @@ export const SCENARIOS: readonly Scenario[] = [
     steps: [{ do: "cut-off" }, { do: "await-other-master" }],
     expects: {
       ...ONE_FAILOVER,
-      lostWrites: told(
-        "what a cut-off master acknowledges reaches no replica: asynchronous replication cannot save it",
+      lostWrites: reportedOnly(
+        "writes that a cut-off master acknowledges reach no replica: asynchronous replication cannot save them",
       ),
-      secondMaster: told("it cannot know that it was replaced"),
+      secondMaster: reportedOnly("it cannot know that it was replaced"),
     },
     alert: "RedisFailoverHappened",
     caveat:
@@ -208,7 +210,7 @@ export const SCENARIOS: readonly Scenario[] = [
     steps: [{ do: "kill", target: "everything" }],
     expects: {
       promotions: null,
-      writeGap: told("everything is down at once, and comes back with its data"),
+      writeGap: reportedOnly("everything is down at once, and comes back with its data"),
       lostWrites: { judge: "on disk" },
       secondMaster: JUDGED,
     },
@@ -241,13 +243,13 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
     expects: {
       promotions: null,
-      writeGap: told("everything is down until the data is back"),
+      writeGap: reportedOnly("everything is down until the data is back"),
       lostWrites: { judge: "backed up" },
       secondMaster: JUDGED,
     },
     alert: "RedisNoMaster",
     caveat:
-      "What was written after the backup is lost, as in any disaster: so much is the time between two backups worth.",
+      "Writes made after the backup are lost, as in any disaster: so much is the time between two backups worth.",
   },
 ];
 

@@ -5,7 +5,7 @@ import { assertOurs } from "../preconditions.ts";
 import type { Context } from "../context.ts";
 import { votersOf } from "../events/sentinel-events.ts";
 import type { Question, Verb } from "../verb.ts";
-import { notApplicable, type Place, type Scenario, type ScenarioId } from "./scenario.ts";
+import { notApplicable, type Surroundings, type Scenario, type ScenarioId } from "./scenario.ts";
 import { drill } from "./drill.ts";
 import { durationsOf } from "./failover-marks.ts";
 import type { DrillEvent, DrillRun, Through } from "./record.ts";
@@ -40,7 +40,7 @@ export interface DrillSuite {
 export interface SuiteRequest {
   scenarios: readonly Scenario[];
   runs: number;
-  place: Place;
+  place: Surroundings;
   sandbox: boolean;
   confirmBy: number;
   /** Absent: sentinels. */
@@ -59,7 +59,7 @@ export interface SuiteEvents {
 export interface DrillRequest extends Pick<SuiteRequest, "scenarios" | "runs"> {
   through: Through;
   /** The place, where it is a copy of which nothing is to be kept. */
-  copy: Place | null;
+  copy: Surroundings | null;
 }
 
 /** `eventsFor` gets the ids under which the Sentinels vote for each other. */

@@ -33,7 +33,9 @@ export function isOk(checks: readonly Check[]): boolean {
 
 function recovered({ completed, writes, after }: Evidence): Check {
   const ok = completed && writes.gapMs !== null && after.master !== null;
-  const why = completed ? "no write was acknowledged any more" : "what the scenario waits for did not happen";
+  const why = completed
+    ? "no write was acknowledged any more"
+    : "the event that the scenario waits for did not happen";
   return {
     id: "recovered",
     what: "the cluster takes writes again",

@@ -77,8 +77,8 @@ export class Workload {
   }
 
   /** A Sentinel has announced another master. */
-  leave(to: Address): void {
-    for (const writer of this.writers) writer.link.leave(to);
+  switchTo(to: Address): void {
+    for (const writer of this.writers) writer.link.switchTo(to);
   }
 
   get acknowledged(): number {
@@ -106,7 +106,7 @@ export class Workload {
     );
   }
 
-  /** What its figures have to be read with; null when they are as usual. */
+  /** A warning to read its figures with; null when they are as usual. */
   get caveat(): string | null {
     const ms = Math.max(...this.writers.map(({ link }) => link.patienceMs));
     if (ms === PATIENCE_MS) return null;
@@ -155,7 +155,7 @@ export class Workload {
     try {
       return await withNode(this.ctx, id, count, BATCH_DEADLINE_MS);
     } catch (error) {
-      this.ctx.report(`what was written to practise could not be read back from ${id}: ${explain(error)}`);
+      this.ctx.report(`the drill's writes could not be read back from ${id}: ${explain(error)}`);
       return null;
     }
   }

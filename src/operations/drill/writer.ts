@@ -185,7 +185,7 @@ export class WriterLink {
   patienceMs = PATIENCE_MS;
   /** From the fault on, for waiting at a master that hangs counts as write gap. */
   isPatienceFixed = false;
-  /** What went wrong since the last write was answered, in words. */
+  /** The failure since the last write was answered, in words. */
   trouble: string | null = null;
 
   constructor(
@@ -201,7 +201,7 @@ export class WriterLink {
   }
 
   /** A Sentinel has announced another master: leave the present one, as a Sentinel-aware client does. */
-  leave({ host, port }: Address): void {
+  switchTo({ host, port }: Address): void {
     const master = this.reached?.master;
     if (this.route.hears && (master?.host !== host || master.port !== port)) this.close();
   }

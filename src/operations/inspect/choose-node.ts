@@ -22,7 +22,7 @@ export function chooseNode(topology: Topology, snapshot: Snapshot, request: Node
   const { node, host, port } = seen;
   const at = `${host}:${port}`;
   if (!answers(seen)) {
-    const why = seen.authError ? "it rejects the password of this topology" : (seen.reason ?? "it is down");
+    const why = seen.authError ? "it rejects the password of this cluster" : (seen.reason ?? "it is down");
     throw new VedetteError(`connecting to ${node} at ${at}: ${why}`, { next: nextStep(seen) });
   }
   return { node, host, port, sentence: `${node} ${whatNow(topology, snapshot, seen)}, at ${at}` };

@@ -21,7 +21,7 @@ import { parseAofManifest, AofScan, nameOf } from "../backup/archive/aof-format.
 import { withNode, exclusively, tellHistory, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { readBy } from "../plans/data-files.ts";
-import { findParting, type Increment, type Place, type Layout } from "./find-parting.ts";
+import { findParting, type Increment, type PartingPoint, type Layout } from "./find-parting.ts";
 import { statesOf, writtenSince } from "./key-states.ts";
 import { wholeCommands } from "./kept-commands.ts";
 import { isData, readerOf } from "./parting.ts";
@@ -116,7 +116,7 @@ async function keep(ctx: Context, snapshot: Snapshot, remains: Remains): Promise
 async function beyond(
   ctx: Context,
   remains: Remains,
-): Promise<{ increments: Increment[]; place: Place | null }> {
+): Promise<{ increments: Increment[]; place: PartingPoint | null }> {
   const stream = streamOf(ctx.runtime.store, remains.parting);
   if (await stream.exists()) {
     const read = async () => stream.read();
@@ -147,7 +147,7 @@ async function copyFrom(
   snapshot: Snapshot,
   entry: LostWrites,
   parting: Parting,
-  place: Place,
+  place: PartingPoint,
   increments: readonly Increment[],
 ): Promise<Partial<LostWrites> | null> {
   const { topology, runtime } = ctx;

@@ -16,7 +16,7 @@ export interface Layout {
 }
 
 /** Where the first command lies that the successor never got. */
-export interface Place {
+export interface PartingPoint {
   /** Among the increments. */
   file: number;
   at: number;
@@ -27,7 +27,10 @@ export interface Place {
 }
 
 /** Finds the place where the histories part in the old master's files; null when nothing tells it. */
-export async function findParting({ place, ending, around }: Parting, layout: Layout): Promise<Place | null> {
+export async function findParting(
+  { place, ending, around }: Parting,
+  layout: Layout,
+): Promise<PartingPoint | null> {
   const found = place && (await counted(place, ending, layout));
   return found ?? (await searched(ending, layout.increments)) ?? (around && weighed(around, layout));
 }
@@ -37,7 +40,10 @@ export async function findParting({ place, ending, around }: Parting, layout: La
  * other, and between two looks that is what the files lack; where it lies among the commands nobody knows, so that the place
  * may be a little too early.
  */
-async function weighed({ bytes, rewritten, stream, after }: Around, layout: Layout): Promise<Place | null> {
+async function weighed(
+  { bytes, rewritten, stream, after }: Around,
+  layout: Layout,
+): Promise<PartingPoint | null> {
   const { increments } = layout;
   const begin = seenPlace({ bytes, rewritten }, layout);
   if (begin === null) return null;
@@ -52,7 +58,7 @@ async function weighed({ bytes, rewritten, stream, after }: Around, layout: Layo
     });
   const others = after === null || end === null ? stream : Math.max(0, after.stream - written);
   let weight = 0;
-  let found: Place | null = null;
+  let found: PartingPoint | null = null;
   let doubtful = 0;
   await scan(increments, begin.file, (command, file, db) => {
     if (!passed(command, file, begin)) return;
@@ -85,12 +91,12 @@ async function counted(
   { commands, ...seen }: NonNullable<Parting["place"]>,
   ending: readonly string[],
   layout: Layout,
-): Promise<Place | null> {
+): Promise<PartingPoint | null> {
   const { increments } = layout;
   const from = seenPlace(seen, layout);
   if (from === null) return null;
   let left = commands;
-  let found: Place | null = null;
+  let found: PartingPoint | null = null;
   await scan(increments, from.file, (command, file, db) => {
     if (found !== null || (file === from.file && command.end <= from.at)) return;
     if (left === 0) found = { file, at: command.start, db };
@@ -108,10 +114,13 @@ async function counted(
  * Behind the command that ends the longest row of those with which the common history ends. Of several as long the last: where
  * all commands are alike, nothing tells them apart.
  */
-async function searched(ending: readonly string[], increments: readonly Increment[]): Promise<Place | null> {
+async function searched(
+  ending: readonly string[],
+  increments: readonly Increment[],
+): Promise<PartingPoint | null> {
   const recent: string[] = [];
   let best = 0;
-  let found: Place | null = null;
+  let found: PartingPoint | null = null;
   await scan(increments, 0, (command, file, db) => {
     if (!isData(command)) return;
     recent.push(markOf(command));
@@ -125,7 +134,7 @@ async function searched(ending: readonly string[], increments: readonly Incremen
   return found;
 }
 
-function endOf(increments: readonly Increment[]): Place {
+function endOf(increments: readonly Increment[]): PartingPoint {
   return { file: increments.length - 1, at: increments.at(-1)?.bytes ?? 0, db: 0 };
 }
 

@@ -59,8 +59,13 @@ it("gives the values over a span, with holes where there were none", async () =>
 });
 
 it.each<[string, number, string, string]>([
-  ["is another program", 200, "<html>", "what answers there is no Prometheus"],
-  ["speaks of something else", 200, '{"status":"success","data":{}}', "what answers there is no Prometheus"],
+  ["is another program", 200, "<html>", "the server that answers there is not Prometheus"],
+  [
+    "speaks of something else",
+    200,
+    '{"status":"success","data":{}}',
+    "the server that answers there is not Prometheus",
+  ],
   ["is starting", 503, "Service Unavailable", "it is still starting"],
   ["refuses the question", 400, '{"status":"error","error":"parse error","data":null}', "parse error"],
 ])("says what is wrong when what answers %s", async (_, status, body, said) => {

@@ -109,7 +109,7 @@ export class PrometheusApi {
       throw new VedetteError(`${doing}: it is still starting`, { next: "try again in a moment" });
     const answer = Answer.safeParse(jsonOrNull(page.body));
     const stranger = () =>
-      new VedetteError(`${doing}: what answers there is no Prometheus`, {
+      new VedetteError(`${doing}: the server that answers there is not Prometheus`, {
         next: "vedette logs redis-prometheus tells whether it could listen there",
       });
     if (!answer.success) throw stranger();

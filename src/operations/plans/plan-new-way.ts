@@ -46,7 +46,7 @@ export function whyNotNow(running: Topology, snapshot: Snapshot): string | null 
   if (snapshot.guest) return `${snapshot.guest.host}:${snapshot.guest.port} is being adopted`;
   const missing = whatIsMissing(running, snapshot);
   if (missing !== null) return missing;
-  return snapshot.master?.node == null ? "its master is no node of this topology" : null;
+  return snapshot.master?.node == null ? "its master is no node of this cluster" : null;
 }
 
 /** Of nodes that run; one that was stopped starts in the new way. */
@@ -95,11 +95,11 @@ export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | N
   // Redis refuses a password of who need not say any (authCommand), and the other way round.
   if (security.auth === "password" && wasOpen)
     return {
-      not: "who comes without a password would be turned away",
+      not: "clients without a password would be turned away",
       next: "take `security.auth: acl`, with which both work for a time; or ",
     };
   if (security.auth === "off" && everybody?.includes("on") === true && !wasOpen)
-    return { not: "who comes with a password would be turned away", next: "" };
+    return { not: "clients with a password would be turned away", next: "" };
   const doors = [...left, ...kept].map((door) => turned(door, tls, security.tls));
   return { since: now, doors, users: stillValid(topology, facts) };
 }
@@ -113,7 +113,7 @@ export function whyNotBothTls(
   if ((was === null) === (topology.security.tls === null)) return null;
   if (allNodes(topology).every(({ id }) => doors.some(({ node }) => node === id))) return null;
   return {
-    not: `who comes ${was === null ? "in plain text would find TLS" : "with TLS would find plain text"} at the same ports`,
+    not: `clients ${was === null ? "without TLS would find TLS" : "with TLS would find plain text"} at the same ports`,
     next: "give redis.port and sentinel.port other numbers as well, and the old ones lead on until nobody needs them; or ",
   };
 }

@@ -143,7 +143,7 @@ function stillOurs(topology: Topology, first: InitialMaster, { processes, guest 
   if (nodeAt(topology, host, port) !== null || isGuest({ guest }, first.master)) return first;
   const runs = processes.some(({ pid }) => pid !== null);
   throw new UsageError(
-    `starting cluster ${topology.name}: its master is ${host}:${port}, which is no node of this topology`,
+    `starting cluster ${topology.name}: its master is ${host}:${port}, which is not in vedette.yaml`,
     {
       next: runs
         ? "`vedette switchover --to NODE` has one of its nodes take over"

@@ -53,7 +53,7 @@ describe("a trial", () => {
   });
 
   it("tells what would only show later", () => {
-    expect(kinds({}, true)).toEqual(["open: who gives no password is let in"]);
+    expect(kinds({}, true)).toEqual(["open: clients without a password are let in"]);
     expect(kinds({ replies: "OK\n3) (error) NOPERM x\n(error) NOPERM x" })).toEqual(["locked: NOPERM x"]);
     const dry = "User default has no permissions to run the 'psync' command";
     expect(kinds({ replies: `OK\n"${dry}"\n"x"` })).toEqual([`locked: ${dry}`]);

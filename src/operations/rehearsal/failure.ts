@@ -52,7 +52,7 @@ export function failuresIn(heard: Heard, hasPassword: boolean): Failure[] {
   if (heard.replies === undefined) return [{ kind: "refused", ...complaint(heard.started ?? "") }];
   const failures: Failure[] = [];
   if (hasPassword && !/^NOAUTH\b/.test(heard.stranger ?? ""))
-    failures.push({ kind: "open", words: "who gives no password is let in", line: null });
+    failures.push({ kind: "open", words: "clients without a password are let in", line: null });
   const errors = errorsIn(heard.replies);
   const limits = errors.filter((words) => impaired(namesIn(words)).length > 0);
   const locks = errors.filter((words) => !limits.includes(words));

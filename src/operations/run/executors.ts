@@ -101,7 +101,7 @@ export const executors: Executors = {
   },
   "keep-aside": async (ctx, step) => {
     const place = await ctx.runtime.data.keepAside(step.node, step.stamp);
-    if (place !== null) ctx.report(`what ${step.node} holds now stays in ${place}`);
+    if (place !== null) ctx.report(`the present data of ${step.node} stays in ${place}`);
   },
   "take-back": async (ctx, step) => ctx.runtime.data.takeBack(step.node, step.stamp, step.merge),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),

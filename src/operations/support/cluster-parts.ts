@@ -48,8 +48,8 @@ export async function seenParts(ctx: Context): Promise<Gathered & { snapshot: Sn
   const checks = healthChecks(topology, snapshot, found);
   const health = { schema: 1, cluster: topology.name, healthy: isHealthy(found), checks, findings: found };
   const parts = [
-    jsonPart("status.json", "what was seen, as `vedette status --json`", status),
-    jsonPart("snapshot.json", "what was seen, in full", snapshot),
+    jsonPart("status.json", "the cluster's state, as `vedette status --json`", status),
+    jsonPart("snapshot.json", "the cluster's state, in full", snapshot),
     jsonPart("findings.json", "findings, and checks as `vedette health --json`", health),
   ];
   return { parts, missing, snapshot };
@@ -72,7 +72,7 @@ export async function examinedParts(ctx: Context): Promise<Gathered> {
   });
   const of = { schema: 1, cluster: topology.name };
   return only(
-    jsonPart("doctor.json", "what a closer look finds, as `vedette doctor`", { ...of, findings: found }),
+    jsonPart("doctor.json", "findings of a closer look, as `vedette doctor`", { ...of, findings: found }),
     jsonPart("production.json", "the checklist, as `vedette doctor --production`", { ...of, items }),
   );
 }
@@ -92,7 +92,7 @@ export async function pastParts(ctx: Context, since: number): Promise<Gathered> 
   const all = happenings(told.failovers, told.others, since);
   const part = {
     name: "history.json",
-    what: "what happened, as `vedette history --json`",
+    what: "past events, as `vedette history --json`",
     content: `${historyJson(ctx.topology.name, all.slice(-MOST_EVENTS))}\n`,
     ...(all.length > MOST_EVENTS && { cut: `the last ${MOST_EVENTS} of ${all.length}` }),
   };

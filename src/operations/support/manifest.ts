@@ -41,7 +41,7 @@ export interface BundledPart {
 
 const LEFT_OUT = [
   "keys, values and channels: of slow commands there are names and sizes, of refused ones their names",
-  "what clients send: MONITOR is not asked, and lines of logs that may quote it are left out",
+  "commands that clients send: MONITOR is not asked, and lines of logs that may quote them are left out",
   "backups, dumps and append-only files",
   "comments of the topology file, security.passwordCommand and the webhook's link",
   "environment variables, and the names of machines that are in no configuration",

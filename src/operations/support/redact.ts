@@ -42,7 +42,7 @@ export const RULES: readonly Rule[] = [
     replacement: `$1${REDACTED}`,
   },
   {
-    what: "what a request says to come in",
+    what: "the Authorization header of a request",
     pattern: /\b((?:proxy-)?authorization["']?\s*[:=]\s*["']?(?:basic|bearer|digest|token)\s+)[^\s"',]+/gi,
     replacement: `$1${REDACTED}`,
   },

@@ -67,7 +67,7 @@ export function nodeRedis(cluster: ClientCluster): string {
     "};",
     "",
     "const redis = createSentinel(cluster);",
-    "// What only reads goes to replicas here, and what it reads may be old.",
+    "// Read-only commands go to replicas here, and their answers may be old.",
     "const replica = createSentinel({ ...cluster, replicaPoolSize: 1 });",
     "for (const client of [redis, replica]) {",
     '  client.on("error", (error) => console.error("redis:", error.message ?? error));',

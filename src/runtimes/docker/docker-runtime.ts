@@ -162,7 +162,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     if (first === null) return this.files.forget(this.diskOf(id));
     if ((await this.containerOf(id))?.pid) throw new VedetteError(`telling ${id} who is master: it runs`);
     await this.maker.make([id]);
-    await this.files.appoint(this.diskOf(id), this.node(id), first);
+    await this.files.setInitialMaster(this.diskOf(id), this.node(id), first);
   }
 
   async stage() {

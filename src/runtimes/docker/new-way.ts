@@ -11,7 +11,7 @@ import { inspectNetwork } from "./network.ts";
 import type { ComposeProject } from "./project.ts";
 
 /** Of whom the containers are. */
-interface Place {
+interface ContainerSetup {
   engine: Pick<Engine, "json">;
   topology: Topology;
   paths: StatePaths;
@@ -24,7 +24,7 @@ interface Place {
  * in a directory that its container has from the beginning.
  */
 export function dockerNewWay(
-  place: Place,
+  place: ContainerSetup,
   { toTake, took, done, at }: Pick<NewWay, "toTake" | "took" | "done"> & Pick<PlacesAtStart, "at">,
 ): NewWay {
   const { engine, topology, paths, table, project } = place;

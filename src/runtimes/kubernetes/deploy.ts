@@ -135,7 +135,7 @@ async function rolledOut(errand: Errand, report: (line: string) => void): Promis
   throw new VedetteError(
     `${doing}: ${ready} of ${wanted} pods are ready; ${troubles[0] ?? "the others do not say why"}`,
     {
-      next: `kubectl describe pods -l ${selector(topology)}; once it is mended they come up by themselves`,
+      next: `kubectl describe pods -l ${selector(topology)}; once it is fixed they come up by themselves`,
     },
   );
 }

@@ -24,7 +24,7 @@ import {
 } from "../node-host.ts";
 import { RemoteNodes } from "../remote-nodes.ts";
 import type { Records } from "../records.ts";
-import type { Program, ProgramUse, RedisProgram, Runtime, Wish } from "../runtime.ts";
+import type { Program, ProgramUse, RedisProgram, Runtime, Wanted } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
 import type { Stage } from "../stage.ts";
 import { findBinaries, withPrograms } from "../state/binaries.ts";
@@ -96,7 +96,7 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     await this.store.keep(this.paths.marker);
   }
 
-  override async want(wishes: Partial<Record<NodeId, Wish>>): Promise<void> {
+  override async want(wishes: Partial<Record<NodeId, Wanted>>): Promise<void> {
     await super.want(wishes);
     await this.store.keep(this.paths.wanted);
   }
@@ -190,7 +190,7 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
   async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {
     const [disk, node] = [this.diskOf(id), this.node(id)];
     if (first === null) return this.files.forget(disk);
-    await this.files.appoint(disk, node, first);
+    await this.files.setInitialMaster(disk, node, first);
     await this.files.readdress(disk, node, allNodes(this.topology)); // a copy made anew has to say where they are
   }
 

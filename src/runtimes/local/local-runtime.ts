@@ -106,7 +106,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
       if (livingProcess(id, this.paths) !== null)
         throw new VedetteError(`telling ${id} who is master: it runs`);
       this.copyOf(id).makeDirs();
-      this.copyOf(id).appoint(first);
+      this.copyOf(id).setInitialMaster(first);
     }
     for (const memory of ["started", "sentinels"])
       rmSync(`${this.paths.home(node)}/${memory}`, { force: true });

@@ -14,13 +14,13 @@ import { startFacts, tlsFacts, shellLines } from "../../render/start-facts.ts";
 import type { TlsFiles } from "../../topology/security.ts";
 
 /** Of whom the nodes are. */
-interface Place extends CopyPlace {
+interface StartSetup extends CopyPlace {
   secrets: Secrets;
   store: Pick<ClusterStore, "read">;
 }
 
 /** The files that a node's next start reads beside its configuration: whom to ask, and with which password. */
-export async function writeStart(place: Place, node: ClusterNode): Promise<void> {
+export async function writeStart(place: StartSetup, node: ClusterNode): Promise<void> {
   const { topology, paths, secrets, store } = place;
   const { passwords, tls } = secrets;
   const dir = paths.home(node);
@@ -34,7 +34,7 @@ export async function writeStart(place: Place, node: ClusterNode): Promise<void>
 }
 
 export function newWay(
-  place: Place,
+  place: StartSetup,
   node: (id: NodeId) => ClusterNode,
   { toTake, done }: Pick<NewWay, "toTake" | "done">,
 ): NewWay {

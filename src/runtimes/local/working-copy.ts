@@ -76,7 +76,7 @@ export class LocalCopy {
   }
 
   /** Overrules what a stopped node remembers of roles and epochs. */
-  appoint(first: InitialMaster): void {
+  setInitialMaster(first: InitialMaster): void {
     const next = this.template();
     replaceFile(this.files.live, appointed(this.topology, this.node, this.read(), next, first));
     replaceFile(this.files.installed, next);

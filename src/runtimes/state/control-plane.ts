@@ -15,7 +15,7 @@ import type { NodeData } from "../node-data.ts";
 import { isAppending, serverIn } from "../process-progress.ts";
 import type { OwnOrigin } from "../origin.ts";
 import type { Placed } from "../readdress.ts";
-import type { Wish, CertificateSeen } from "../runtime.ts";
+import type { Wanted, CertificateSeen } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
 import type { ClusterStore, Lease, LeaseWait } from "../cluster-store.ts";
 import type { User } from "../../topology/users.ts";
@@ -184,7 +184,7 @@ export abstract class ControlPlane {
     await makeCertificates(this.topology, this.clock.now(), { renew: true });
   }
 
-  async want(wishes: Partial<Record<NodeId, Wish>>): Promise<void> {
+  async want(wishes: Partial<Record<NodeId, Wanted>>): Promise<void> {
     noteWishes(this.paths, wishes);
   }
 

@@ -60,7 +60,7 @@ function fromEnvironment(name: string, doing: string): string {
   const value = process.env[name];
   if (value !== undefined) return value;
   throw new UsageError(`${doing}: it is not set`, {
-    next: `set it for this command and for the steward (systemd: EnvironmentFile=), or use security.passwordFile`,
+    next: `set it for this command and for Vedette's supervisor (the steward; under systemd by EnvironmentFile=), or use security.passwordFile`,
   });
 }
 

@@ -53,7 +53,7 @@ describe("a state directory", () => {
     writeMarker(topology("a.yaml"), statePaths(topology()));
     expect(() => opened(topology("b.yaml"))).toThrow(UsageError);
     expect(() => opened(topology("b.yaml"))).toThrow(
-      `belongs to the topology file ${base}/a.yaml, not to ${base}/b.yaml`,
+      `belongs to the file ${base}/a.yaml, not to ${base}/b.yaml`,
     );
   });
 

@@ -98,9 +98,9 @@ export function assertOwnState(topology: Topology, paths: StatePaths): void {
   // A state directory that lies elsewhere stays where it is when the project's is moved.
   if (!existsSync(dirname(owner))) return;
   throw new UsageError(
-    `opening ${paths.root}: it belongs to the topology file ${owner}, not to ${topologyFile(topology)}`,
+    `opening ${paths.root}: it belongs to the file ${owner}, not to ${topologyFile(topology)}`,
     {
-      next: "give this topology another `name` or `stateDir`, or point -f at the file that the state belongs to",
+      next: "give this cluster another `name` or `stateDir`, or point -f at the file that the state belongs to",
     },
   );
 }

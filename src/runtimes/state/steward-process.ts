@@ -65,9 +65,12 @@ export async function startStewardProcess(
   });
   if (claimed !== null && claimed > 0) return { pid: claimed, already: false };
   const log = (readText(`${paths.logs}/steward.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
-  throw new VedetteError(`starting the steward: ${end.text ?? "it did not claim the cluster"}\n  ${log}`, {
-    next: `look at ${paths.logs}/steward.log; the cluster itself runs without a steward`,
-  });
+  throw new VedetteError(
+    `starting Vedette's supervisor (steward): ${end.text ?? "it did not claim the cluster"}\n  ${log}`,
+    {
+      next: `look at ${paths.logs}/steward.log; the cluster itself runs without a steward`,
+    },
+  );
 }
 
 export async function stopStewardProcess(paths: StatePaths, deadlineMs: number): Promise<void> {

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
-import type { Wish } from "../runtime.ts";
+import type { Wanted } from "../runtime.ts";
 import { currentClaim } from "./claims.ts";
 import { readJson, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
@@ -38,7 +38,7 @@ export function readWanted(paths: StatePaths): Record<NodeId, boolean> {
 }
 
 /** Notes wishes; those for other nodes stay. */
-export function noteWishes(paths: StatePaths, wishes: Partial<Record<NodeId, Wish>>): void {
+export function noteWishes(paths: StatePaths, wishes: Partial<Record<NodeId, Wanted>>): void {
   const { token = true } = currentClaim(paths.claims("operation")) ?? {};
   const noted = Object.entries(wishes).map(([id, wish]) => [id, wish === "down-for-now" ? token : wish]);
   replaceJson(paths.wanted, { ...readWishes(paths), ...Object.fromEntries(noted) });

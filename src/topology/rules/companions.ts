@@ -30,7 +30,7 @@ function listeners(topology: Topology): Listener[] {
   return [
     ...leading,
     ...watching,
-    { who: "the steward", port: monitoring.stewardPort, key: "monitoring.steward.port" },
+    { who: "Vedette's supervisor (steward)", port: monitoring.stewardPort, key: "monitoring.steward.port" },
   ];
 }
 

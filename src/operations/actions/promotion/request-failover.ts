@@ -18,7 +18,7 @@ export interface Promotion {
   durationsMs: { asked: number; promoted: number; spread: number };
 }
 
-/** What a switchover adds to a failover. */
+/** The parts that a switchover adds to a failover. */
 interface Planned {
   /** Throws when it is too late; nothing is waited for between it and the request. */
   assertInTime(): void;
