@@ -76,6 +76,16 @@ it("replaces no pod at a cost that was not shown", () => {
   expect(said.calls()).not.toContain("delete");
 });
 
+it("passes on why the steward's pod refuses a restart, in its words and with its exit code", () => {
+  const refusal = "vedette: restarting cache: no\n  vedette up\n";
+  const said = typed(
+    `printf '${refusal}command terminated with exit code 2\n' >&2; exit 2`,
+    "restart",
+    "--dry-run",
+  );
+  expect(said).toMatchObject({ code: 2, err: refusal });
+});
+
 const dataNodes = (image: string, ready: number) => ({
   kind: "StatefulSet",
   metadata: { name: "cache-redis", generation: 1 },

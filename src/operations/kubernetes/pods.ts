@@ -1,6 +1,7 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { UsageError, VedetteError } from "../../errors.ts";
 import { remove, replacePods, scaleDown } from "../../runtimes/kubernetes/deploy.ts";
-import { saidInPod, succeedsInPod } from "../../runtimes/kubernetes/steward-pod.ts";
+import { endedInPod } from "../../runtimes/kubernetes/steward-pod.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { requireNode } from "../context.ts";
 import type { RestartPlan } from "../plans/plan-restart.ts";
@@ -27,38 +28,36 @@ export const restartPodsVerb: Verb<
     const { plan } = await proposeRestart(topology, node);
     assertShown(`restarting ${node ?? topology.name}`, plan.costs, costs);
     const restarted = await replacePods(topology, node, report);
-    const healthy = await succeedsInPod(
+    const doing = "asking how the cluster is after the restart";
+    const { code } = await endedInPod(
       topology,
+      doing,
       "health",
       "--wait",
       waitMs === null ? WHOLE_WITHIN : `${waitMs}ms`,
     );
-    return { restarted, master: await masterOf(topology), seconds: secondsSince(begun), healthy };
+    // It also fails where a master is named and the quorum is lost.
+    const { out, complaint } = await endedInPod(topology, doing, "sentinel-status", "--json");
+    if (out === "") throw new VedetteError(`${doing}: ${complaint}`, { next: "vedette status" });
+    const master = (JSON.parse(out) as Pick<Snapshot, "master">).master?.node ?? null;
+    return { restarted, master, seconds: secondsSince(begun), healthy: code === 0 };
   },
 };
 
 async function proposeRestart(topology: Topology, node: NodeId | null): Promise<Proposal<RestartPlan>> {
-  const named = node === null ? [] : [requireNode(topology, node).id];
-  const said = await saidInPod(
-    topology,
-    `restarting ${topology.name}`,
+  const typed = [
     "restart",
-    ...named,
+    ...(node === null ? [] : [requireNode(topology, node).id]),
     "--dry-run",
     "--json",
-  );
-  const { way, order, handsOver, costs, question } = JSON.parse(said) as RestartPlan & {
+  ];
+  const { code, out, complaint } = await endedInPod(topology, `restarting ${topology.name}`, ...typed);
+  // A refusal is whole as it comes, with what to type.
+  if (code !== 0) throw new (code === 2 ? UsageError : VedetteError)(complaint.replace(/^vedette: /m, ""));
+  const { way, order, handsOver, asMaster, costs, question } = JSON.parse(out) as RestartPlan & {
     question: Question | null;
   };
-  return { plan: { way, order, handsOver, costs }, question };
-}
-
-/** `sentinel-status` fails where the Sentinels name none. */
-function masterOf(topology: Topology): Promise<NodeId | null> {
-  return saidInPod(topology, "asking who is master", "sentinel-status", "--json").then(
-    (said) => (JSON.parse(said) as Pick<Snapshot, "master">).master?.node ?? null,
-    () => null,
-  );
+  return { plan: { way, order, handsOver, costs, ...(asMaster && { asMaster }) }, question };
 }
 
 /** Ends all pods; their disks stay. */

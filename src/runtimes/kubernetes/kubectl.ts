@@ -23,6 +23,15 @@ export const APPLY = [
   "-",
 ] as const;
 
+/** The line that kubectl adds for a command in a pod that ends with another code than 0. */
+const FAILED_IN_POD = /^command terminated with exit code \d+$/m;
+
+export interface Ended<Out> {
+  code: number;
+  out: Out;
+  complaint: string;
+}
+
 /**
  * kubectl, with which people reach their Kubernetes: whatever way in they have, plugins for clouds included, is ours as well.
  */
@@ -45,12 +54,17 @@ export class Kubectl {
    * @throws VedetteError with what it has complained of
    */
   async run(doing: string, args: readonly string[], input: string | Readable = ""): Promise<string> {
-    return this.answer(doing, args, input, text);
+    return (await this.answer(doing, args, input, text)).out;
+  }
+
+  /** As `run` for an `exec`, but the failure of the command in the pod is an answer. Throws where it was not carried out. */
+  exec(doing: string, args: readonly string[]): Promise<Ended<string>> {
+    return this.answer(doing, args, "", text, true);
   }
 
   /** As `run`, for what is too large for memory, or no text. */
-  into(doing: string, args: readonly string[], output: Writable): Promise<void> {
-    return this.answer(doing, args, "", (out) => pipeline(out, output));
+  async into(doing: string, args: readonly string[], output: Writable): Promise<void> {
+    await this.answer(doing, args, "", (out) => pipeline(out, output));
   }
 
   private async answer<T>(
@@ -58,7 +72,8 @@ export class Kubectl {
     args: readonly string[],
     input: string | Readable,
     read: (out: Readable) => Promise<T>,
-  ): Promise<T> {
+    mayFailInPod = false,
+  ): Promise<Ended<T>> {
     const child = spawn("kubectl", [...this.where, ...args]);
     child.stdin.on("error", () => {}); // it has ended before it read all, and says why
     const source = typeof input === "string" ? Readable.from([input]) : input;
@@ -68,7 +83,8 @@ export class Kubectl {
     source.pipe(child.stdin);
     const all = Promise.all([endOf(child, doing), read(child.stdout), text(child.stderr)]);
     const [code, out, complaint] = await Promise.race([all, unread]).finally(() => child.kill());
-    if (code === 0) return out;
+    if (code === 0 || (mayFailInPod && FAILED_IN_POD.test(complaint)))
+      return { code, out, complaint: complaint.replace(FAILED_IN_POD, "").trim() };
     throw new VedetteError(
       `${doing}: kubectl: ${complaint.trim() || `exit code ${code}`}`,
       remedyFor(complaint),
@@ -89,11 +105,10 @@ export class Kubectl {
   ): Promise<number | null> {
     const child = this.spawn(args, ["inherit", out === undefined ? "inherit" : "pipe", "pipe"]);
     if (child.stdout !== null && out !== undefined) createInterface({ input: child.stdout }).on("line", out);
-    // Of a command that ends with another code than 0 kubectl adds a line of its own.
     const lines = createInterface({ input: child.stderr ?? Readable.from([]) });
     let isLost = false;
     lines.on("line", (line) => {
-      if (/^command terminated with exit code \d+$/.test(line)) return;
+      if (FAILED_IN_POD.test(line)) return;
       if (LOST.test(line)) {
         isLost = true;
         return;

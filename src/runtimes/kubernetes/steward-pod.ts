@@ -2,11 +2,16 @@ import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/p
 import { STEWARD } from "../../render/kubernetes/steward.ts";
 import { objectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
-import { Kubectl } from "./kubectl.ts";
+import { Kubectl, type Ended } from "./kubectl.ts";
 
 /** The output of a command that is run beside the steward. @throws VedetteError with its complaints when it fails */
 export function saidInPod(topology: Topology, doing: string, ...typed: string[]): Promise<string> {
   return new Kubectl(topology.kubernetes).run(doing, inPodOf(topology, [], typed));
+}
+
+/** How a command has ended beside the steward. @throws VedetteError where the pod is not reached */
+export function endedInPod(topology: Topology, doing: string, ...typed: string[]): Promise<Ended<string>> {
+  return new Kubectl(topology.kubernetes).exec(doing, inPodOf(topology, [], typed));
 }
 
 /** Whether a command succeeds beside the steward. Its words are dropped: `vedette status` tells the same. */
