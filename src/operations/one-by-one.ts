@@ -7,7 +7,7 @@ import { persistenceInfo } from "../redis/info.ts";
 import type { NodeId, RedisNode, Topology } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { withNode, type Context } from "./context.ts";
-import { restartNode } from "./one-node.ts";
+import { MasterByNow, restartNode } from "./one-node.ts";
 import { restartOrder } from "./plans/plan-restart.ts";
 import { SETTLE_DEADLINE_MS } from "./plans/plan-up.ts";
 import { NotNow } from "./preconditions.ts";
@@ -49,7 +49,7 @@ export async function oneByOne(
         await handOver(ctx, master, signal, early ?? null);
         continue;
       }
-      await restartNode(ctx, next, false);
+      if (!(await restartUnlessMaster(ctx, next))) continue;
       due.delete(next);
       restarted.push(next);
       ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + due.size})`);
@@ -59,6 +59,17 @@ export async function oneByOne(
       cause: error,
       next: advice,
     });
+  }
+}
+
+/** False for one that was promoted since the last look: its turn is the last one now. */
+async function restartUnlessMaster(ctx: Context, id: NodeId): Promise<boolean> {
+  try {
+    await restartNode(ctx, id, false);
+    return true;
+  } catch (error) {
+    if (error instanceof MasterByNow) return false;
+    throw error;
   }
 }
 

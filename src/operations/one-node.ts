@@ -1,6 +1,6 @@
 import { writesWithout } from "../cluster/replaceable.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { untouched } from "../errors.ts";
+import { untouched, VedetteError } from "../errors.ts";
 import { isRefused, firstMaster } from "./plans/first-master.ts";
 import {
   assertKept,
@@ -96,6 +96,9 @@ function actsAsMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
   return master?.node === id || nodes.some(({ node, role }) => node === id && role === "master");
 }
 
+/** The refusal to restart a node that was a replica when that was planned. */
+export class MasterByNow extends VedetteError {}
+
 /**
  * Stops and starts one node under one lease, so that nothing comes between.
  *
@@ -109,10 +112,9 @@ export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true):
     const first = firstMaster(ctx.topology, await ctx.runtime.records(), null);
     const snapshot = await lookToStop(ctx);
     if (!mayBeMaster && snapshot.master?.node === id)
-      throw untouched(
-        `restarting ${id}: it has become the master meanwhile`,
-        "type it again: another node takes over first",
-      );
+      throw new MasterByNow(`restarting ${id}: it has become the master meanwhile; nothing was touched`, {
+        next: "type it again: another node takes over first",
+      });
     await run(ctx, `restart ${id}`, lease, [
       ...(await planStop(ctx, snapshot, id, false, "down-for-now")),
       ...planStart(node, isRefused(first) ? null : first),

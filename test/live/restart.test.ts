@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { handOver } from "../../src/operations/one-by-one.ts";
+import { handOver, oneByOne } from "../../src/operations/one-by-one.ts";
 import { stopNode } from "../../src/operations/one-node.ts";
 import type { RestartPlan } from "../../src/operations/plans/plan-restart.ts";
 import { restartVerb } from "../../src/operations/restart.ts";
@@ -135,6 +135,21 @@ it("goes by who is master now, and not by a plan from before another one took ov
   await expect(asPlanned(master)).rejects.toThrow(`restarting ${master}: it has become the master meanwhile`);
   expect(await pids()).toEqual(before);
   expect(await asPlanned(old)).toMatchObject({ restarted: [old], master });
+});
+
+it("has a replica hand over first that was promoted while its turn waited for the lease", async () => {
+  await cluster.settled();
+  const [master, never, { runtime }] = [await cluster.master(), new AbortController().signal, cluster];
+  const replica = cluster.redis().find((id) => id !== master) ?? "";
+  const leases: string[] = [];
+  const lease: typeof runtime.lease = async (...asked) => {
+    if (leases.push(asked[0]) === 1) await handOver(cluster.ctx, master, never, replica);
+    return runtime.lease(...asked);
+  };
+  const ctx = { ...cluster.ctx, runtime: Object.create(runtime, { lease: { value: lease } }) };
+  const turns = { masterMoves: "last", advice: "" } as const;
+  expect(await oneByOne(ctx, "restarting", [replica], never, turns)).toEqual([replica]);
+  expect(leases.join()).toMatch(new RegExp(`^restart ${replica},switchover.*,restart ${replica}$`));
 });
 
 it("hands the master over once no node writes its append-only file anew", async () => {
