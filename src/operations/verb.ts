@@ -29,8 +29,8 @@ export interface Verb<Request, Plan extends object, Result extends object, On = 
    */
   propose: (ctx: On, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
   /**
-   * Does what was shown as `plan`. Where the world has moved since, so that it would do or cost something else, it throws before it touches
-   * anything. A verb that only leads to a state (`up`, `down`) plans its steps there anew.
+   * Does what was shown as `plan`. Where the world has moved since, so that it would hit something else (a master in place of a replica, other
+   * data), it throws before it touches anything. Steps that only lead to what was agreed it may plan anew, as `up` and `down` do.
    */
   run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
   /** The form in which programs are told a result (`--json`); left out where that is the result itself. */

@@ -57,7 +57,6 @@ describe("the replies of a Sentinel", () => {
       ...B,
       runId: null,
       linkUp: true,
-
       priority: 100,
       offset: 1,
     };

@@ -43,7 +43,9 @@ export function refuseLastGood(
   if (!going.some(isGood) || left.some(isGood)) return;
   throw new VedetteError(
     `deleting backups: no good backup of ${topology.name} would be left; nothing was deleted`,
-    { next: "make another one first (vedette backup), or vedette backup delete --force" },
+    {
+      next: `make another one first (vedette backup), or: vedette backup delete ${going.map(({ id }) => id).join(" ")} --force`,
+    },
   );
 }
 
