@@ -52,7 +52,7 @@ export const upgradeVerb: Verb<UpgradeRequest, UpgradePlan, Upgraded> = {
     if (!back) await noteWayBack(ctx, master ?? from[0]);
     // A steward that works with the old programs would start nodes with them.
     if ((await ctx.runtime.steward()).running) await ctx.runtime.startSteward();
-    for (const node of away) await restartNode(ctx, node);
+    for (const node of away) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
       await whole(ctx, doingOf(ctx.topology), signal);
       await reinit(ctx, { node, keep: true });

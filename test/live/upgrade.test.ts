@@ -77,6 +77,14 @@ it("has every node run what is installed by now, and nobody else, while clients 
   expect(await doctor()).not.toContain("UPGRADE_DUE");
 });
 
+it("does not restart a node that was away at the question, and is the master by now", async () => {
+  const { plan } = await upgradeVerb.propose(cluster.ctx, { back: true }, true);
+  const stale = { ...plan, away: [await cluster.master()] };
+  await expect(
+    upgradeVerb.run(cluster.ctx, { back: true }, stale, new AbortController().signal),
+  ).rejects.toThrow("it has become the master meanwhile");
+});
+
 it("goes back, and to programs that lie elsewhere, and the file says so from then on", async () => {
   const file = join(cluster.dir, "vedette.yaml");
   const before = readFileSync(file, "utf8");
