@@ -114,12 +114,6 @@ export const WATCHING = inGroup("Watching", [
     load: async () => (await import("./commands/report.ts")).run,
   },
   {
-    usage: "clusters",
-    summary: "all clusters that run on this machine, a line each",
-    options: [JSON_OPTION],
-    load: async () => (await import("./commands/clusters.ts")).run,
-  },
-  {
     usage: "events",
     summary: "events of each Sentinel and of the nodes, in the order of time",
     options: [

@@ -35,7 +35,6 @@ export function answers(app: Hono, topology: Topology, watch: Omit<Watch, "close
     const month = await watch.month(request.req.query("month"));
     return month === null ? request.text(NO_MONTH, 400) : request.json(monthJson(month));
   });
-  app.get("/api/clusters", async (request) => request.json({ schema: 1, clusters: await watch.clusters() }));
   app.get("/api/memory", async (request) => request.json({ schema: 1, ...(await watch.prefixes()) }));
   for (const name of ["clients", "backups", "figures"] as const)
     app.get(`/api/${name}`, async (request) => {

@@ -64,7 +64,6 @@ function app(bind = "127.0.0.1") {
     drawn: async () => "",
     events: async () => {},
     prefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
-    clusters: async () => [],
     month: async () => null,
   };
   return consoleApp({ topology, clock }, house, watch);

@@ -11,7 +11,7 @@ import { isPrivate, type ConsoleSettings } from "../topology/console.ts";
 import { isLoopback } from "../topology/names.ts";
 import { answers, NO_MONTH, streamed } from "./answers.ts";
 import { LIVE, STYLE, STYLE_HASH } from "./assets.ts";
-import { clusters, findingPage, memory } from "./still-pages.ts";
+import { findingPage, memory } from "./still-pages.ts";
 import { entrance, guard } from "./entrance.ts";
 import { plainPage, type Html } from "./html.ts";
 import { monthReport } from "./month-report.ts";
@@ -88,7 +88,6 @@ export function consoleApp(ctx: Surroundings, house: House, watch: Omit<Watch, "
     const page = findingPage(house.findings(), request.req.param("code"));
     return page === null ? request.notFound() : request.html(page);
   });
-  app.get("/clusters", async (request) => shown(request, "clusters", clusters(await watch.clusters())));
   app.get("/report", async (request) => {
     const month = await watch.month(request.req.query("month"));
     if (month === null) return told(request, 400, "There is no such month", NO_MONTH.trim());

@@ -111,7 +111,6 @@ const lag = {
 const AS_JSON = {
   "/api/history": "The last month: failovers, and what else happened, as `vedette history --json` has it",
   "/api/report": "A month in figures, as `vedette report --json` has it",
-  "/api/clusters": "All clusters of this machine, as `vedette clusters --json` has it",
   "/api/clients":
     "Refusals by nodes in the last hour (`refused`), and clients that write to a replica (`astray`)",
   "/api/backups": "How far back one can go; times are wall clock ms",

@@ -33,7 +33,6 @@ const LINKS = {
   day: "Day",
   month: "Month",
   report: "Report",
-  clusters: "Clusters",
   wall: "Wall",
 };
 

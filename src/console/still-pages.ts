@@ -1,40 +1,9 @@
 import { html } from "hono/html";
 import prettyBytes from "pretty-bytes";
-import * as z from "zod";
 import type { Prefixes } from "../operations/examine/key-sample.ts";
 import { number, plainPage, row, table, type Html } from "./html.ts";
 
 /** The pages that do not follow the cluster. */
-
-/** The output of `vedette clusters --json`. */
-export const Clusters = z.object({
-  clusters: z.array(
-    z.object({
-      cluster: z.string(),
-      directory: z.string(),
-      ok: z.boolean().nullable(),
-      state: z.string(),
-    }),
-  ),
-});
-export type ClusterHere = z.infer<typeof Clusters>["clusters"][number];
-
-/** All clusters of this machine, a sentence each. */
-export function clusters(all: readonly ClusterHere[]): Html {
-  return html`<section class="card">
-    <h1 class="title">Clusters of this machine</h1>
-    ${all.length === 0 ? html`<p>No cluster runs here: <code>vedette up</code> starts one.</p>` : null}
-    <ul class="findings">
-      ${all.map(
-        ({ cluster, directory, ok, state }) =>
-          html`<li class="${ok === true ? "good" : ok === null ? "plain" : "bad"}">
-            <strong>${cluster}</strong> ${state}
-            <span class="code">${directory}</span>
-          </li>`,
-      )}
-    </ul>
-  </section>`;
-}
 
 /** Which keys take the memory, as a sample tells. */
 export function memory({ node, sampled, prefixes }: Prefixes): Html {

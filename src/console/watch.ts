@@ -8,7 +8,6 @@ import { ConnectionPool } from "../redis/pool.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { Topology } from "../topology/model.ts";
 import { Beside, type Ask, type BesideSeen } from "./beside.ts";
-import { Clusters, type ClusterHere } from "./still-pages.ts";
 import { Looks, noAnswer, type Late, type Look } from "./looks.ts";
 
 /** All that the pages are made of, of one moment. */
@@ -24,7 +23,6 @@ const LOOK_MS = 1_000;
 const BEAT_MS = 500;
 const NOBODY: readonly Late[] = [];
 const SAMPLE_MS = 60_000;
-const CLUSTERS_MS = 15_000;
 
 /** One look for all who watch, however many there are, and none while nobody does. */
 export class Watch {
@@ -35,13 +33,12 @@ export class Watch {
   private last: { at: number; isExact: boolean; seen: Promise<Seen> } | null = null;
   private seen: Seen | null = null;
   private coming: Promise<Seen> | null = null;
-  private machine: { at: number; found: Promise<ClusterHere[]> } | null = null;
   private sample: { at: number; found: Promise<Prefixes> } | null = null;
   private readonly beside: Beside;
 
   constructor(
     private readonly ctx: Context,
-    private readonly ask: Ask,
+    ask: Ask,
   ) {
     const pooled = { ...ctx, pool: this.pool };
     this.looks = new Looks(pooled);
@@ -74,16 +71,6 @@ export class Watch {
     const span = monthSpan(named ?? monthOf(snapshot.observedAt));
     if (span === null) return null;
     return judgeMonth(snapshot, history, await readFailovers(this.ctx, history, span.fromMs), span);
-  }
-
-  /** All clusters of this machine, as they were some seconds ago at most: whoever asks has each of them looked at by a process. */
-  clusters(): Promise<ClusterHere[]> {
-    const now = this.ctx.clock.monotonic();
-    if (this.machine === null || now - this.machine.at >= CLUSTERS_MS) {
-      const found = this.ask("clusters", "--json").then((said) => Clusters.parse(JSON.parse(said)).clusters);
-      this.machine = { at: now, found };
-    }
-    return this.machine.found;
   }
 
   /** As it changes, for all who watch at the same moment, until `signal` aborts. */

@@ -104,10 +104,10 @@ it("shows what happened, what clients meet, how safe the data is, and the figure
   expect(await shows("/figures", /class="line0" d="M/)).toBe(true);
   await shared().call(await shared().master(), "MSET", "cart:1", "a", "cart:2", "b", "cart:3", "c");
   expect(await shows("/memory", /cart:\*/)).toBe(true);
-  expect(await shows("/clusters", new RegExp(`${shared().topology.name}</strong> writes OK`))).toBe(true);
   expect(await shows("/report", /\d % available/, /<style>/)).toBe(true);
   expect(await codeOf("/report?month=2026-13")).toBe(400);
-  for (const path of ["/api/clients", "/api/backups", "/api/figures", "/api/clusters", "/api/memory"])
+  expect(await codeOf("/api/clusters")).toBe(404);
+  for (const path of ["/api/clients", "/api/backups", "/api/figures", "/api/memory"])
     expect(await shows(path, /^\{"schema":1,/), path).toBe(true);
   expect(await shows("/api/history", /"failovers": \[\s*\{/)).toBe(true);
   expect(await shows("/api/report", /"availability":0\.\d/)).toBe(true);

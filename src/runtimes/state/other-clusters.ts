@@ -1,5 +1,5 @@
-import { constants, fstatSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, isAbsolute, join } from "node:path";
+import { constants, fstatSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { logsIn } from "./paths.ts";
 import { isMarker, realPath, type StateMarker } from "./state-dir.ts";
 import { linkOrNull, jsonOrNull, withFile } from "../file-reads.ts";
@@ -35,14 +35,9 @@ function markerIn(file: string): unknown {
   return jsonOrNull(orNull(() => withFile(file, read, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)));
 }
 
-/** Its topology file, which need not be there: then it has the built-in defaults. */
-export function topologyOf({ root, marker }: OtherCluster): string {
-  return join(root, marker.topology);
-}
-
-/** `NAME in DIRECTORY` */
-export function nameAndPlace(cluster: OtherCluster): string {
-  return `${cluster.marker.name} in ${dirname(topologyOf(cluster))}`;
+/** `NAME in DIRECTORY`, for messages. Another user may have written the marker, so never load the topology that it names. */
+export function nameAndPlace({ root, marker }: OtherCluster): string {
+  return `${marker.name} in ${dirname(join(root, marker.topology))}`;
 }
 
 /** ` of cluster NAME in DIRECTORY`; "" for none. */
@@ -62,17 +57,6 @@ export function clusterOf(pid: number): OtherCluster | null {
 /** Null for another user's process, and one that is gone. */
 function logOf(pid: number): string | null {
   return linkOrNull(`/proc/${pid}/fd/1`);
-}
-
-/** Every cluster of which a process runs on this machine, as far as we may look, by its directory. */
-export function clustersHere(): OtherCluster[] {
-  const found = new Map<string, OtherCluster>();
-  for (const name of readdirSync("/proc")) {
-    const cluster = /^\d+$/.test(name) ? clusterOf(Number(name)) : null;
-    // A process that writes to a pipe leads nowhere.
-    if (cluster !== null && isAbsolute(cluster.root)) found.set(cluster.root, cluster);
-  }
-  return [...found.values()].toSorted((a, b) => a.root.localeCompare(b.root));
 }
 
 /** Whether a process that is on record in a state directory works for another one, of which this is a copy. */
