@@ -87,7 +87,7 @@ describe("the rules see what they forbid", () => {
       "src/redis/all.ts",
       'export * from "./info.ts";\nexport { a } from "./client.ts";',
     ],
-    ["a long file", fileLength, "src/cli/a.ts", "x;\n".repeat(301)],
+    ["a long file", fileLength, "src/cli/a.ts", "x;\n".repeat(501)],
     ["a sleep", noFixedSleep, "test/a.ts", "await clock.sleep(2 * 1_000);"],
     ["another way out", noOtherWayOut, "src/cli/commands/a.ts", "process.stdout.write(theirs);"],
     ["a way out by its stream", noOtherWayOut, "src/cli/a.ts", "show({ output: process.stderr });"],

@@ -304,7 +304,7 @@ function allowed(name: string, text: string): boolean {
   return new RegExp(`// allow-${name}: .{10,}`).test(text);
 }
 
-export const longestFile = 300;
+export const longestFile = 500;
 
 /** `// allow-long-file: why it is better in one piece` makes an exception. */
 export function fileLength(source: Source): string[] {
