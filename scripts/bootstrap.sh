@@ -334,7 +334,7 @@ prepare_checkout_for_tests() {
   has helm || from_conda_forge kubernetes-helm=4.2 helm 'The tests of the chart'
   if [ "${TEST_ALL:-}" = 1 ]; then
     from_conda_forge redis-server=8.8 redis-server 'The tests of an upgrade to Redis 8'
-    from_conda_forge valkey-server=9.0 valkey-server 'The tests of an upgrade to Valkey'
+    from_conda_forge valkey-server=9.1 valkey-server 'The tests of an upgrade to Valkey'
   fi
   build
 }

@@ -1,16 +1,7 @@
 import { once } from "node:events";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { dirname, join, resolve } from "node:path";
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import { upgradeVerb } from "../../src/operations/upgrade.ts";
 import { findBinary } from "../../src/runtimes/state/binaries.ts";
@@ -18,6 +9,7 @@ import { silentAtFirst } from "../kit/late-answers.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { installNextVersion } from "../kit/next-version.ts";
+import { CURRENT_SERVERS } from "../kit/current-servers.ts";
 import { seldom } from "../kit/seldom.ts";
 import { Writer } from "../kit/writer.ts";
 
@@ -189,64 +181,56 @@ seldom("is killed at a Sentinel, at a replica and as the master moves, and goes 
   expect(await writer.lost(true)).toEqual([]);
 });
 
-/** Directories with servers of later feature versions: what `make test ALL=1` installs where it can, and TEST_NEWER_REDIS=/opt/redis-8/bin. */
-const NEWER = [
-  process.env["TEST_NEWER_REDIS"] ?? [],
-  ...["redis-server", "valkey-server"].map(installedForTests),
-]
-  .flat()
-  .filter((dir) => existsSync(dir));
+describe.each(CURRENT_SERVERS)("an upgrade to $name", (server) => {
+  const newer = server.binDir;
 
-function installedForTests(name: string): string {
-  return resolve("node_modules/.cache", name, "bin");
-}
+  it.skipIf(server.isSkipped)(
+    "asks for confirmation without a verified backup, and loses no write",
+    async () => {
+      const own = await LiveCluster.started("redis: { port: BASE, replicas: 2 }\n");
+      onTestFinished(() => own.destroy());
+      await own.settled();
+      const asked = await vedetteInline(own.dir, "upgrade", "--to", newer);
+      expect(asked).toMatchObject({ code: 2, err: expect.stringContaining("there is no verified backup") });
+      const writer = new Writer(own).start();
+      await writer.wroteAgain();
+      const done = await vedetteInline(own.dir, "upgrade", "--to", newer, "--yes", "--json");
+      await writer.wroteAgain();
+      await writer.stop();
+      expect(done.code, done.err).toBe(0);
+      const running = (await own.look()).nodes.map(({ version }) => version);
+      expect(new Set(running)).toEqual(new Set([JSON.parse(done.out).to.version]));
+      expect(await writer.lost(true)).toEqual([]);
+    },
+  );
 
-it.each(NEWER)(
-  "asks before %s, since the way back is a backup, and takes no write there with it",
-  async (newer) => {
-    const own = await LiveCluster.started("redis: { port: BASE, replicas: 2 }\n");
-    onTestFinished(() => own.destroy());
-    await own.settled();
-    const asked = await vedetteInline(own.dir, "upgrade", "--to", newer);
-    expect(asked).toMatchObject({ code: 2, err: expect.stringContaining("there is no verified backup") });
-    const writer = new Writer(own).start();
-    await writer.wroteAgain();
-    const done = await vedetteInline(own.dir, "upgrade", "--to", newer, "--yes", "--json");
-    await writer.wroteAgain();
-    await writer.stop();
-    expect(done.code, done.err).toBe(0);
-    const running = (await own.look()).nodes.map(({ version }) => version);
-    expect(new Set(running)).toEqual(new Set([JSON.parse(done.out).to.version]));
-    expect(await writer.lost(true)).toEqual([]);
-  },
-);
-
-it.each(NEWER)(
-  "goes back from half of the way to %s, whose data the old server cannot read",
-  async (newer) => {
-    const own = await LiveCluster.started("redis: { port: BASE, replicas: 2 }\n");
-    onTestFinished(() => own.destroy());
-    const before = (await own.settled()).nodes.map(({ version }) => version);
-    await own.call("redis-master", "SET", "stays", "1");
-    const broken = join(own.dir, "broken");
-    mkdirSync(broken);
-    for (const name of ["redis-cli", "redis-check-rdb", "redis-check-aof"])
-      symlinkSync(join(newer, name), join(broken, name));
-    const { order } = JSON.parse((await vedetteInline(own.dir, "restart", "--dry-run", "--json")).out);
-    const [ahead, last] = (order as string[]).filter((id) => id.includes("slave")) as [string, string];
-    installStumbling(broken, join(newer, "redis-server"), own, last);
-    const failed = await vedetteInline(own.dir, "upgrade", "--to", broken, "--yes");
-    expect(failed).toMatchObject({ code: 1, err: expect.stringContaining(`${last}: it has ended again`) });
-    await own.call(ahead, "CONFIG", "REWRITE"); // in its own words
-    await own.call(ahead, "BGREWRITEAOF").catch(() => {}); // it may be at it
-    const planned = async () => {
-      const said = await vedetteInline(own.dir, "upgrade", "--back", "--dry-run", "--json");
-      return JSON.parse(said.out).rebuilt?.[0] as string | undefined;
-    };
-    expect(await until(planned, { deadlineMs: 30_000 })).toBe(ahead);
-    const back = await vedetteInline(own.dir, "upgrade", "--back", "--yes");
-    expect(back.code, back.err).toBe(0);
-    expect((await own.settled()).nodes.map(({ version }) => version)).toEqual(before);
-    expect(await own.call(ahead, "GET", "stays")).toBe("1");
-  },
-);
+  it.skipIf(server.isSkipped)(
+    "rolls back from halfway, although the old server cannot read the new data",
+    async () => {
+      const own = await LiveCluster.started("redis: { port: BASE, replicas: 2 }\n");
+      onTestFinished(() => own.destroy());
+      const before = (await own.settled()).nodes.map(({ version }) => version);
+      await own.call("redis-master", "SET", "stays", "1");
+      const broken = join(own.dir, "broken");
+      mkdirSync(broken);
+      for (const name of ["redis-cli", "redis-check-rdb", "redis-check-aof"])
+        symlinkSync(join(newer, name), join(broken, name));
+      const { order } = JSON.parse((await vedetteInline(own.dir, "restart", "--dry-run", "--json")).out);
+      const [ahead, last] = (order as string[]).filter((id) => id.includes("slave")) as [string, string];
+      installStumbling(broken, join(newer, "redis-server"), own, last);
+      const failed = await vedetteInline(own.dir, "upgrade", "--to", broken, "--yes");
+      expect(failed).toMatchObject({ code: 1, err: expect.stringContaining(`${last}: it has ended again`) });
+      await own.call(ahead, "CONFIG", "REWRITE"); // in its own words
+      await own.call(ahead, "BGREWRITEAOF").catch(() => {}); // it may be at it
+      const planned = async () => {
+        const said = await vedetteInline(own.dir, "upgrade", "--back", "--dry-run", "--json");
+        return JSON.parse(said.out).rebuilt?.[0] as string | undefined;
+      };
+      expect(await until(planned, { deadlineMs: 30_000 })).toBe(ahead);
+      const back = await vedetteInline(own.dir, "upgrade", "--back", "--yes");
+      expect(back.code, back.err).toBe(0);
+      expect((await own.settled()).nodes.map(({ version }) => version)).toEqual(before);
+      expect(await own.call(ahead, "GET", "stays")).toBe("1");
+    },
+  );
+});

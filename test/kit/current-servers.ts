@@ -1,0 +1,24 @@
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { IS_ALL } from "./seldom.ts";
+
+/** A current server release that `make test ALL=1` installs from conda-forge (scripts/bootstrap.sh). */
+export interface CurrentServer {
+  name: string;
+  /** The directory with its binaries. */
+  binDir: string;
+  /** The line of vedette.yaml that selects it. */
+  yaml: string;
+  /** For `skipIf`: true without `ALL=1`, and when the server is not installed. */
+  isSkipped: boolean;
+}
+
+function describeServer(name: string, condaPackage: string): CurrentServer {
+  const binDir = resolve("node_modules/.cache", condaPackage, "bin");
+  const isSkipped = !IS_ALL || !existsSync(join(binDir, "redis-server"));
+  return { name, binDir, yaml: `programs: ${JSON.stringify(binDir)}\n`, isSkipped };
+}
+
+export const REDIS_8 = describeServer("Redis 8.8", "redis-server");
+export const VALKEY_9 = describeServer("Valkey 9.1", "valkey-server");
+export const CURRENT_SERVERS = [REDIS_8, VALKEY_9];
