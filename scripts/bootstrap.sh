@@ -84,7 +84,7 @@ install_packages() {
 build() {
   newer=
   if [ -f dist/.stamp ]; then
-    newer=$(find src scripts/build.mjs scripts/launcher.mjs scripts/licenses.mjs package.json package-lock.json \
+    newer=$(find src scripts/build.mjs scripts/licenses.mjs package.json package-lock.json \
       tsconfig*.json -newer dist/.stamp 2>/dev/null) || newer=unknown
     [ -n "$newer" ] || return 0
   fi

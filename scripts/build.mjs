@@ -37,7 +37,7 @@ async function inputFiles() {
     (file) => /\.(ts|js|json|sh|html|css)$/.test(file) && !file.endsWith(".test.ts"),
   );
   const house = ["package.json", "package-lock.json", "tsconfig.json", "tsconfig.types.json"];
-  const scripts = ["scripts/build.mjs", "scripts/launcher.mjs", "scripts/licenses.mjs"];
+  const scripts = ["scripts/build.mjs", "scripts/licenses.mjs"];
   return [...own.map((file) => join("src", file)), ...house, ...scripts].sort((a, b) => (a < b ? -1 : 1));
 }
 
@@ -83,7 +83,7 @@ const quickMethods = {
 };
 
 // In code esbuild escapes them; in comments of packages it leaves them, and for a single one V8 keeps the whole file at two
-// bytes a character: 5 MB of the steward. The launcher reads one byte a character.
+// bytes a character: 5 MB of the steward.
 const BEYOND_ASCII = /[\u0080-\uffff]/g;
 
 async function bundle(options, { dev, version }) {
@@ -117,7 +117,15 @@ function bundleLibrary(how) {
   return bundle({ entryPoints, format: "esm", splitting: true, chunkNames: "library-[hash]", banner }, how);
 }
 
-/** The script, and after it a launcher for each program in it. */
+// An `import` would make Node scan the whole bundle for named exports before it runs.
+function renderEntryPoint(name, script) {
+  return `#!/usr/bin/env node
+import { createRequire } from "node:module";
+await createRequire(import.meta.url)("./${script}")["${name}"]();
+`;
+}
+
+/** Builds the shared bundle and one entry point for each program in it. */
 async function bundlePrograms(how) {
   const starts = Object.entries(programs).map(
     ([name, file]) => `"${name}": async () => (await import("./${file}")).ended`,
@@ -129,25 +137,20 @@ async function bundlePrograms(how) {
       // Each process holds the text. Names stay, for stack traces, and Node prints the line at which it has crashed.
       minifyWhitespace: true,
       lineLimit: 200,
-      supported: { "dynamic-import": false }, // a vm.Script cannot
+      supported: { "dynamic-import": false },
       define: { "import.meta.url": "__url" },
-      // Its value is this function, whether it is run as a script or required. In parentheses V8 reads it once, else twice.
-      banner: {
-        js: '(typeof module === "object" ? module : {}).exports = (function (require, __url, __filename) { "use strict"; const module = {};',
-      },
-      footer: { js: "return module.exports; });" },
+      banner: { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' },
     },
     how,
   );
   const { text } = files.find(({ path }) => path.endsWith(".js"));
   const maps = files.filter(({ path }) => path.endsWith(".map"));
   const script = `programs-${createHash("sha256").update(text).digest("hex").slice(0, 16)}.cjs`;
-  const launcher = await readFile(join(root, "scripts", "launcher.mjs"), "utf8");
-  const launchers = Object.keys(programs).map((name) => ({
+  const entryPoints = Object.keys(programs).map((name) => ({
     path: join(dist, `${name}.js`),
-    text: launcher.replace("__PROGRAM__", name).replace("__SCRIPT__", script),
+    text: renderEntryPoint(name, script),
   }));
-  return { files: [{ path: join(dist, script), text }, ...maps, ...launchers], inputs };
+  return { files: [{ path: join(dist, script), text }, ...maps, ...entryPoints], inputs };
 }
 
 // What is loaded first is written last, each by rename: a command that starts meanwhile sees the old program or the new.

@@ -44,8 +44,7 @@ async function fakeCheckout(checkout: string): Promise<void> {
   await copyFile(script, join(checkout, "scripts/bootstrap.sh"));
   for (const file of ["package.json", "package-lock.json", "tsconfig.json", "src/index.ts"])
     await writeFile(join(checkout, file), "");
-  for (const name of ["build", "launcher", "licenses"])
-    await writeFile(join(checkout, `scripts/${name}.mjs`), "");
+  for (const name of ["build", "licenses"]) await writeFile(join(checkout, `scripts/${name}.mjs`), "");
   const later = new Date(Date.now() + 60_000);
   for (const file of ["node_modules/.package-lock.json", "dist/.stamp"]) {
     await writeFile(join(checkout, file), "");

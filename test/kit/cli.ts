@@ -1,7 +1,7 @@
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { cpSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { text as readAll } from "node:stream/consumers";
 import { until } from "../../src/clock.ts";
 import type { Io } from "../../src/cli/io.ts";
@@ -18,15 +18,10 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 const VEDETTE = resolve("dist/vedette.js");
 
-/** Copies a part of the package without what V8 has compiled, which the commands of other tests may be writing just now. */
-export function copyOfPackage(from: string, to: string): void {
-  cpSync(from, to, { recursive: true, filter: (file) => !/\.cache\b/.test(basename(file)) });
-}
-
 /** The command in a copy of the package below `dir`, for another user: only its owner may enter a checkout's directory. */
 export function packageBelow(dir: string): string {
   const copy = join(dir, "package");
-  for (const part of ["dist", "assets", "package.json"]) copyOfPackage(part, join(copy, part));
+  for (const part of ["dist", "assets", "package.json"]) cpSync(part, join(copy, part), { recursive: true });
   return join(copy, "dist/vedette.js");
 }
 

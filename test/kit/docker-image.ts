@@ -15,7 +15,6 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { COMPANION_IMAGES } from "../../src/topology/docker.ts";
-import { copyOfPackage } from "./cli.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 
 /** The contents of the official images, as far as nodes need them, made of this machine's own programs. */
@@ -61,7 +60,8 @@ export async function importStewardImage(docker: DockerEngine, name: string): Pr
     [["node", "/usr/local/bin/node"]],
     ["WORKDIR /cluster", entrypoint],
     (root) => {
-      for (const [, from = "", to = ""] of copied) copyOfPackage(from, join(root, "vedette", to));
+      for (const [, from = "", to = ""] of copied)
+        cpSync(from, join(root, "vedette", to), { recursive: true });
       for (const dir of ["cluster", "state"]) mkdirSync(join(root, dir));
       chownSync(join(root, "state"), NODE_ID, NODE_ID);
     },

@@ -18,7 +18,6 @@ import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "../../src/clock.ts";
 import { openCluster, startCluster, UsageError, type RunningCluster } from "../../src/index.ts";
-import { copyOfPackage } from "../kit/cli.ts";
 import { seldom } from "../kit/seldom.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -99,7 +98,7 @@ describe("the package", () => {
     // As npm installs it: what is not in the bundle is not there. The application brings its own ioredis.
     const installed = join(project, "node_modules", "vedette");
     for (const part of ["dist", "assets", "package.json"]) {
-      copyOfPackage(join(root, part), join(installed, part));
+      cpSync(join(root, part), join(installed, part), { recursive: true });
     }
     for (const name of [
       "ioredis",

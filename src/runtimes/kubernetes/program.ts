@@ -7,8 +7,8 @@ import { pack } from "tar-stream";
 import { PROGRAM_PARTS, type Program } from "../../render/kubernetes/manifest.ts";
 import { packageFile } from "../state/package-root.ts";
 
-/** The library, which nobody needs in a pod, and what this machine's Node has compiled (scripts/launcher.mjs). */
-const LEFT_OUT = /^(?:index\.js|library-.*|types)$|\.map$|\.cache\b/;
+/** Pods need neither the library nor source maps. */
+const LEFT_OUT = /^(?:index\.js|library-.*|types)$|\.map$/;
 
 /**
  * This Vedette, as it goes to the pods: the same files always give the same archive.

@@ -25,7 +25,7 @@ const PROGRAM = "dist/steward.js";
  * was renewed since, or was started by a Node that an upgrade has moved away.
  */
 export function stewardName(topology: Topology, secrets: Secrets): string {
-  const launcher = readText(packageFile(PROGRAM)); // it names the script by its hash
+  const entryPoint = readText(packageFile(PROGRAM)); // contains the hash of the bundle
   const programs = [
     process.execPath,
     lookUp("redis-server", withPrograms(topology)),
@@ -36,7 +36,7 @@ export function stewardName(topology: Topology, secrets: Secrets): string {
     ...outwardEnvironment(topology),
   };
   const sorted = Object.entries(finds).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const mark = JSON.stringify([topology, secrets, launcher, programs, sorted]);
+  const mark = JSON.stringify([topology, secrets, entryPoint, programs, sorted]);
   return `steward ${createHash("sha256").update(mark).digest("hex").slice(0, 16)}`;
 }
 
