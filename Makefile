@@ -25,11 +25,13 @@ help:
 	@awk -f scripts/help.awk Makefile
 
 # Installs and builds what is missing; silent (and some milliseconds) when nothing is.
-.PHONY: ready ready-build ready-test ready-monitoring
+.PHONY: ready ready-build ready-lint ready-test ready-monitoring
 ready:
 	@scripts/bootstrap.sh $(if $(filter docker,$(RUNTIME)),docker,runtime)
 ready-build:
 	@scripts/bootstrap.sh build
+ready-lint:
+	@scripts/bootstrap.sh lint
 ready-test:
 	@TEST_ALL=$(ALL) scripts/bootstrap.sh test
 
@@ -170,7 +172,7 @@ version: | ready-build ## Configuration: Print the version
 .PHONY: build lint test test-unit test-live test-kubernetes test-node22 flaky attack soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, whether or not it is up to date
 	@node scripts/build.mjs --force --types
-lint: | ready-build ## Development: Types, lint, format, dead code
+lint: | ready-lint ## Development: Types, lint, format, dead code, shell scripts
 	@npm run --silent lint
 test: | ready-test ## Development: Lint and the tests (ALL=1 with those that take long; ARGS= are for vitest)
 	@TEST_ALL=$(ALL) node scripts/test.mjs --lint $(ARGS)

@@ -11,6 +11,7 @@ shift
 
 # For the proxy: two files a client, and some for itself and its checks, which must find a place when there is none for clients.
 # HAProxy takes as many files as the hard limit allows.
+# shellcheck disable=SC3045 # dash, bash and BusyBox all support -H and -n
 files=$(ulimit -Hn)
 case $files in
 *[!0-9]*) ;; # unlimited

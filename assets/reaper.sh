@@ -12,7 +12,7 @@ dir=$1 run=$2
 trap '' HUP INT TERM
 
 while read -r word; do
-  [ "$word" = done ] && exit 0
+  [ "$word" = "done" ] && exit 0
 done
 
 # What tells a process from a later one with the same pid, as in node-start.sh.

@@ -45,7 +45,7 @@ begin() {
 
 # finish SIGNAL: ends the server, and has the last word if it will not go.
 finish() {
-  read -r pid <pid
+  read -r pid <./pid
   kill "-$1" "$pid" 2>/dev/null
   tries=0
   while [ ! -e ended ]; do
@@ -67,8 +67,8 @@ send() {
 rehearse() {
   cd "$1" || return
   mode='' end=TERM secret='' user=''
-  [ ! -s secret ] || read -r secret <secret
-  [ ! -s user ] || read -r user <user
+  [ ! -s secret ] || read -r secret <./secret
+  [ ! -s user ] || read -r user <./user
   # What a Sentinel knows is on its disk already, and it would take its time to leave.
   if [ -e sentinel ]; then mode=--sentinel end=KILL; fi
   if [ -e scripts ]; then

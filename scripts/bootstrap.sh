@@ -7,6 +7,7 @@
 #   scripts/bootstrap.sh monitoring   what stands beside: Prometheus and the exporter, unless vedette.yaml says
 #                                  `monitoring: off`; Alertmanager and HAProxy where it has one; does without what it
 #                                  cannot have
+#   scripts/bootstrap.sh lint      what `make lint` needs: ShellCheck, npm packages and the build
 #   scripts/bootstrap.sh build     what works without Redis needs: npm packages and the build
 #
 # (`install-redis MANAGER PACKAGES` and `install-docker PACKAGES` are the parts that need root; the script calls itself
@@ -64,6 +65,7 @@ check_node() {
     die "Vedette needs Node.js $node_minimum or newer; \`node\` here is $node_version. $where"
 }
 
+# shellcheck disable=SC3013 # dash, bash and BusyBox all support -nt
 install_packages() {
   lock=node_modules/.package-lock.json
   if [ ! -d node_modules ] || [ ! -f "$lock" ]; then
@@ -293,11 +295,21 @@ lacking_small_things() {
   packages=${packages# }
 }
 
+lacking_shellcheck() {
+  packages=
+  has shellcheck || packages=shellcheck
+}
+
+install_shellcheck() {
+  lacking_shellcheck
+  install_beside 'The linter' "$packages" 'The shell script check will fail.'
+}
+
 # A run of apt-get takes five seconds before it installs anything, and a new machine lacks six things. Where one package
 # cannot be had apt-get installs none; what is still missing afterwards is tried part by part.
 install_at_once() {
-  all= parts=0
-  for lacking in redis monitoring proxy engine swift small_things; do
+  all='' parts=0
+  for lacking in redis monitoring proxy engine swift small_things shellcheck; do
     "lacking_$lacking" all
     [ -z "$packages" ] || all="$all $packages" parts=$((parts + 1))
   done
@@ -352,6 +364,7 @@ prepare_for_tests() {
   check_redis_version
   install_monitoring all
   install_proxy all
+  install_shellcheck
   if is_debians_root; then
     install_for_tests engine containers 'They will be skipped.'
     install_for_tests swift S3 'They will fail.'
@@ -489,8 +502,10 @@ install_as_root() {
       forbid_service_start
       apt_install "$2" || installed=no
       ;;
-    # shellcheck disable=SC2086
-    dnf) dnf install -y -q $2 >>"$log" 2>&1 || installed=no ;;
+    dnf)
+      # shellcheck disable=SC2086 # a list of words
+      dnf install -y -q $2 >>"$log" 2>&1 || installed=no
+      ;;
     *) die "scripts/bootstrap.sh: no such package manager: $1" ;;
   esac
   # Also after a failure: half of the packages may be there.
@@ -540,8 +555,9 @@ case ${1:-} in
       install_proxy wanted
     fi
     ;;
-  build)
+  lint | build)
     check_node
+    [ "$1" = build ] || install_shellcheck
     install_packages
     build
     ;;
@@ -553,5 +569,5 @@ case ${1:-} in
     [ $# -eq 2 ] || die 'usage: scripts/bootstrap.sh install-docker "PACKAGE..."'
     install_docker_as_root "$2"
     ;;
-  *) die 'usage: scripts/bootstrap.sh runtime|docker|test|monitoring|build' ;;
+  *) die 'usage: scripts/bootstrap.sh runtime|docker|test|monitoring|lint|build' ;;
 esac

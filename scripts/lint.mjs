@@ -1,12 +1,21 @@
-// Types, lint, format and dead code, all at once: one after the other they leave a processor idle half of the time.
+// Types, lint, format, dead code and shell scripts, all at once: one after the other they leave a processor idle half of the time.
 //
 // Usage: node scripts/lint.mjs
 // Prints what each of them has to say in one piece, and fails when one does.
 import { spawn } from "node:child_process";
-import { dirname, join } from "node:path";
+import { readdirSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
+
+const SHELL_SCRIPTS = ["assets", "scripts"].flatMap((dir) =>
+  readdirSync(join(root, dir))
+    .filter((name) => name.endsWith(".sh"))
+    .map((name) => join(dir, name)),
+);
+
+const PATH = [join(root, "node_modules", ".bin"), process.env.PATH].join(delimiter);
 
 const CHECKS = [
   // Its type checker finds what tsc does, in a quarter of the time; `npm run types` asks tsc.
@@ -14,19 +23,23 @@ const CHECKS = [
   // Prettier's style, for which Prettier took 50 s of a processor.
   ["oxfmt", "--check"],
   ["knip"],
+  ["shellcheck", ".ci/run", ...SHELL_SCRIPTS],
 ];
 
 /** Resolves with whether it passed, once all that it said is printed. */
 function check([tool, ...args]) {
   return new Promise((resolve) => {
-    const child = spawn(join(root, "node_modules", ".bin", tool), args, {
+    const child = spawn(tool, args, {
       cwd: root,
+      env: { ...process.env, PATH },
       stdio: ["ignore", "pipe", "pipe"],
     });
     const said = [];
     child.stdout.on("data", (data) => said.push(data));
     child.stderr.on("data", (data) => said.push(data));
-    child.on("error", (error) => said.push(Buffer.from(`running ${tool}: ${error.message}\n`)));
+    child.on("error", (error) =>
+      said.push(Buffer.from(`running ${tool}: ${error.message}. Is it installed?\n`)),
+    );
     child.on("close", (code) => {
       process.stdout.write(Buffer.concat(said));
       if (code !== 0) console.error(`lint: ${tool} failed`);

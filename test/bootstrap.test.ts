@@ -98,7 +98,7 @@ async function machine(options: { redis: boolean; all?: boolean }): Promise<Mach
   await self.stub("npm", "mkdir -p node_modules && touch node_modules/.package-lock.json");
   await self.stub("id", "echo 0");
   await self.stub("systemctl");
-  for (const program of ["debians-python", "strace", "helm"]) await self.stub(program);
+  for (const program of ["debians-python", "strace", "helm", "shellcheck"]) await self.stub(program);
   await self.stub("micromamba", INSTALLS_INTO_PREFIX);
   if (options.redis) for (const binary of redisBinaries) await self.stub(binary, redisVersion("7.0.15"));
   return self;

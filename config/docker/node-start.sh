@@ -45,8 +45,9 @@ if limit=$(command -v timeout); then limit="$limit 2"; else limit=''; fi
 # directory listens: nobody else can have the port then.
 kernel=${KERNEL_NET:-/proc/net}
 if [ -s "$secret_file" ] && [ -z "${TLS_CA:-}" ] && [ -r "$kernel/tcp" ]; then
+  # shellcheck disable=SC2012 # stat differs between platforms
   owners=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
-  # shellcheck disable=SC2046 # a list of words
+  # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
   here=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$kernel/fib_trie" 2>/dev/null)) "
 else
   owners=''
@@ -326,6 +327,7 @@ trusted() {
 
 # The master that our configuration file follows, "host port", or nothing if it says that we are one.
 recorded_master() {
+  # shellcheck disable=SC2016 # $ addresses sed's last line
   sed -n -e 's/"//g' -e '/^replicaof /{s///;h;}' -e '/^slaveof /{s///;h;}' -e '${x;p;}' "$CONF"
 }
 
@@ -333,6 +335,7 @@ recorded_master() {
 # not take it: with the old configuration the server would start in another role.
 record() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
+  # shellcheck disable=SC2086 # ids is a list of words
   [ -r "$CONF" ] &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | replace "$CONF" &&
     write "$node_dir/started" "$3 $1 $2" &&
@@ -619,6 +622,7 @@ become() { # become ROLE "HOST PORT" EPOCH ARGS...: replaces this shell by the s
 start_redis() {
   remove "$WAIT_FILE"
   patience=${RESTART_GRACE:-}
+  # shellcheck disable=SC2153 # FENCE comes from the environment
   fence="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
   while :; do
     if [ -e "$FORCE_FILE" ] && only_unread_data; then
