@@ -179,16 +179,16 @@ test: | ready-test ## Development: Lint and the tests (ALL=1 with those that tak
 test-unit: | ready-test ## Development: The tests without processes
 	@node scripts/test.mjs --project unit $(ARGS)
 test-live: | ready-test ## Development: The tests on real Redis processes
-	@node scripts/test.mjs --project live $(ARGS)
+	@TEST_ALL=$(ALL) node scripts/test.mjs --project live $(ARGS)
 test-kubernetes: | ready-build ## Development: A cluster on the Kubernetes that kubectl reaches, in a namespace of its own
 	@node scripts/test.mjs --project kubernetes $(ARGS)
 test-node22: | ready-test ## Development: Unit tests and a cluster with Node 22 (NODE22=/path/to/node)
 	@node scripts/node22.mjs $(ARGS)
 flaky: | ready-test ## Development: Run live tests again and again on a busy machine, and rank what failed (FLAKY_RUNS=5, ARGS=test/live/pause.test.ts)
-	@FLAKY_RUNS=$(or $(FLAKY_RUNS),5) node scripts/flaky.mjs $(ARGS)
+	@TEST_ALL=$(ALL) FLAKY_RUNS=$(or $(FLAKY_RUNS),5) node scripts/flaky.mjs $(ARGS)
 attack: | ready-test ## Development: Attack clusters in every mode of security, as before a release (another Redis: PATH=/opt/redis-8/bin:$PATH make attack)
-	@node scripts/test.mjs --project attack $(ARGS)
+	@TEST_ALL=1 node scripts/test.mjs --project attack $(ARGS)
 soak: | ready-test ## Development: The long tests: ten minutes of random kills, freezes and double kills under a writing client (SOAK_MINUTES=10, or SOAK_ROUNDS=500) and many rounds of the live ones, or drills drawn at random (SOAK_FAULTS=200), failovers (SOAK_FAILOVERS=50), crashes in pairs (SOAK_PAIRS=300), changes of a running cluster (SOAK_CHANGES=60, in containers with SOAK_RUNTIME=docker), an hour with the console open (SOAK_CONSOLE=60), or faults beside large values and backups (SOAK_KEEPING=200)
-	@SOAK_MINUTES=$${SOAK_MINUTES:-10} node scripts/test.mjs --project soak $(if $(SOAK_FAILOVERS)$(SOAK_FAULTS)$(SOAK_KEEPING)$(SOAK_PAIRS)$(SOAK_CHANGES)$(SOAK_CONSOLE),,--project attack) $(ARGS)
+	@TEST_ALL=1 SOAK_MINUTES=$${SOAK_MINUTES:-10} node scripts/test.mjs --project soak $(if $(SOAK_FAILOVERS)$(SOAK_FAULTS)$(SOAK_KEEPING)$(SOAK_PAIRS)$(SOAK_CHANGES)$(SOAK_CONSOLE),,--project attack) $(ARGS)
 bench: | ready-test ## Development: Measure Vedette against bare Redis
 	@npm run --silent bench -- $(ARGS)

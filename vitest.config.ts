@@ -21,12 +21,18 @@ class InOrder extends BaseSequencer {
 /** A worker waits often, and V8 would collect its small heap each time. */
 const execArgv = ["--no-memory-reducer", "--initial-old-space-size=512"];
 
+/** Tag a test with `EXTENDED` from test/kit/seldom.ts, or a whole file with a `@module-tag` comment. */
+const tags = [
+  { name: "extended", description: "Slow; runs only with ALL=1.", skip: process.env["TEST_ALL"] !== "1" },
+];
+
 /**
- * Tests of real processes on a busy machine. What fails is tried again with nothing beside it (scripts/test.mjs).
+ * Tests of real processes on a busy machine. scripts/test.mjs retries a file after a wait timeout.
  * They wait more than they work, so more of them run than there are processors. Every wait is on a condition, so
  * deadlines can be generous.
  */
 const live = {
+  tags,
   isolate: false,
   execArgv,
   maxWorkers: 6,
@@ -85,6 +91,7 @@ export default defineConfig({
         // Long; only `make soak` asks for it.
         test: {
           name: "soak",
+          tags,
           include: ["test/soak/**/*.test.ts"],
           fileParallelism: false,
           testTimeout: 0,

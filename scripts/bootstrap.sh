@@ -273,25 +273,22 @@ lacking_engine() {
   docker_packages
 }
 
-# An S3 server, for the tests of backups in a bucket. It takes half a minute to install, so `make test` does without them
-# unless it is there, or ALL=1 is given.
+# An S3 server, for the tests of backups in a bucket.
 lacking_swift() {
   packages=
-  [ "${TEST_ALL:-}" = 1 ] || return 0
   for part in proxy account container object; do
     has "swift-$part-server" || packages="$packages swift-$part"
   done
   packages=${packages# }
 }
 
-# redis-py, for the tests of the guide for Python, and strace, which makes a disk slow; with ALL=1 Celery, too, and a
-# browser, which is large, for those of the console.
+# redis-py (and Celery, with ALL=1) for the client guides, strace to slow down a disk, and Chromium for the console.
 lacking_small_things() {
   packages=
   "$python" -c 'import redis' 2>/dev/null || packages=python3-redis
   has strace || packages="$packages strace"
   [ "${TEST_ALL:-}" != 1 ] || "$python" -c 'import celery' 2>/dev/null || packages="$packages python3-celery"
-  [ "${TEST_ALL:-}" != 1 ] || has chromium || packages="$packages chromium"
+  has chromium || packages="$packages chromium"
   packages=${packages# }
 }
 
@@ -367,11 +364,13 @@ prepare_for_tests() {
   install_shellcheck
   if is_debians_root; then
     install_for_tests engine containers 'They will be skipped.'
-    install_for_tests swift S3 'They will fail.'
-    install_for_tests small_things 'client guides, slow disks and the console' 'They will be skipped.'
   else
     prepare_checkout_for_tests
   fi
+  lacking_swift
+  install_beside 'The S3 tests' "$packages" 'They will be skipped.'
+  lacking_small_things
+  install_beside 'The client, slow disk and console tests' "$packages" 'They will be skipped.'
 }
 
 # --- What stands beside the cluster ---------------------------------------------------------------------------

@@ -2,13 +2,13 @@
 // failed, be it only at its first try.
 //
 // Usage: FLAKY_RUNS=5 node scripts/flaky.mjs [vitest arguments]
-// Without a --project the live tests run. The exit code is 1 when a test failed twice in one run.
+// Without a --project the live tests run. The exit code is 1 when a run failed, and 0 when there were only retried timeouts.
 import { fork, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { sentence } from "./test-report.mjs";
+import { formatFailure } from "./test-report.mjs";
 
 const self = fileURLToPath(import.meta.url);
 const BUSY = "--keep-busy";
@@ -38,8 +38,8 @@ function runOnce(args, directory) {
 /** The tests that failed, the most frequent first: `{times, forGood, first}`. */
 function rank(summaries) {
   const found = new Map();
-  for (const { failures, secondTries } of summaries) {
-    const all = [...failures.map((each) => [each, 1]), ...secondTries.map((each) => [each, 0])];
+  for (const { failures, timeouts } of summaries) {
+    const all = [...failures.map((each) => [each, 1]), ...timeouts.map((each) => [each, 0])];
     for (const [each, forGood] of all) {
       const key = `${each.file} ${each.test}`;
       const known = found.get(key) ?? { times: 0, forGood: 0, first: each };
@@ -73,7 +73,7 @@ function main(given) {
   const ranked = rank(summaries);
   console.log(`\n${ranked.length || "no"} tests failed in ${summaries.length} of ${runs} runs`);
   for (const { times, forGood, first } of ranked)
-    console.log(`  ${times} times, ${forGood} of them at both tries: ${sentence(first)}`);
+    console.log(`  ${times} times, ${forGood} of them failing the run: ${formatFailure(first)}`);
   const whole = summaries.length === runs;
   process.exitCode = whole && ranked.every(({ forGood }) => forGood === 0) ? 0 : 1;
 }

@@ -1,4 +1,19 @@
-export interface Told {
+export interface Outcome {
+  /** Relative to the repository; empty for an unhandled error. */
+  file: string;
+  /** Null for an error in loading the file or in a suite's hook. */
+  test: string | null;
+  status: "passed" | "failed" | "skipped" | "pending";
+  errors: { name: string; message: string; line: number | null }[];
+}
+
+export interface Run {
+  /** Null if Vitest exited before it wrote them. */
+  outcomes: Outcome[] | null;
+  exitCode: number;
+}
+
+export interface Failure {
   file: string;
   test: string | null;
   line: number | null;
@@ -9,16 +24,12 @@ export interface TestSummary {
   passed: number;
   failed: number;
   skipped: number;
-  failures: Told[];
-  secondTries: Told[];
+  failures: Failure[];
+  /** The wait timeouts that caused a retry. */
+  timeouts: Failure[];
 }
 
-export interface Run {
-  report: object | null;
-  exitCode: number;
-}
-
-export function summarize(first: Run, second: Run | null, root: string): TestSummary;
-export function failedFiles(report: object | null): string[];
-export function sentence(told: Told): string;
-export function closingLines(summary: TestSummary): string[];
+export function selectRetries(run: Run): string[];
+export function summarize(first: Run, retry: Run | null): TestSummary;
+export function formatFailure(failure: Failure): string;
+export function formatSummary(summary: TestSummary): string[];

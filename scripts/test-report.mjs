@@ -1,98 +1,85 @@
-// The summary at the end of a test run, made of vitest's JSON report.
-import { relative } from "node:path";
+// Decides which test files to retry, and summarizes a run. The input comes from scripts/test-reporter.mjs.
 import { stripVTControlCharacters } from "node:util";
 
-/** Longer first lines are cut: what was compared is further up, in full. */
+/** The summary truncates error messages; Vitest has printed them in full. */
 const LINE_LENGTH = 200;
 
+/** Only tests that start real processes can time out because the machine is busy. */
+const RETRYABLE_FILES = /^test\/(live|docker|attack)\//;
+/** Timeouts in more files than this point to a defect, not to a busy machine. */
+const MAX_RETRIED_FILES = 8;
+
+const isFailed = ({ status }) => status === "failed";
+const isWaitTimeout = ({ name }) => name === "WaitTimeoutError";
+
+/** Returns the files in which every error is a `WaitTimeoutError` (test/kit/wait-timeout.ts). */
+export function selectRetries({ outcomes }) {
+  const failed = (outcomes ?? []).filter(isFailed);
+  const hasOnlyTimeouts = (file) =>
+    failed.every(
+      (each) => each.file !== file || (each.errors.length > 0 && each.errors.every(isWaitTimeout)),
+    );
+  const files = [...new Set(failed.map(({ file }) => file))].filter(
+    (file) => RETRYABLE_FILES.test(file) && hasOnlyTimeouts(file),
+  );
+  return files.length > MAX_RETRIED_FILES ? [] : files;
+}
+
 /**
- * Of a run, `{report, exitCode}`, and of the second one of the files in which something had failed; null where nothing was tried again.
+ * Counts the tests of a run. For the files that `selectRetries` chose, the retry replaces the first result.
  *
- * `failures` are tests, files and hooks that failed for good, `secondTries` what passed in one of both runs; each
- * `{file, test, line, error}`, with the first line of the first error.
+ * @param retry the run of those files, or null if there was none
  */
-export function summarize(first, second, root) {
-  const outcomes = new Map();
-  const outside = [];
-  for (const run of [first, second]) {
-    if (run === null) continue;
-    if (run.report === null) outside.push(entry("", null, "vitest ended without a report: see above"));
-    const told = outcomesOf(run.report, root);
-    if (run.exitCode !== 0 && run.report !== null && !told.some(({ status }) => status === "failed"))
-      outside.push(entry("", null, "vitest failed outside a test: see above"));
-    const times = new Map(); // two tests of a file may have one name
-    for (const outcome of told) {
-      const name = `${outcome.file}\n${outcome.test}`;
-      times.set(name, (times.get(name) ?? 0) + 1);
-      const key = `${name}\n${times.get(name)}`;
-      outcomes.set(key, better(outcomes.get(key), outcome));
-    }
-  }
-  const all = [...outcomes.values()];
-  const tests = all.filter(({ test }) => test !== null);
-  const passed = tests.filter(({ status }) => status === "passed").length;
-  const failures = [...all.filter(({ status }) => status === "failed").map(toldOf), ...outside];
-  if (failures.length === 0 && passed === 0) failures.push(entry("", null, "no test ran"));
+export function summarize(first, retry) {
+  const repeated = new Set(retry?.outcomes?.map(({ file }) => file));
+  const retried = new Set(selectRetries(first).filter((file) => repeated.has(file)));
+  const initial = first.outcomes ?? [];
+  const outcomes = [...initial.filter(({ file }) => !retried.has(file)), ...(retry?.outcomes ?? [])];
+  const passed = outcomes.filter(({ status }) => status === "passed").length;
+  const failures = [
+    ...outcomes.filter(isFailed).map(describeFailure),
+    ...[first, retry].flatMap((run) => (run === null ? [] : findRunnerFailures(run))),
+  ];
+  if (failures.length === 0 && passed === 0)
+    failures.push(runnerFailure("no test ran (extended tests need ALL=1)"));
   return {
     passed,
     failed: failures.length,
-    skipped: tests.filter(({ status }) => status !== "passed" && status !== "failed").length,
+    skipped: outcomes.filter(({ status }) => status !== "passed" && status !== "failed").length,
     failures,
-    secondTries: all.filter(({ status, error }) => status === "passed" && error !== null).map(toldOf),
+    timeouts: initial.filter((each) => isFailed(each) && retried.has(each.file)).map(describeFailure),
   };
 }
 
-/** Absolute paths of the files in which something failed. */
-export function failedFiles(report) {
-  return (report?.testResults ?? []).filter(({ status }) => status === "failed").map(({ name }) => name);
+function findRunnerFailures({ outcomes, exitCode }) {
+  if (outcomes === null) return [runnerFailure("vitest exited without a report: see above")];
+  if (exitCode !== 0 && !outcomes.some(isFailed))
+    return [runnerFailure("vitest failed outside a test: see above")];
+  return [];
 }
 
-/** One for each test, and one, without a test's name, for each file that could not be loaded or whose own hooks failed. */
-function outcomesOf(report, root) {
-  return (report?.testResults ?? []).flatMap((each) => {
-    const file = relative(root, each.name);
-    const tests = each.assertionResults.map(({ fullName, status, failureMessages }) => {
-      return { file, test: fullName, status, error: failureMessages?.[0] ?? null };
-    });
-    const broken = each.status === "failed" && !tests.some(({ status }) => status === "failed");
-    return [
-      ...tests,
-      { file, test: null, status: broken ? "failed" : "passed", error: broken ? each.message : null },
-    ];
-  });
+function runnerFailure(error) {
+  return { file: "", test: null, line: null, error };
 }
 
-/** Of two runs the one that passed, with what the other one had to complain of. */
-function better(known, outcome) {
-  if (known === undefined) return outcome;
-  const error = known.error ?? outcome.error;
-  const best = ["passed", "failed"].find((status) => known.status === status || outcome.status === status);
-  return { ...known, status: best ?? known.status, error };
+function describeFailure({ file, test, errors }) {
+  const { name, message, line } = errors.find((each) => !isWaitTimeout(each)) ??
+    errors[0] ?? { name: "Error", message: "see above", line: null };
+  const [firstLine] = stripVTControlCharacters(`${name}: ${message}`).split("\n");
+  return { file, test, line, error: firstLine.slice(0, LINE_LENGTH) };
 }
 
-function toldOf({ file, test, error }) {
-  return entry(file, test, error);
+/** Formats a failure as `file:line: test: error`. */
+export function formatFailure({ file, test, line, error }) {
+  const location = [file, line].filter(Boolean).join(":");
+  return [location, test, error].filter(Boolean).join(": ");
 }
 
-function entry(file, test, message) {
-  const text = stripVTControlCharacters(message ?? "");
-  const line = /\.test\.ts:(\d+)/.exec(text)?.[1];
-  const error = (text.split("\n")[0] ?? "").slice(0, LINE_LENGTH);
-  return { file, test, line: line === undefined ? null : Number(line), error };
-}
-
-/** One line: where, which test, what was wrong. */
-export function sentence({ file, test, line, error }) {
-  const place = [file, line].filter(Boolean).join(":");
-  return [place, test, error].filter(Boolean).join(": ");
-}
-
-/** The last lines of a run. The very last is for machines: `N passed, N failed, N skipped`. */
-export function closingLines({ passed, failed, skipped, failures, secondTries }) {
-  const tried = secondTries.map((each) => `  ${sentence(each)}`);
+/** Formats the end of a run. The last line is machine-readable: `N passed, N failed, N skipped`. */
+export function formatSummary({ passed, failed, skipped, failures, timeouts }) {
   return [
-    ...(tried.length > 0 ? ["needed a second try:", ...tried] : []),
-    ...failures.map((each) => `FAILED ${sentence(each)}`),
+    ...timeouts.map((each) => `RETRIED ${formatFailure(each)}`),
+    ...failures.map((each) => `FAILED ${formatFailure(each)}`),
     `${passed} passed, ${failed} failed, ${skipped} skipped`,
   ];
 }

@@ -1,20 +1,17 @@
-// Runs the tests and ends with one line for machines: `N passed, N failed, N skipped`. Before it stand what failed, and
-// what passed only when it was tried again.
+// Runs the tests and ends with a machine-readable line: `N passed, N failed, N skipped`.
 //
 // Usage: node scripts/test.mjs [--lint] [vitest arguments]
-//   --lint  runs `npm run lint` as well; a complaint counts as one failure.
-// Without a --project the unit, live and docker tests run; soak runs only when asked for. Of these three, what takes long
-// and seldom changes (seldom.mjs) runs only with TEST_ALL=1, or by its name.
-// With TEST_SUMMARY_FILE the last lines are written there as well, and all that they are made of to the same name with
-// .json behind it.
+//   --lint  also runs `npm run lint`; a lint error counts as one failure.
+// Without --project it runs the unit, live and Docker tests. Tests tagged `extended` are skipped unless TEST_ALL=1.
+// A file whose only failures are wait timeouts runs once more, alone. Any other failure fails the run.
+// With TEST_SUMMARY_FILE, the summary is also written to that file, and as JSON to the same name plus `.json`.
 import { spawn } from "node:child_process";
-import { existsSync, readFileSync, statfsSync } from "node:fs";
+import { readFileSync, statfsSync } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SELDOM } from "./seldom.mjs";
-import { closingLines, failedFiles, summarize } from "./test-report.mjs";
+import { formatSummary, selectRetries, summarize } from "./test-report.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -30,24 +27,13 @@ function run(command, args, more = {}) {
   });
 }
 
-async function readReport(file) {
+async function readOutcomes(file) {
   try {
     return JSON.parse(await readFile(file, "utf8"));
   } catch {
     return null; // vitest died before it could write one
   }
 }
-
-/** @throws when there is no such file (any more): it would be left out of nothing */
-function excluded(file) {
-  if (!existsSync(join(root, file))) throw new Error(`scripts/seldom.mjs names ${file}, which is not there`);
-  return `--exclude=${file}`;
-}
-
-/** Tests of real processes fail for want of a processor, too: what failed among them is tried again with nothing beside it. */
-const OF_PROCESSES = /^test\/(live|docker|attack)\//;
-/** So many files do not fail for want of a processor. */
-const MOST_TRIED_AGAIN = 8;
 
 /** On a disk a fifth of a cluster's start is syncing, of which no test sees anything. `ALL=1` and the soak stay there. */
 const IN_MEMORY = "/dev/shm";
@@ -66,41 +52,45 @@ function hasRoom(directory) {
   }
 }
 
-/** `--project NAME` and `--project=NAME` among the arguments. */
-function projectsIn(args) {
-  return args.filter((each, at) => each.startsWith("--project") || args[at - 1] === "--project");
+/** Returns the arguments that a retry keeps: all but the test files, which it replaces. */
+function dropFileFilters(args) {
+  const isOptionValue = (at) => /^-[^=]+$/.test(args[at - 1] ?? "");
+  return args.filter((each, at) => each.startsWith("-") || (isOptionValue(at) && !each.endsWith(".test.ts")));
 }
 
-async function runTests(args) {
-  const given = projectsIn(args);
-  const projects = ["--project", "all"];
-  const leftOut = args.length === 0 && process.env["TEST_ALL"] !== "1" ? SELDOM.map(excluded) : [];
+async function runVitest(args, directory) {
+  const file = join(directory, "outcomes.json");
+  await rm(file, { force: true });
+  const vitest = join(root, "node_modules", "vitest", "vitest.mjs");
+  const reporters = ["--reporter=default", `--reporter=${join(root, "scripts", "test-reporter.mjs")}`];
+  const exitCode = await run(process.execPath, [vitest, "run", ...reporters, ...args], {
+    TEST_OUTCOMES_FILE: file,
+  });
+  return { exitCode, outcomes: await readOutcomes(file) };
+}
+
+async function runTests(given) {
+  const args = given.some((each) => each.startsWith("--project")) ? given : ["--project=all", ...given];
   const directory = await mkdtemp(join(tmpdir(), "vedette-test-"));
-  // The cache of what was tried in one test is shared with the others, and nothing is left at home.
-  delete process.env.VEDETTE_VIA; // commands in tests are typed by a user, whoever has started the tests
-  // These speak to nobody outside, and each of some 300 Nodes would read the whole file at its start.
-  if (leftOut.length > 0) delete process.env.NODE_EXTRA_CA_CERTS;
-  if (leftOut.length > 0 && hasRoom(IN_MEMORY)) process.env.TEST_CLUSTERS_IN ??= IN_MEMORY;
+  delete process.env.VEDETTE_VIA; // tests expect the messages for direct CLI use, even under make
+  if (given.length === 0 && process.env.TEST_ALL !== "1") {
+    // The default tests use no network, and each of about 300 Node.js processes would parse this file.
+    delete process.env.NODE_EXTRA_CA_CERTS;
+    if (hasRoom(IN_MEMORY)) process.env.TEST_CLUSTERS_IN ??= IN_MEMORY;
+  }
+  // Tests share the cache of config dry runs, and leave nothing in the home directory.
   process.env.XDG_CACHE_HOME = join(directory, "cache");
-  const vitest = async (...wanted) => {
-    const file = join(directory, "report.json");
-    await rm(file, { force: true });
-    const program = join(root, "node_modules", "vitest", "vitest.mjs");
-    const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${file}`];
-    const exitCode = await run(process.execPath, [program, "run", ...reporters, ...wanted]);
-    return { exitCode, report: await readReport(file) };
-  };
-  const first = await vitest(...(given.length > 0 ? [] : projects), ...leftOut, ...args);
-  const failed = failedFiles(first.report);
-  const again = failed.filter((file) => OF_PROCESSES.test(relative(root, file)));
-  const worthIt = again.length > 0 && failed.length <= MOST_TRIED_AGAIN;
-  if (worthIt)
-    console.log(`\nAgain, with nothing beside them: ${again.length} files in which something failed`);
-  const second = worthIt
-    ? await vitest(...(given.length > 0 ? given : projects), "--no-file-parallelism", ...again)
-    : null;
+  const first = await runVitest(args, directory);
+  const files = selectRetries(first);
+  let retry = null;
+  if (files.length > 0) {
+    console.log(`\nRetrying after a wait timeout, one file at a time: ${files.join(", ")}`);
+    retry = await runVitest(["--no-file-parallelism", ...dropFileFilters(args), ...files], directory);
+  }
   await rm(directory, { recursive: true });
-  return summarize(first, second, root);
+  if (given.length === 0)
+    console.log("Separate suites, not counted here: make attack, make soak, make test-kubernetes");
+  return summarize(first, retry);
 }
 
 async function main() {
@@ -118,7 +108,7 @@ async function main() {
     summary.failures.push({ file: "npm run lint", test: null, line: null, error });
     summary.failed += 1;
   }
-  const text = `${closingLines(summary).join("\n")}\n`;
+  const text = `${formatSummary(summary).join("\n")}\n`;
   const file = process.env["TEST_SUMMARY_FILE"];
   if (file) {
     // make adds a line of its own after a failure; .ci/run prints ours again from here.

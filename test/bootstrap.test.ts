@@ -449,7 +449,7 @@ describe("a cluster in containers", () => {
   });
 
   test("an S3 server for the tests of backups comes the same way, and starts nothing after a reboot either", async () => {
-    const box = await testMachine(["swift"], true);
+    const box = await testMachine(["swift"]);
     await box.stub(
       "apt-get",
       `case "$*" in *" -y install "*) ;; *) exit 0 ;; esac
@@ -460,7 +460,9 @@ done`,
     );
     const { code, output } = box.run("test");
     expect(code).toBe(0);
-    expect(output).toMatch(/S3 need swift-proxy swift-account swift-container swift-object\. Installing/);
+    expect(output).toMatch(
+      /S3 tests need swift-proxy swift-account swift-container swift-object\. Installing/,
+    );
     expect((await box.calls()).filter((call) => /^policy|^systemctl/.test(call))).toEqual([
       "policy swift-proxy 101",
       "policy swift-object-auditor 101",
@@ -473,27 +475,30 @@ done`,
     expect(box.run("test")).toEqual({ code: 0, output: "" });
   });
 
-  test("redis-py and strace for single tests come where they are missing, for root alone, and may stay away", async () => {
+  test("installs redis-py and strace as root, prints the command otherwise, and continues without them", async () => {
     const box = await testMachine([]);
     await box.stub("debians-python", "exit 1");
     await rm(join(box.bin, "strace"));
     await box.stub("apt-get", 'case "$*" in *" -y install "*) exit 100 ;; esac');
     const { code, output } = box.run("test");
     expect(code).toBe(0);
-    expect(output).toMatch(/the console need python3-redis strace\. Installing[^]*They will be skipped/);
+    expect(output).toMatch(/console tests need python3-redis strace\. Installing[^]*They will be skipped/);
     expect((await box.calls()).at(-1)).toContain("python3-redis strace");
     await box.stub("id", "echo 1000");
-    expect(box.run("test")).toEqual({ code: 0, output: "" });
+    expect(box.run("test")).toEqual({
+      code: 0,
+      output: expect.stringMatching(/sudo apt-get .* python3-redis strace/),
+    });
   });
 
-  test("Celery and a browser come for tests that only ALL=1 has", async () => {
+  test("installs a browser always, and Celery only with ALL=1", async () => {
     const output = async (all: boolean) => {
       const box = await testMachine(["chromium"], all);
       await box.stub("debians-python", 'case "$*" in *celery*) exit 1 ;; esac');
       return box.run("test").output;
     };
     expect(await output(true)).toMatch(/need python3-celery chromium\. Installing/);
-    expect(await output(false)).toBe("");
+    expect(await output(false)).toMatch(/need chromium\. Installing/);
   });
 
   test("is tested where an engine can be installed, without starting its service; elsewhere not", async () => {

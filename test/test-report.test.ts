@@ -1,88 +1,120 @@
-import { describe, expect, it } from "vitest";
-import { closingLines, failedFiles, summarize, type Run } from "../scripts/test-report.mjs";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { formatSummary, selectRetries, summarize, type Outcome, type Run } from "../scripts/test-report.mjs";
 
-const test = (fullName: string, status: string, ...failureMessages: string[]) => ({
-  fullName,
-  status,
-  failureMessages,
-});
-const file = (name: string, status: string, assertionResults: unknown[], message = "") => ({
-  name: `/here/test/${name}`,
-  status,
-  message,
-  assertionResults,
-});
+const LIVE = "test/live/a.test.ts";
+const TIMEOUT = { name: "WaitTimeoutError", message: "not settled:\nlogs", line: 12 };
+const LOST_WRITE = { name: "AssertionError", message: "expected [ 7 ] to equal []", line: 20 };
 
-const run = (exitCode: number, ...testResults: ReturnType<typeof file>[]) => ({
-  exitCode,
-  report: { testResults },
-});
+function outcome(test: string | null, errors: Outcome["errors"] = [], file = LIVE): Outcome {
+  return { file, test, status: errors.length > 0 ? "failed" : "passed", errors };
+}
 
-const lines = (...[first, second]: [Run, Run?]) => closingLines(summarize(first, second ?? null, "/here"));
+function run(...outcomes: Outcome[]): Run {
+  return { outcomes, exitCode: outcomes.some(({ status }) => status === "failed") ? 1 : 0 };
+}
 
-describe("the end of a test run", () => {
-  it("is one line when all is well", () => {
-    const works = test("works", "passed");
-    const all = file("a.test.ts", "passed", [works, works, test("later", "skipped")]);
-    expect(lines(run(0, all))).toEqual(["2 passed, 0 failed, 1 skipped"]);
-  });
+const summaryOf = (first: Run, retry: Run | null = null) => formatSummary(summarize(first, retry));
 
-  it("tells what passed in one of two runs, which counts as passed, and what failed in both", () => {
-    const late = "Error: \u001B[31mnot settled\u001B[39m:\n at /here/test/a.test.ts:12:3";
-    const wrong = test("is wrong", "failed", "Error: first");
-    const well = test("is well", "passed");
-    const unmade = file("b.test.ts", "failed", [test("is never tried", "skipped")], "Error: no cluster");
-    const first = run(1, file("a.test.ts", "failed", [test("is late", "failed", late), wrong, well]), unmade);
-    const second = run(
-      1,
-      file("a.test.ts", "failed", [
-        test("is late", "passed"),
-        wrong,
-        test("is well", "failed", "Error: now"),
-      ]),
-      file("b.test.ts", "passed", [test("is never tried", "passed")]),
-    );
-    expect(lines(first, second)).toEqual([
-      "needed a second try:",
-      "  test/a.test.ts:12: is late: Error: not settled:",
-      "  test/a.test.ts: is well: Error: now",
-      "  test/b.test.ts: Error: no cluster",
-      "FAILED test/a.test.ts: is wrong: Error: first",
-      "3 passed, 1 failed, 0 skipped",
+describe("selectRetries", () => {
+  it("selects a live file whose only errors are wait timeouts", () => {
+    expect(selectRetries(run(outcome("a", [TIMEOUT]), outcome(null, [TIMEOUT]), outcome("b")))).toEqual([
+      LIVE,
     ]);
-    expect(failedFiles(first.report)).toEqual(["/here/test/a.test.ts", "/here/test/b.test.ts"]);
   });
 
-  it.each<[string, Parameters<typeof lines>, RegExp]>([
+  it.each<[string, Outcome[]]>([
+    ["a failed assertion", [outcome("a", [LOST_WRITE])]],
+    ["a failed assertion and a timeout in one test", [outcome("a", [TIMEOUT, LOST_WRITE])]],
+    ["a failed assertion in another test of the file", [outcome("a", [TIMEOUT]), outcome("b", [LOST_WRITE])]],
+    ["a failure without an error", [{ ...outcome("a"), status: "failed" }]],
+    ["a timeout in a unit test", [outcome("a", [TIMEOUT], "src/a.test.ts")]],
     [
-      "that cannot be loaded",
-      [run(1, file("b.test.ts", "failed", [], "SyntaxError: x"))],
-      /b\.test\.ts: Syn/,
+      "timeouts in many files",
+      Array.from({ length: 9 }, (_, n) => outcome("a", [TIMEOUT], `test/live/${n}.test.ts`)),
     ],
-    [
-      "whose last hook fails",
-      [run(1, file("b.test.ts", "failed", [test("x", "passed")], "Error: ENOTEMPTY"))],
-      /b\.test\.ts: Error: ENOTEMPTY/,
-    ],
-    [
-      "that leaves an error outside a test",
-      [run(1, file("b.test.ts", "passed", [test("x", "passed")]))],
-      /outside/,
-    ],
-    ["in which nothing ran", [run(0)], /no test ran/],
-    [
-      "whose second one leaves an error outside a test",
-      [
-        run(1, file("b.test.ts", "failed", [test("x", "failed", "E")])),
-        run(1, file("b.test.ts", "passed", [test("x", "passed")])),
-      ],
-      /outside/,
-    ],
-    ["whose report is missing", [{ report: null, exitCode: 1 }], /without a report/],
-  ])("counts a run %s as a failure", (_, runs, why) => {
-    const said = lines(...runs);
-    expect(said.at(-2)).toMatch(/^FAILED /);
-    expect(said.at(-2)).toMatch(why);
-    expect(said.at(-1)).toMatch(/, 1 failed, 0 skipped$/);
+  ])("selects nothing after %s", (_, outcomes) => {
+    expect(selectRetries(run(...outcomes))).toEqual([]);
   });
+});
+
+describe("the summary", () => {
+  it("is one line when nothing failed", () => {
+    const skipped: Outcome = { ...outcome("b"), status: "skipped" };
+    expect(summaryOf(run(outcome("a"), outcome("a"), skipped))).toEqual(["2 passed, 0 failed, 1 skipped"]);
+  });
+
+  it("lists a timeout whose retry passed", () => {
+    expect(summaryOf(run(outcome("a", [TIMEOUT])), run(outcome("a")))).toEqual([
+      `RETRIED ${LIVE}:12: a: WaitTimeoutError: not settled:`,
+      "1 passed, 0 failed, 0 skipped",
+    ]);
+  });
+
+  it.each<[string, Run, Run | null, RegExp]>([
+    [
+      "an assertion fails and then passes",
+      run(outcome("a", [LOST_WRITE])),
+      run(outcome("a")),
+      /:20: a: Assert/,
+    ],
+    [
+      "a test passes and then fails in the retry of its file",
+      run(outcome("a", [TIMEOUT]), outcome("b")),
+      run(outcome("a"), outcome("b", [LOST_WRITE])),
+      /b: Assert/,
+    ],
+    ["a test times out twice", run(outcome("a", [TIMEOUT])), run(outcome("a", [TIMEOUT])), /not settled/],
+    ["the retry leaves out the file", run(outcome("a", [TIMEOUT])), run(), /not settled/],
+    ["Vitest fails outside a test", { ...run(outcome("a")), exitCode: 1 }, null, /outside a test/],
+    ["Vitest writes no report", { outcomes: null, exitCode: 1 }, null, /without a report/],
+    ["no test runs", run(), null, /no test ran/],
+  ])("counts a failure when %s", (_, first, retry, reason) => {
+    const lines = summaryOf(first, retry);
+    expect(lines.at(-2)).toMatch(/^FAILED /);
+    expect(lines.at(-2)).toMatch(reason);
+    expect(lines.at(-1)).toMatch(/, 1 failed, 0 skipped$/);
+  });
+});
+
+it("scripts/test.mjs retries a wait timeout, but not an assertion that would pass the second time", () => {
+  const root = mkdtempSync(join(tmpdir(), "vedette-gate-"));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  mkdirSync(join(root, "test/live"), { recursive: true });
+  const writeTest = (name: string, body: string) =>
+    writeFileSync(
+      join(root, `test/live/${name}.test.ts`),
+      `import { existsSync, writeFileSync } from "node:fs";
+      import { WaitTimeoutError } from ${JSON.stringify(resolve("test/kit/wait-timeout.ts"))};
+      const marker = ${JSON.stringify(join(root, name))};
+      const isFirstRun = !existsSync(marker);
+      writeFileSync(marker, "");
+      ${body}`,
+    );
+  const timeOut = 'if (isFirstRun) throw new WaitTimeoutError("late");';
+  writeTest("setup", `describe("s", () => { beforeAll(() => { ${timeOut} }); it("a", () => {}); });`);
+  writeTest("lost", 'it("b", () => expect(isFirstRun).toBe(false));');
+  writeTest(
+    "cleanup",
+    `describe("s", () => { afterAll(() => expect(isFirstRun).toBe(false)); it("c", () => { ${timeOut} }); });`,
+  );
+  const config = { test: { projects: [{ test: { name: "all", globals: true } }] } };
+  writeFileSync(join(root, "vitest.config.mjs"), `export default ${JSON.stringify(config)};`);
+
+  const { status, stdout } = spawnSync(process.execPath, ["scripts/test.mjs", `--root=${root}`], {
+    encoding: "utf8",
+    env: { ...process.env, TEST_SUMMARY_FILE: "" },
+  });
+
+  expect(status).toBe(1);
+  expect(stdout.match(/^(?:RETRIED|FAILED) [^:]+/gm)?.toSorted()).toEqual([
+    "FAILED test/live/cleanup.test.ts",
+    "FAILED test/live/cleanup.test.ts",
+    "FAILED test/live/lost.test.ts",
+    "RETRIED test/live/setup.test.ts",
+  ]);
+  expect(stdout).toMatch(/\n1 passed, 3 failed, 0 skipped\n$/);
 });

@@ -119,15 +119,18 @@ monitoring: off
     expect(await has("down-and-up")).toBe(true);
   });
 
-  it("keeps master and writes over docker restart of the master, quick enough for nobody to notice", async () => {
-    const master = await cluster.master();
-    await cluster.write("restarted", "1");
-    await docker("restart", nameOf(master));
-    await settled();
-    expect(await has("restarted")).toBe(true);
-  });
+  seldom(
+    "keeps master and writes over docker restart of the master, quick enough for nobody to notice",
+    async () => {
+      const master = await cluster.master();
+      await cluster.write("restarted", "1");
+      await docker("restart", nameOf(master));
+      await settled();
+      expect(await has("restarted")).toBe(true);
+    },
+  );
 
-  it("lets the engine bring back a master whose process has crashed, with all writes", async () => {
+  seldom("lets the engine bring back a master whose process has crashed, with all writes", async () => {
     const master = await cluster.master();
     await cluster.write("crashed", "1");
     const pid = await docker("inspect", "-f", "{{.State.Pid}}", nameOf(master));
@@ -149,7 +152,7 @@ monitoring: off
     expect(await has("rebooted")).toBe(true);
   });
 
-  it("never lets a node with an empty volume be master, nor empty the others", async () => {
+  seldom("never lets a node with an empty volume be master, nor empty the others", async () => {
     const old = await cluster.master();
     await cluster.write("kept", "1");
     await docker("rm", "-f", nameOf(old));
@@ -160,7 +163,7 @@ monitoring: off
     expect(await has("kept")).toBe(true);
   });
 
-  it("is told by the engine as unhealthy while a node waits, and the log says for what", async () => {
+  seldom("is told by the engine as unhealthy while a node waits, and the log says for what", async () => {
     const replica = cluster.redis().find((node) => node !== "redis-master") ?? "";
     await compose("stop", ...cluster.sentinels());
     await docker("restart", nameOf(replica));
@@ -197,7 +200,7 @@ monitoring: off
     },
   );
 
-  it("is looked at by Vedette, which leaves what is not its own alone", async () => {
+  seldom("is looked at by Vedette, which leaves what is not its own alone", async () => {
     expect(vedette(dir, "status").out).toMatch(/quorum ok \(3 of 3 Sentinels answer/);
     const up = vedette(dir, "up");
     expect(up.code).toBe(1);

@@ -1,3 +1,4 @@
+/** @module-tag extended */
 import { expect, it } from "vitest";
 import { CONTAINER_SCENARIOS, drillsInContainers } from "../kit/docker-drills.ts";
 
@@ -7,4 +8,4 @@ it("there is a drill that processes of a machine cannot have", () => {
 });
 
 // Whose faults are made in another way here; the others are practised with processes, and by `make soak` here as well.
-drillsInContainers(process.env["TEST_ALL"] === "1" ? ["unplugged", "steward-loss"] : ["steward-loss"]);
+drillsInContainers(["unplugged", "steward-loss"]);

@@ -1,3 +1,4 @@
+/** @module-tag extended */
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

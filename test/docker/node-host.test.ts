@@ -1,3 +1,4 @@
+/** @module-tag extended */
 import { describe } from "vitest";
 import { dockerPlace, freeSubnet, hindrance } from "../kit/docker-place.ts";
 import { behindJson, hostContract } from "../kit/host-contract.ts";

@@ -1,3 +1,4 @@
+/** @module-tag extended */
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { vedetteInline } from "../kit/cli.ts";

@@ -5,7 +5,7 @@ import { expect } from "vitest";
 
 const CHROMIUM = "/usr/bin/chromium";
 
-/** `make test ALL=1` installs it: then a test that is skipped is one that nobody has run. */
+/** For `skipIf`. `make test` installs Chromium if it has root or sudo; with `ALL=1` a missing browser fails the tests. */
 export function lacksBrowser(): boolean {
   return !existsSync(CHROMIUM) && process.env["TEST_ALL"] !== "1";
 }

@@ -7,6 +7,7 @@ import { until } from "../../src/clock.ts";
 import type { Io } from "../../src/cli/io.ts";
 import { main } from "../../src/cli/main.ts";
 import { PLAIN } from "../../src/cli/print/colours.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 export interface CliResult {
   code: number | null;
@@ -42,7 +43,7 @@ export async function becomesHealthy(cwd: string): Promise<void> {
     return code === 0;
   };
   if (await until(healthy, { deadlineMs: 30_000, everyMs: 500 })) return;
-  throw new Error(`not healthy:\n${last}`);
+  throw new WaitTimeoutError(`not healthy:\n${last}`);
 }
 
 /** With other variables than ours, such as a PATH with programs of the test. */

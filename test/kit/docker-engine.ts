@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { until } from "../../src/clock.ts";
 import { engineProcesses, killAll, own, takeOrphans } from "./docker-orphans.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 const PROGRAMS = ["dockerd", "docker", "docker-compose", "containerd"];
 /** The subnets of test clusters are within. */
@@ -70,7 +71,7 @@ export class DockerEngine {
     if (await until(() => this.answers(), { deadlineMs: START_DEADLINE_MS, everyMs: 50 })) return;
     const said = readFileSync(join(this.dir, "log"), "utf8").split("\n").slice(-20).join("\n");
     await this.stop();
-    throw new Error(`dockerd did not come up:\n${said}`);
+    throw new WaitTimeoutError(`dockerd did not come up:\n${said}`);
   }
 
   get socket(): string {

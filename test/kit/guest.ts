@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { until } from "../../src/clock.ts";
 import type { Guide } from "./guides.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** Debian's own, for whose packages it is; another one may come first on the PATH. */
 const PYTHON = "/usr/bin/python3";
@@ -79,8 +80,11 @@ export class Guest {
     const done = async () => (this.acknowledged.length >= wanted ? true : this.ended() ? false : null);
     const result = await until(done, { deadlineMs, everyMs: 20 });
     if (result === true) return;
-    const how = result === false ? "has ended" : `was not acknowledged ${count} writes in ${deadlineMs} ms`;
-    throw new Error(`${this.name} ${how}; errors: ${this.errors.slice(-5).join(", ")}\n${this.said}`);
+    const details = `errors: ${this.errors.slice(-5).join(", ")}\n${this.said}`;
+    if (result === false) throw new Error(`${this.name} has exited; ${details}`);
+    throw new WaitTimeoutError(
+      `${this.name} did not complete ${count} writes in ${deadlineMs} ms; ${details}`,
+    );
   }
 
   /** The last that it wrote on stderr. */

@@ -17,6 +17,7 @@ import { removeTree } from "../../src/runtimes/state/files.ts";
 import { makeSecrets, readSecrets } from "../../src/runtimes/state/secrets.ts";
 import { loadTopology } from "../../src/topology/load.ts";
 import { allNodes, type NodeId, type RuntimeKind, type Topology } from "../../src/topology/model.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** `TEST_SECURITY="{ auth: acl, tls: on }"` has the live tests run with that, as `make soak` does. */
 const SECURITY = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
@@ -161,7 +162,7 @@ export class LiveCluster {
     const ask = () => this.call(leader, "SENTINEL", "FAILOVER", this.topology.name);
     const accepted = async () => (await ask().catch(() => null)) === "OK";
     if ((await until(accepted, { deadlineMs: 20_000, everyMs: 100 })) === null)
-      throw new Error(`${leader} would not replace ${old}\n${this.logs()}`);
+      throw new WaitTimeoutError(`${leader} would not replace ${old}\n${this.logs()}`);
     return (await this.movedFrom(old)).master?.node ?? "";
   }
 
@@ -208,15 +209,16 @@ export class LiveCluster {
   /** Waits until the cluster is whole, or fails with what is missing and the ends of all logs. */
   async settled(deadlineMs = 60_000): Promise<Snapshot> {
     let missing: string[] = [];
+    let last: Snapshot | null = null;
     const whole = await until(
       async () => {
-        const snapshot = await this.look();
-        missing = unsettled(this.topology, snapshot);
-        return missing.length === 0 ? snapshot : null;
+        last = await this.look();
+        missing = unsettled(this.topology, last);
+        return missing.length === 0 ? last : null;
       },
       { deadlineMs, ...LOOKS },
     );
-    if (whole === null) throw new Error(`not settled:\n${missing.join("\n")}\n${this.logs()}`);
+    if (whole === null) throw waitFailure(`not settled:\n${missing.join("\n")}\n${this.logs()}`, last);
     return whole;
   }
 
@@ -235,7 +237,7 @@ export class LiveCluster {
       { deadlineMs, ...LOOKS },
     );
     if (met === null)
-      throw new Error(`${what} did not come true:\n${JSON.stringify(last, null, 1)}\n${this.logs()}`);
+      throw waitFailure(`${what} did not come true:\n${JSON.stringify(last, null, 1)}\n${this.logs()}`, last);
     return met;
   }
 
@@ -292,6 +294,14 @@ export class LiveCluster {
     for (const thing of await this.runtime.ownedResources()) await this.runtime.delete(thing);
     await removeTree(this.dir);
   }
+}
+
+/** A wait that ends with two masters is a safety failure, which must not be retried. */
+function waitFailure(message: string, last: Snapshot | null): Error {
+  const masters = last?.nodes.filter(({ role }) => role === "master") ?? [];
+  return masters.length > 1
+    ? new Error(`${masters.length} masters; ${message}`)
+    : new WaitTimeoutError(message);
 }
 
 /** The first of `count` consecutive ports that nobody has, nor gets while this test file runs. */

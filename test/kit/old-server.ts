@@ -8,6 +8,7 @@ import { until } from "../../src/clock.ts";
 import type { Access } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import { freePorts } from "./live-cluster.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** The Redis that somebody has had for years: alone, and none of any cluster's. */
 export class OldServer {
@@ -31,7 +32,7 @@ export class OldServer {
     const server = new OldServer(port, password, child, dir);
     const answers = () => server.call("PING").catch(() => null);
     if ((await until(answers, { deadlineMs: 10_000, everyMs: 20 })) !== "PONG")
-      throw new Error("the old server does not start");
+      throw new WaitTimeoutError("the old server does not start");
     return server;
   }
 
@@ -76,7 +77,7 @@ export class OldServer {
       return heard === ports.length;
     };
     if ((await until(both, { deadlineMs: 20_000, everyMs: 50 })) === null)
-      throw new Error("the old Sentinels do not watch it");
+      throw new WaitTimeoutError("the old Sentinels do not watch it");
     return ports.map((port) => ({ host: "127.0.0.1", port }));
   }
 

@@ -4,6 +4,7 @@ import type { Context } from "../../src/operations/context.ts";
 import type { ExamineOptions } from "../../src/operations/examine/examine.ts";
 import { diagnosesOf, applyRemedies } from "../../src/operations/doctor.ts";
 import type { LiveCluster } from "./live-cluster.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** The findings that the machine of the test may have, whatever the cluster does. */
 const OF_THE_HOST: ReadonlySet<string> = new Set(["OVERCOMMIT_OFF", "HUGE_PAGES", "SOMAXCONN_LOW"]);
@@ -90,7 +91,7 @@ export class Patient {
     if (found !== null) return found;
     patienceMs = PATIENCE_MS.later;
     const seen = last.map((each) => `  ${name(each)}: ${each.message}`);
-    throw new Error(`expected ${sorted}, found\n${seen.join("\n")}`);
+    throw new WaitTimeoutError(`expected ${sorted}, found\n${seen.join("\n")}`);
   }
 }
 

@@ -15,6 +15,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { until } from "../../src/clock.ts";
 import { freePorts } from "./live-cluster.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 // OpenStack's object store with its S3 interface: the only S3 server that Debian has.
 
@@ -42,14 +43,14 @@ function isInstalled(): boolean {
   return SERVERS.every((server) => existsSync(`/usr/bin/swift-${server}-server`));
 }
 
-/** `make test ALL=1` installs it, which takes half a minute: then a test that is skipped is one that nobody has run. */
+/** For `skipIf`. `make test` installs Swift if it has root or sudo; with `ALL=1` a missing Swift fails the tests. */
 export function lacksSwift(): boolean {
   return !isInstalled() && process.env["TEST_ALL"] !== "1";
 }
 
 /** A Swift of its own on ports of 127.0.0.1, in one directory, which `stop` deletes. */
 export async function startSwift(): Promise<Swift> {
-  if (!isInstalled()) throw new Error("Swift is not installed: TEST_ALL=1 scripts/bootstrap.sh test");
+  if (!isInstalled()) throw new Error("Swift is not installed: run scripts/bootstrap.sh test");
   const dir = newDirectory();
   const base = await freePorts(SERVERS.length);
   for (const [at, server] of SERVERS.entries()) {
@@ -64,7 +65,7 @@ export async function startSwift(): Promise<Swift> {
   if (!(await until(() => allAnswer(base), { deadlineMs: DEADLINE_MS }))) {
     const said = SERVERS.map((server) => `${server}: ${readFileSync(join(dir, `${server}.log`), "utf8")}`);
     await stop();
-    throw new Error(`Swift did not come up:\n${said.join("\n")}`);
+    throw new WaitTimeoutError(`Swift did not come up:\n${said.join("\n")}`);
   }
   return withBuckets(`http://127.0.0.1:${base}`, stop);
 }

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { until } from "../../src/clock.ts";
 import { connect, type ConnectOptions } from "../../src/redis/client.ts";
 import { freePorts } from "./live-cluster.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 export const NAME = "tlsmaster";
 export const USER = { username: "app", password: "app-secret" };
@@ -85,7 +86,7 @@ export class TlsCluster {
     };
     const all = async () => (await Promise.all(this.sentinelPorts.map(known))).every(Boolean);
     if ((await until(all, { deadlineMs: 30_000, everyMs: 100 })) === null)
-      throw new Error("the TLS cluster is not whole");
+      throw new WaitTimeoutError("the TLS cluster is not whole");
   }
 
   private issue(): void {

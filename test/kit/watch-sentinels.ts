@@ -1,6 +1,7 @@
 import type { Context } from "../../src/operations/context.ts";
 import { listen, type HeardEvent } from "../../src/operations/events/sentinel-events.ts";
 import { majority } from "../../src/topology/model.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** Listens to everything that every Sentinel says, until the returned function is called. One may be away. */
 export async function watchSentinels(
@@ -16,5 +17,5 @@ export async function watchSentinels(
   };
   if (listening.length >= majority(ctx.topology)) return stop;
   stop();
-  throw new Error(`only ${listening.length} of ${opened.length} Sentinels can be heard`);
+  throw new WaitTimeoutError(`only ${listening.length} of ${opened.length} Sentinels can be heard`);
 }

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
 import type { LiveCluster } from "./live-cluster.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
 
 const NO_SENTINEL = new Error("no Sentinel answers");
 
@@ -43,7 +44,7 @@ export class Writer {
     const end = Date.now() + deadlineMs;
     while (this.acknowledged.length <= from + 1) {
       if (Date.now() > end)
-        throw new Error(`no write was acknowledged for ${deadlineMs} ms\n${this.cluster.logs()}`);
+        throw new WaitTimeoutError(`no write was acknowledged for ${deadlineMs} ms\n${this.cluster.logs()}`);
       await delay(10);
     }
   }

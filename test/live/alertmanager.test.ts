@@ -9,6 +9,7 @@ import { vedetteInline } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { smtpServer, webhook, type Mailbox } from "../kit/mailbox.ts";
 import { fires, lacks, watchedCluster } from "../kit/watched-cluster.ts";
+import { seldom } from "../kit/seldom.ts";
 
 const TOKEN = "nobody-elses";
 
@@ -83,7 +84,7 @@ describe.skipIf(lacks("exporter", "prometheus", "alertmanager"))("an alert", () 
       expect(box.received.filter((text) => text.includes("VedetteTest"))).toHaveLength(1);
   });
 
-  it("reaches nobody for a node that was stopped by name, and does for one that hangs", async () => {
+  seldom("reaches nobody for a node that was stopped by name, and does for one that hangs", async () => {
     const replicas = (await cluster.look()).nodes.filter(({ role }) => role === "replica");
     const [stopped = "", hung = ""] = replicas.map(({ node }) => node);
     expect(await vedetteInline(cluster.dir, "stop", stopped)).toMatchObject({ code: 0 });
@@ -99,7 +100,7 @@ describe.skipIf(lacks("exporter", "prometheus", "alertmanager"))("an alert", () 
     await cluster.settled();
   });
 
-  it("reaches people by webhook, e-mail and Slack, and so does its end", async () => {
+  seldom("reaches people by webhook, e-mail and Slack, and so does its end", async () => {
     const about = [...hook.received, ...slack.received, ...mail.received].join("\n");
     expect(about).not.toContain("RedisReplicasMissing");
     const { nodes } = await cluster.look();
@@ -148,7 +149,7 @@ describe.skipIf(lacks("exporter", "prometheus", "alertmanager"))(
       await cluster.up({ steward: true });
     }
 
-    it("is told by a test, as a finding and as an alert, until a message gets through", async () => {
+    seldom("is told by a test, as a finding and as an alert, until a message gets through", async () => {
       const tested = await vedetteInline(cluster.dir, "alerts", "--test");
       expect([tested.code, tested.out], tested.err).toEqual([
         1,
@@ -163,7 +164,7 @@ describe.skipIf(lacks("exporter", "prometheus", "alertmanager"))(
       expect(hook.received.join()).toContain("VedetteAlertsUndelivered");
     });
 
-    it("is reached through the proxy of the environment", async () => {
+    seldom("is reached through the proxy of the environment", async () => {
       // To a proxy a request is one like any other, with the whole link in it.
       vi.stubEnv("HTTP_PROXY", `http://127.0.0.1:${hook.port}`);
       await tell(closed);

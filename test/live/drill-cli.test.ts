@@ -110,6 +110,6 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
     return code;
   };
-  it("leaves nothing when it is killed in the middle", async () => void (await endedBy("SIGKILL")));
+  seldom("leaves nothing when it is killed in the middle", async () => void (await endedBy("SIGKILL")));
   seldom("leaves nothing after Ctrl-C in the middle", async () => expect(await endedBy("SIGINT")).toBe(1));
 });

@@ -6,6 +6,7 @@ import { restartNode } from "../../src/operations/one-node.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import { FAULTS, soakFailovers } from "../kit/failover-soak.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
+import { EXTENDED, seldom } from "../kit/seldom.ts";
 
 let cluster: LiveCluster;
 
@@ -52,7 +53,7 @@ describe("the failover profile fast", () => {
     await becomes("1000 250", "1000 250", "1000 250");
   });
 
-  it("is kept by the steward: after a restart, and when somebody changes it", async () => {
+  seldom("is kept by the steward: after a restart, and when somebody changes it", async () => {
     cluster = await LiveCluster.started(FAST, { steward: true });
     const { pid } = (await cluster.runtime.inspect()).find(({ node }) => node === "redis-sentinel-1") ?? {};
     await cluster.runtime.fault("redis-sentinel-1", "kill");
@@ -86,8 +87,12 @@ describe("the failover profile fast", () => {
 });
 
 // `make soak SOAK_FAILOVERS=50` does this fifty times over.
-it("fails over exactly once for each kill, hang and hang-then-kill", { timeout: 300_000 }, async () => {
-  const result = await soakFailovers({ seed: 7, each: 1, spurious: 1, say: () => {} });
-  for (const fault of FAULTS) expect(result.namedMs[fault]).toHaveLength(1);
-  expect(result.confirmed).toBeGreaterThan(50);
-});
+it(
+  "fails over exactly once for each kill, hang and hang-then-kill",
+  { ...EXTENDED, timeout: 300_000 },
+  async () => {
+    const result = await soakFailovers({ seed: 7, each: 1, spurious: 1, say: () => {} });
+    for (const fault of FAULTS) expect(result.namedMs[fault]).toHaveLength(1);
+    expect(result.confirmed).toBeGreaterThan(50);
+  },
+);

@@ -1,3 +1,4 @@
+/** @module-tag extended */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

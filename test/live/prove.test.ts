@@ -21,7 +21,7 @@ import { until } from "../../src/clock.ts";
 import { VedetteError } from "../../src/errors.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { seldomCases } from "../kit/seldom.ts";
+import { IS_ALL } from "../kit/seldom.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
 /** One cluster with a password; each test leaves it whole. */
@@ -130,9 +130,10 @@ describe("test-replication", () => {
 
 describe("test-failover", () => {
   // The drills, which are the same engine, freeze it and stop it politely.
-  it.each<Failure>(["kill", ...seldomCases<Failure>("hang")])(
+  it.for<Failure>(["kill", "hang"])(
     "moves the master after a %s, loses nothing but what was on its way, and cleans up",
-    async (fault) => {
+    async (fault, { skip }) => {
+      skip(fault === "hang" && !IS_ALL);
       const { master, voters } = await beforeFailoverTest(cluster.ctx);
       expect([...voters.values()].toSorted()).toEqual(cluster.sentinels());
       const heard: DrillEvent[] = [];

@@ -8,6 +8,7 @@ import { pause } from "../../src/operations/pause.ts";
 import { beforeReset, reset, resetVerb } from "../../src/operations/reset.ts";
 import { vedette } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
+import { seldom } from "../kit/seldom.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -65,7 +66,7 @@ describe("reset", () => {
     );
   });
 
-  it("has one that finds nobody forget for good: its next start would remember them all", async () => {
+  seldom("has one that finds nobody forget for good: its next start would remember them all", async () => {
     cluster = await LiveCluster.started(
       "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n",
     );
@@ -78,7 +79,7 @@ describe("reset", () => {
     expect(readFileSync(file, "utf8")).not.toContain("known-replica");
   });
 
-  it("is refused while a replica is down, and while the cluster is paused", async () => {
+  seldom("is refused while a replica is down, and while the cluster is paused", async () => {
     cluster = await LiveCluster.started();
     await cluster.kill("redis-slave-1");
     await expect(beforeReset(cluster.ctx, { all: true })).rejects.toThrow(/redis-slave-1 is not well/);

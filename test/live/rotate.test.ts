@@ -126,11 +126,11 @@ describe("new passwords of Vedette's own users", () => {
     await cluster.settled();
   });
 
-  it("come to their end after a kill -9 while nodes go over to them", () => killedAt("use"));
+  seldom("come to their end after a kill -9 while nodes go over to them", () => killedAt("use"));
   seldom("come to their end after a kill -9 while nodes learn them", () => killedAt("accept"));
   seldom("come to their end after a kill -9 while the old ones are taken away", () => killedAt("retire"));
 
-  it("are refused while a node is down, which would come back with the old ones", async () => {
+  seldom("are refused while a node is down, which would come back with the old ones", async () => {
     await started("{ auth: acl }");
     expect(run("stop", "redis-slave-1").code).toBe(0);
     const refused = run("rotate", "password");

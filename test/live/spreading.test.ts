@@ -4,6 +4,7 @@ import { readHistory } from "../../src/runtimes/history.ts";
 import type { HeardEvent } from "../../src/operations/events/sentinel-events.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { watchSentinels } from "../kit/watch-sentinels.ts";
+import { seldom } from "../kit/seldom.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -84,7 +85,7 @@ describe("a failover that the Sentinels begin by themselves", () => {
     expect(heardFirst).toContain("+config-update-from");
   });
 
-  it("is left to Sentinel with spreadDecision off, and ends in the same place", async () => {
+  seldom("is left to Sentinel with spreadDecision off, and ends in the same place", async () => {
     cluster = await LiveCluster.started(`spreadDecision: off\n${LONG}`, { steward: true });
     expect(firstToKnow(await hangMaster())).toBe("+promoted-slave");
     await cluster.eventually("it is in the history", () => failovers().length > 0);
