@@ -33,22 +33,46 @@ elseif kind == 'stream' then ordered(redis.call('XRANGE', key, '-', '+'))
 elseif kind == 'hash' then
   local pairs_ = redis.call('HGETALL', key)
   for i = 1, #pairs_, 2 do add(#pairs_[i] .. ':' .. pairs_[i] .. pairs_[i + 1]) end
+elseif kind ~= 'none' then return {kind, false, redis.call('PTTL', key)}
 end
 local hex = ''
 for i = 1, 4 do hex = hex .. bit.tohex(sum[i]) end
 return {kind, hex, redis.call('PTTL', key)}
 `;
 
-/** A command that gives what `readSample` reads; it may stand in a transaction. */
+/** Whether the script computes a digest for this reply of `TYPE`. */
+export function hasDigest(type: string): boolean {
+  return ["string", "list", "set", "zset", "stream", "hash"].includes(type);
+}
+
+/** The result of `sampleCommand` for one key. An `unknown` value must never be treated as equal to another value. */
+export type KeyDigest =
+  | { status: "absent" }
+  /** The script cannot read this type (an array, a vector set, a module type), or it failed (`type` is null). */
+  | { status: "unknown"; type: string | null }
+  /** `ttlMs` is -1 for a key without a TTL. */
+  | { status: "known"; type: string; digest: string; ttlMs: number };
+
+/** Returns the command whose reply `parseKeyDigest` and `readSample` read. It may be part of a transaction. */
 export function sampleCommand(key: string | Buffer): [string, ...RedisArgument[]] {
   return ["EVAL", DIGEST, "1", key];
 }
 
-/** `now` is the server's time of the answer: ms. Null for a key that is gone. */
+/** Parses the reply of `sampleCommand`. An error reply is `unknown`. */
+export function parseKeyDigest(reply: unknown): KeyDigest {
+  const [type, digest, ttlMs]: unknown[] = Array.isArray(reply) ? reply : [];
+  if (typeof type !== "string") return { status: "unknown", type: null };
+  if (type === "none") return { status: "absent" };
+  if (typeof digest !== "string" || typeof ttlMs !== "number") return { status: "unknown", type };
+  return { status: "known", type, digest, ttlMs };
+}
+
+/** Returns the sample for a manifest, or null if the key is absent or has no digest. `now` is the server's time in ms. */
 export function readSample(db: number, key: string, reply: unknown, now: number): SampledKey | null {
-  if (!Array.isArray(reply)) return null;
-  const [type, digest, ttl] = reply as [string, string, number];
-  return type === "none" ? null : { db, key, type, digest, expiresAt: ttl < 0 ? -1 : now + ttl };
+  const found = parseKeyDigest(reply);
+  if (found.status !== "known") return null;
+  const { type, digest, ttlMs } = found;
+  return { db, key, type, digest, expiresAt: ttlMs < 0 ? -1 : now + ttlMs };
 }
 
 /** Up to `count` keys of a database by chance, none of them large. The connection is left in that database. */

@@ -5,13 +5,15 @@ import { memoryInfo } from "../../../redis/info.ts";
 import { freeWords } from "../../../runtimes/free-memory.ts";
 import { freeMemory } from "../../inspect/memory-headroom.ts";
 import type { Context } from "../../context.ts";
-import { readSample, sampleCommand } from "./digest.ts";
+import { hasDigest, readSample, sampleCommand } from "./digest.ts";
 import type { Expected, SampledKey, Verification } from "../manifest.ts";
 import { NoMemory, NotLoaded, withScratch, type ScratchUse } from "./scratch-server.ts";
 import { offsetOf, countsOf } from "../snapshot.ts";
 
 /** A server before Redis 7 tells lifetimes as what is left of them: ms. */
 const LIFETIME_SLACK_MS = 1_000;
+/** Stands for the value of an unknown type in the digest of all keys. Existing manifests rely on this constant. */
+const NO_DIGEST = "0".repeat(32);
 
 export interface VerifyRequest {
   expected: Expected;
@@ -64,7 +66,10 @@ async function compare(
     ...differences("keys with a lifetime", expected.expires, expires),
   ];
   const now = ctx.clock.now();
-  const alive = expected.samples.filter(({ expiresAt }) => expiresAt === -1 || expiresAt > now + 60_000);
+  // Manifests of earlier versions contain samples of unknown types, with a constant digest.
+  const alive = expected.samples.filter(
+    ({ type, expiresAt }) => hasDigest(type) && (expiresAt === -1 || expiresAt > now + 60_000),
+  );
   for (const each of alive) problems.push(...(await compareSample(redis, each)));
   const digest = full === null ? null : await digestOfAll(redis, Object.keys(keys));
   if (full?.digest != null && digest !== full.digest)
@@ -111,7 +116,7 @@ async function digestOfAll(redis: RedisConnection, databases: readonly string[])
       );
       keys.forEach((key, i) => {
         const [type, digest] = (Array.isArray(replies[i]) ? replies[i] : []) as [string?, string?];
-        mix(sum, `${db}|${key}|${type}|${digest}`);
+        mix(sum, `${db}|${key}|${type}|${digest ?? NO_DIGEST}`);
       });
       cursor = next;
     } while (cursor !== "0");
