@@ -222,7 +222,7 @@ describe("a restore", () => {
     );
     expect(vedette(cluster.dir, "restore", "./theirs", "--look", "--", "DBSIZE")).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/unknown command 'MODULE'/i),
+      err: expect.stringContaining("contains the command MODULE"),
     });
     expect(await keys()).toEqual(later);
   });

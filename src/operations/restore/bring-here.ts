@@ -195,7 +195,9 @@ async function revived(
     ["EVAL", PERSIST, "0"],
   ]);
   await appendFile(join(dir, file), Buffer.concat(commands.map(encoded)));
-  const use = { rdb, databases: size.databases, appendOnly: { dir: null, file }, doing: taking, signal };
+  // `readThrough` has checked that the RDB is followed by no commands other than these.
+  const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
+  const use = { rdb, databases: size.databases, appendOnly, doing: taking, signal };
   return withScratch(ctx, use, async (redis) => {
     await redis.callWithin(SAVE_MS, "SAVE");
     return countsOf(await askInfo(redis, "keyspace"));

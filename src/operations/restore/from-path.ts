@@ -92,7 +92,7 @@ async function fromAppendOnly(
     databases: MANY_DATABASES,
     doing: `${doing}: reading ${path}`,
     signal,
-    appendOnly: { dir: name, file: manifest.replace(/\.manifest$/, "") },
+    appendOnly: { dir: name, file: manifest.replace(/\.manifest$/, ""), commands: SENT },
     settings: [...sharedLoadSettings(nodes), ...writtenNames(nodes[0].directives, SENT)],
   };
   await withScratch(ctx, use, (redis) => redis.callWithin(SAVE_MS, "SAVE"));

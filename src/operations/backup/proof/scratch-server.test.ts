@@ -57,3 +57,16 @@ describe("a server that ends before it has loaded its data", () => {
     }
   });
 });
+
+it("names the disabled command in an AOF, and ignores the warning of Valkey's Lua module", () => {
+  const warning = "1:S # <lua> Unable to determine 'lua-enable-insecure-api': ERR unknown command 'CONFIG'\n";
+  const getMessage = (log: string) => endOf("loading", { code: 1, by: null, said: warning + log }).message;
+  for (const log of [
+    "1:S # Unknown command 'EVAL' reading the append only file b",
+    "1:S # Error reading the append only file b, error: unknown command 'EVAL', with args beginning with: '0'",
+  ])
+    expect(getMessage(log)).toContain("contains the command EVAL");
+  expect(getMessage("1:S # Bad file format reading the append only file b")).not.toContain(
+    "contains the command",
+  );
+});

@@ -1,10 +1,12 @@
 import { spawn, type ChildProcess } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { explain, VedetteError } from "../../../errors.ts";
 import { connect, type RedisConnection } from "../../../redis/client.ts";
+import { readCommandTable } from "../../../redis/command-table.ts";
 import { formatLine } from "../../../render/conf-syntax.ts";
 import { lastWords } from "../../../runtimes/logs/complaints.ts";
 import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
@@ -12,6 +14,7 @@ import type { ConfLine } from "../../../topology/conf-lines.ts";
 import type { Context } from "../../context.ts";
 import { sharedLoadSettings } from "../../plans/load-settings.ts";
 import { untilFound } from "../../../clock.ts";
+import { restrictToAofCommands } from "./aof-commands.ts";
 
 const CONNECT_MS = 5_000;
 const END_MS = 5_000;
@@ -42,7 +45,12 @@ export interface ScratchUse {
    * Reads the append-only files of this directory (Redis 7), which lies beside the RDB, and no RDB; without a directory a
    * single file, as before Redis 7.
    */
-  appendOnly?: { dir: string | null; file: string };
+  appendOnly?: {
+    dir: string | null;
+    file: string;
+    /** The commands that the caller needs. The server disables all others that do more than read or write data. */
+    commands: readonly string[];
+  };
   doing: string;
   signal: AbortSignal;
 }
@@ -63,7 +71,7 @@ export async function withScratch<T>(
   const dir = dirname(use.rdb);
   const program = await ctx.runtime.program("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
-  const settings = use.settings ?? sharedLoadSettings(nodes);
+  const settings = await restrictForAof(ctx, use, use.settings ?? sharedLoadSettings(nodes));
   const conf = join(dir, "scratch.conf");
   // Everybody can read a command line, and what a module is loaded with may be a secret.
   await writeFile(conf, configurationOf({ ...use, settings }, dir), { mode: 0o600 });
@@ -88,22 +96,16 @@ export async function withScratch<T>(
 
 const SOCKET = "scratch.sock";
 
-/**
- * Commands that no server writes into its append-only file, and every server carries out that finds them there, past all that refuses them to
- * clients (aof.c, loadSingleAppendOnlyFile): `MODULE LOAD` runs the code of whoever has written the file.
- */
-const NEVER_WRITTEN = new Set(
-  "MODULE CONFIG DEBUG ACL REPLICAOF SLAVEOF FAILOVER CLUSTER MIGRATE SHUTDOWN BGSAVE BGREWRITEAOF SYNC PSYNC MONITOR".split(
-    " ",
-  ),
-);
-
-/** Settings with which a server does not know those commands, under whatever name. */
-function withoutThem(settings: readonly ConfLine[]): ConfLine[] {
-  const isOfThem = ({ name, args: [from = ""] }: ConfLine) =>
-    name === "rename-command" && NEVER_WRITTEN.has(from.toUpperCase());
-  const none = [...NEVER_WRITTEN].map((command) => ({ name: "rename-command", args: [command, ""] }));
-  return [...settings.filter((line) => !isOfThem(line)), ...none];
+/** An AOF is untrusted input. Queries an empty server for its commands, and returns settings that allow only those of an AOF. */
+async function restrictForAof(
+  ctx: Context,
+  { rdb, appendOnly, doing, signal }: ScratchUse,
+  settings: readonly ConfLine[],
+): Promise<readonly ConfLine[]> {
+  if (appendOnly === undefined) return settings;
+  const empty = { rdb: join(dirname(rdb), `${randomUUID()}.rdb`), databases: 1, settings: [], doing, signal };
+  const table = await withScratch(ctx, empty, (redis) => readCommandTable(redis));
+  return restrictToAofCommands(settings, table, ["INFO", ...appendOnly.commands]);
 }
 
 function configurationOf({ rdb, databases, appendOnly, settings = [] }: ScratchUse, dir: string): string {
@@ -128,8 +130,7 @@ function configurationOf({ rdb, databases, appendOnly, settings = [] }: ScratchU
     maxmemory: "0",
     daemonize: "no",
   }).map(([name, value]): ConfLine => ({ name, args: [value] }));
-  const safe = appendOnly === undefined ? settings : withoutThem(settings);
-  const lines = [...safe, ...own, { name: "replicaof", args: ["127.0.0.1", "1"] }];
+  const lines = [...settings, ...own, { name: "replicaof", args: ["127.0.0.1", "1"] }];
   return lines.map((line) => `${formatLine(line)}\n`).join("");
 }
 
@@ -152,6 +153,18 @@ export function endOf(
       next: "put that right (redis.config in vedette.yaml): the nodes would not start again either",
     });
   }
+  // Valkey's Lua module also logs "unknown command" at startup, without the words "append only file".
+  const aofError = said
+    .split("\n")
+    .findLast((line) => /append only file/.test(line) && /unknown command/i.test(line));
+  const command = /unknown command '([^']*)'/i.exec(aofError ?? "")?.[1];
+  if (command !== undefined)
+    return new NotLoaded(
+      `${doing}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
+      {
+        next: "check who can write to that location, then restore an earlier time or a backup (vedette backup list); if it is a module command, load the module (redis.config.loadmodule)",
+      },
+    );
   // A server that cannot load an RDB has redis-check-rdb read it, and ends as that does: with 0 where it finds no fault
   // (rdb.c, rdbReportError). `docker run` has other codes for its own troubles.
   const refused = code === 1 || (code === 0 && said.includes("Internal error in RDB"));
