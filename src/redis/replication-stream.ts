@@ -19,11 +19,13 @@ export interface HistoryPart {
  * Reads from a server's backlog what a replica would get that has all before `from`. It needs no copy of the data, and the
  * server counts the reader among its replicas for as long as it reads.
  *
+ * @param announced the address under which the server lists the reader in `INFO replication`; null lists it at port 0
  * @throws VedetteError when the server has that part no more, or never had it
  */
 export async function* readHistory(
   options: ConnectOptions,
   { replId, from, until }: HistoryPart,
+  announced: { host: string; port: number } | null = null,
 ): AsyncGenerator<Buffer> {
   if (until <= from) return;
   const doing = `reading the writes of ${options.host}:${options.port} from offset ${from}`;
@@ -32,7 +34,13 @@ export async function* readHistory(
   socket.on("error", () => {});
   socket.setTimeout(options.deadlineMs, () => socket.destroy(new Error("it does not answer")));
   // One after the other: PSYNC is refused while an answer is on its way (syncCommand).
-  const questions = [...login(options), ["REPLCONF", "capa", "psync2"], ["PSYNC", replId, String(from)]];
+  const address =
+    announced === null ? [] : ["ip-address", announced.host, "listening-port", String(announced.port)];
+  const questions = [
+    ...login(options),
+    ["REPLCONF", ...address, "capa", "psync2"],
+    ["PSYNC", replId, String(from)],
+  ];
   const ask = () => socket.write(encoded(questions[0] ?? []));
   let answer = Buffer.alloc(0);
   let left = until - from;

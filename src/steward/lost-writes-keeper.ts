@@ -1,5 +1,6 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
+import { SWITCHOVER } from "../operations/actions/switchover/switchover-record.ts";
 import type { Context } from "../operations/context.ts";
 import { aofDir } from "../operations/lost-writes/collect.ts";
 import { noteParting } from "../operations/lost-writes/parting.ts";
@@ -11,6 +12,7 @@ import { NO_DATA } from "../runtimes/node-data.ts";
 import type { Positions } from "../runtimes/records.ts";
 import type { NodeId, RedisNode } from "../topology/model.ts";
 import { Chore, Trouble } from "./chore.ts";
+import { classifyMove } from "./classify-move.ts";
 
 /**
  * Sees to it that writes which a failover drops can be kept: notes where the history of each new master leaves the old one's, and
@@ -61,7 +63,11 @@ export class LostWritesKeeper {
     const { left } = this;
     if (left === null) return;
     void this.noting.run(async () => {
-      const isAll = await noteParting(this.ctx, snapshot, left);
+      const isAll = await noteParting(this.ctx, snapshot, left, async (move) => {
+        // A damaged switchover record proves nothing, so the backlog is read.
+        const record = await this.ctx.runtime.store.read(SWITCHOVER).catch(() => null);
+        return classifyMove(record, move, this.ctx.clock.now());
+      });
       if (isAll && this.left === left) this.left = null;
       this.awaitsReturn = true;
     });

@@ -29,12 +29,23 @@ export function markOf({ words }: Pick<ScannedCommand, "words">): string {
   return hash.digest("base64").slice(0, 12);
 }
 
+/** A change of master. `offset` is the last byte of the old master's replication stream that the new master received. */
+export type Move = Pick<Parting, "from" | "to" | "epoch" | "offset">;
+export type MoveOutcome = "lossless" | "undecided" | "may-have-lost";
+
 /**
  * Writes down where the history of a new master leaves that of the old one: what the old one has beyond that is lost unless it
  * is set aside before it follows. The successor's backlog tells it, for as long as it reaches back so far; where the successor may not
  * be asked, a replica that follows it by then. False when another call may find out more.
+ *
+ * @param classify the backlog is read only if this returns `may-have-lost`
  */
-export async function noteParting(ctx: Context, snapshot: Snapshot, trail: Trail): Promise<boolean> {
+export async function noteParting(
+  ctx: Context,
+  snapshot: Snapshot,
+  trail: Trail,
+  classify: (move: Move) => Promise<MoveOutcome>,
+): Promise<boolean> {
   const { master, epoch } = snapshot;
   if (master?.node == null || epoch === null || master.node === trail.master) return true;
   const info = await replicationOf(ctx, master.node);
@@ -51,18 +62,23 @@ export async function noteParting(ctx: Context, snapshot: Snapshot, trail: Trail
     around: looksAround(trail.marks, offset),
     replId: trail.replId,
   };
+  const move = await classify(common);
   let why = "nobody has its last writes";
-  const told = await endingOf(ctx, snapshot, { replId, offset }, trail).catch((error: unknown) => {
-    why = explain(error);
-    return UNKNOWN;
-  });
+  const told =
+    move !== "may-have-lost"
+      ? UNKNOWN
+      : await endingOf(ctx, snapshot, { replId, offset }, trail).catch((error: unknown) => {
+          why = explain(error);
+          return UNKNOWN;
+        });
   let parting: Parting = { ...common, ...told, at: ctx.clock.now(), copied: null };
   await changePartings(ctx.runtime.store, (partings) => {
     const { at, copied } = partings.find((each) => each.epoch === epoch) ?? parting;
-    parting = { ...parting, at, copied };
+    parting = { ...parting, at, copied: move === "lossless" ? false : copied };
     return [...partings.filter((each) => each.epoch !== epoch), parting];
   });
-  if (told !== UNKNOWN) return true;
+  if (move === "lossless" || told !== UNKNOWN) return true;
+  if (move === "undecided") return false;
   if (isSought(parting, ctx.clock.now())) return false;
   ctx.report(`where ${master.node} left ${trail.master} is not known to the byte: ${why}`);
   return true;
@@ -143,8 +159,23 @@ export async function readInto(
     throw new VedetteError(
       `reading the writes of ${node} from offset ${part.from}: it has them from ${first}`,
     );
-  const at = { ...dial(requireNode(ctx.topology, node)), ...ctx.access, deadlineMs: DEADLINE_MS };
-  for await (const chunk of readHistory(at, part)) scan.push(chunk);
+  for await (const chunk of readBacklog(ctx, node, part, DEADLINE_MS)) scan.push(chunk);
+}
+
+/**
+ * Reads a part of a node's replication backlog.
+ *
+ * Sentinel remembers every replica address in a master's `INFO` until `SENTINEL RESET` (sentinel.c, sentinelRefreshInstanceInfo). The
+ * reader therefore announces the address of another data node, which Sentinel already monitors.
+ */
+export function readBacklog(
+  { topology, access }: Context,
+  id: NodeId,
+  part: HistoryPart,
+  timeoutMs: number,
+): AsyncGenerator<Buffer> {
+  const options = { ...dial(requireNode(topology, id)), ...access, deadlineMs: timeoutMs };
+  return readHistory(options, part, topology.redis.nodes.find((node) => node.id !== id) ?? null);
 }
 
 export async function replicationOf(ctx: Context, id: NodeId): Promise<Info> {

@@ -1,11 +1,11 @@
 import { until } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import { replicationInfo } from "../../redis/info.ts";
-import { readHistory, encoded, type HistoryPart } from "../../redis/replication-stream.ts";
+import { encoded, type HistoryPart } from "../../redis/replication-stream.ts";
 import { readPartings, streamOf } from "../../runtimes/lost-writes.ts";
-import { dial, type RedisNode } from "../../topology/model.ts";
+import type { RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
-import { number, replicationOf } from "./parting.ts";
+import { number, readBacklog, replicationOf } from "./parting.ts";
 
 /** The node takes no writes meanwhile, and whoever reads there reads what is old: ms. */
 const DEADLINE_MS = 2_000;
@@ -36,16 +36,12 @@ export async function takeFromMemory(ctx: Context, node: RedisNode): Promise<voi
   await streamOf(runtime.store, parting).write(commands, { synced: false }); // its clients wait
 }
 
-async function* taken(
-  { access, clock, topology }: Context,
-  node: RedisNode,
-  part: HistoryPart,
-  db: number,
-): AsyncGenerator<Buffer> {
+async function* taken(ctx: Context, node: RedisNode, part: HistoryPart, db: number): AsyncGenerator<Buffer> {
+  const { clock, topology } = ctx;
   const end = clock.monotonic() + DEADLINE_MS;
   let bytes = 0;
   yield encoded(["SELECT", String(db)]);
-  for await (const chunk of readHistory({ ...dial(node), ...access, deadlineMs: DEADLINE_MS }, part)) {
+  for await (const chunk of readBacklog(ctx, node.id, part, DEADLINE_MS)) {
     yield chunk;
     bytes += chunk.length;
     if (bytes > topology.lostWrites.maxBytes || clock.monotonic() > end) return;
