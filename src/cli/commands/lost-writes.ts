@@ -6,8 +6,8 @@ import type { UnreadLostWrites as Unread } from "../../cluster/upkeep-seen.ts";
 import { explain, UsageError, VedetteError } from "../../errors.ts";
 import { nameOf } from "../../operations/backup/archive/aof-format.ts";
 import { withNode, type Context } from "../../operations/context.ts";
-import { requireMaster } from "../../operations/look.ts";
 import { collectLostWrites } from "../../operations/lost-writes/collect.ts";
+import { encodeForExport } from "../../operations/lost-writes/export.ts";
 import {
   assertKept,
   lostWritesJson,
@@ -15,13 +15,13 @@ import {
   type ShownEntry,
 } from "../../operations/lost-writes/kept-commands.ts";
 import { backIn, forgetVerb, putBackVerb } from "../../operations/lost-writes/put-back.ts";
-import { keyPlaces, keysOf, type KeyPlaces } from "../../operations/lost-writes/written-keys.ts";
-import { commandsOf, surveyLostWrites, type LostWrites, type Survey } from "../../runtimes/lost-writes.ts";
+import { findCommand, findKeys, readCommandTable, type CommandTable } from "../../redis/command-table.ts";
+import { surveyLostWrites, type LostWrites, type Survey } from "../../runtimes/lost-writes.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { json, type Io } from "../io.ts";
 import { open, openAnyway } from "../open.ts";
-import { printLostWrites, printPutBack } from "../print/lost-writes.ts";
+import { formatCommandNames, printLostWrites, printPutBack } from "../print/lost-writes.ts";
 import { isBySteward } from "../steward-child.ts";
 
 /** Unless one failover is asked for, so many writes of each are shown. */
@@ -65,9 +65,9 @@ async function act(
         forgotten.length === 0 ? "nothing was deleted" : `${count} kept writes are deleted`,
     });
   if (options.export !== undefined) return exportTo(io, ctx, entries, resolve(options.export));
-  const places = entries.length === 0 ? null : await placesOf(ctx);
+  const table = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
   const limit = args[0] === undefined && !options.json ? SHORT : Infinity;
-  const shown = await Promise.all(entries.map(async (entry) => read(ctx, entry, places, limit)));
+  const shown = await Promise.all(entries.map(async (entry) => read(ctx, entry, table, limit)));
   const values = options.values === true;
   if (options.json) json(io, { ...lostWritesJson(ctx.topology.name, shown, values), unread: skipped });
   else if (shown.length > 0 || skipped.length === 0) io.out(printLostWrites(shown, values, io.colours));
@@ -107,16 +107,30 @@ async function chosen({ runtime }: Context, id: string | undefined): Promise<Sur
   });
 }
 
-/** Null while there is no master to ask which words of a command are keys: its first one is taken for it then. */
-async function placesOf(ctx: Context): Promise<KeyPlaces | null> {
-  const master = await requireMaster(ctx, "reading lost writes").catch(() => null);
-  return master === null ? null : withNode(ctx, master, keyPlaces);
+/** Returns the command table of the first data node that responds. */
+async function fetchCommandTable(ctx: Context): Promise<CommandTable> {
+  let cause: unknown;
+  for (const node of ctx.topology.redis.nodes) {
+    try {
+      return await withNode(ctx, node, (redis) => readCommandTable(redis, node.directives));
+    } catch (error) {
+      cause = error;
+    }
+  }
+  throw new VedetteError(
+    "checking the commands in the lost writes: no data node returned its command table",
+    {
+      cause,
+      next: "vedette up",
+    },
+  );
 }
 
+/** Without a command table, the first argument of each command is shown as its key. */
 async function read(
   { runtime }: Context,
   entry: LostWrites,
-  places: KeyPlaces | null,
+  table: CommandTable | null,
   limit: number,
 ): Promise<ShownEntry> {
   const commands: ShownEntry["commands"] = [];
@@ -124,7 +138,8 @@ async function read(
     if (commands.length >= limit) break;
     const name = nameOf({ words });
     if (name === "multi" || name === "exec") continue;
-    const keys = places === null ? words.slice(1, 2) : keysOf(places, { words });
+    const info = table && findCommand(table, words);
+    const keys = table === null ? words.slice(1, 2) : ((info && findKeys(info, words)) ?? []);
     commands.push({
       time,
       db,
@@ -147,10 +162,17 @@ async function exportTo(
   if (existsSync(file))
     throw new UsageError(`writing ${file}: it is there already`, { next: "choose another name" });
   for (const entry of kept) await assertKept(ctx.runtime.store, entry);
+  const table = await fetchCommandTable(ctx);
+  const omitted = new Set<string>();
   async function* all() {
-    for (const entry of kept) yield* commandsOf(ctx.runtime.store, entry).read();
+    for (const entry of kept)
+      yield* encodeForExport(keptCommands(ctx.runtime.store, entry, Infinity), table, omitted);
   }
   await pipeline(all, createWriteStream(file, { mode: 0o600, flags: "wx" }));
   io.out(`${file} has them as Redis reads them: redis-cli --pipe < ${file} does all of them again`);
-  return 0;
+  if (omitted.size === 0) return 0;
+  io.note(
+    `omitted commands that are not data writes, and their transactions: ${formatCommandNames([...omitted])}; vedette lost-writes --values shows them`,
+  );
+  return 1;
 }

@@ -17,7 +17,7 @@ export function printLostWrites(shown: readonly ShownEntry[], values: boolean, c
   const blocks = shown.map(({ entry, commands }) => {
     const rows = commands.map(({ time, db, command, keys, words }) => [
       clock(time),
-      db === 0 ? command : `${command} (db ${db})`,
+      db === 0 ? short(command) : `${short(command)} (db ${db})`,
       short(keys.join(" ") || "-"),
       ...(values ? [short(words.slice(1).join(" "))] : []),
     ]);
@@ -50,14 +50,19 @@ function sentence(lost: LostWrites): string {
 /** The writes that `--apply` will put back, or has put back. */
 export function printPutBack(all: readonly (readonly [LostWrites, PutBack])[], done: boolean): string {
   if (all.length === 0) return "there are no lost writes";
-  const lines = all.flatMap(([{ id }, { back, left, changed, general }]) => [
+  const lines = all.flatMap(([{ id }, { back, left, changed, unsupported }]) => [
     `${id}: ${back} writes ${done ? "are back" : "can be put back"}${left > 0 ? `, ${left} stay kept` : ""}`,
     ...(changed.length > 0 ? [`  written to since, or perhaps: ${named(changed)}`] : []),
-    ...(general.length > 0
-      ? [`  about all keys: ${general.map((name) => name.toUpperCase()).join(", ")}`]
+    ...(unsupported.length > 0
+      ? [`  never applied, nor the rest of their transaction: ${formatCommandNames(unsupported)}`]
       : []),
   ]);
   return lines.join("\n");
+}
+
+/** Formats command names from a lost-writes file, which can contain terminal control characters. */
+export function formatCommandNames(names: readonly string[]): string {
+  return names.map((name) => short(name.toUpperCase())).join(", ");
 }
 
 function named(keys: readonly string[]): string {

@@ -3,6 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { explain } from "../../errors.ts";
 import { lostSentence } from "../../cluster/judge/lost-writes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { readCommandTable, type CommandTable } from "../../redis/command-table.ts";
 import {
   commandsOf,
   forgetLostWrites,
@@ -27,7 +28,7 @@ import { wholeCommands } from "./kept-commands.ts";
 import { isData, readerOf } from "./parting.ts";
 import { findRemains, type Remains } from "./remains.ts";
 import { PATIENCE_MS, whyReplaced } from "./why-replaced.ts";
-import { isPractice, keyId, keyPlaces, keysOf, type KeyPlaces } from "./written-keys.ts";
+import { findReplayKeys, isPractice } from "./written-keys.ts";
 import { encoded } from "../../redis/replication-stream.ts";
 
 const WORK = "lost-writes";
@@ -152,10 +153,10 @@ async function copyFrom(
 ): Promise<Partial<LostWrites> | null> {
   const { topology, runtime } = ctx;
   const successor = topology.redis.nodes.find(({ id }) => id === snapshot.master?.node);
-  const places =
+  const table =
     successor === undefined
       ? new Map<never, never>()
-      : await withNode(ctx, successor, keyPlaces, PATIENCE_MS);
+      : await withNode(ctx, successor, (redis) => readCommandTable(redis, successor.directives), PATIENCE_MS);
   const keys = new Set<string>();
   const doubtful = new Set<string>();
   let [commands, seen] = [0, 0];
@@ -166,8 +167,7 @@ async function copyFrom(
       if (!isData(command) || isPractice(command) || ["multi", "exec"].includes(nameOf(command))) return;
       commands += 1;
       if (keys.size >= MOST_KEYS) return;
-      for (const key of keysOf(places, command)) {
-        const id = keyId(command.db ?? place.db, key);
+      for (const id of findReplayKeys(table, { db: command.db ?? place.db, words: command.words }) ?? []) {
         keys.add(id);
         if (seen <= (place.doubtful ?? 0)) doubtful.add(id);
       }
@@ -192,7 +192,7 @@ async function copyFrom(
   await commandsOf(runtime.store, entry).write(wholeCommands(lost(), scan));
   if (commands === 0) return null;
   if (successor !== undefined) {
-    const states = await keysAt(ctx, snapshot, parting, successor, [...keys], places);
+    const states = await keysAt(ctx, snapshot, parting, successor, [...keys], table);
     for (const key of doubtful) states[key] = null; // done twice, an INCR would count twice
     await noteKeyStates(runtime.store, entry, states);
   }
@@ -213,14 +213,16 @@ async function keysAt(
   { to, offset }: Parting,
   successor: RedisNode,
   keys: readonly string[],
-  places: KeyPlaces,
+  table: CommandTable,
 ): Promise<KeyStates> {
   const reader = successor.id === to ? await readerOf(ctx, snapshot) : null; // the history of `to` is over: another one followed
   const states = await withNode(ctx, successor, (redis) => statesOf(redis, keys), PATIENCE_MS);
   try {
     if (reader === null) return Object.fromEntries(keys.map((key) => [key, null]));
-    const written = await writtenSince(ctx, reader, offset, places);
-    return Object.fromEntries(keys.map((key) => [key, written.has(key) ? null : (states.get(key) ?? null)]));
+    const written = await writtenSince(ctx, reader, offset, table);
+    return Object.fromEntries(
+      keys.map((key) => [key, written === null || written.has(key) ? null : (states.get(key) ?? null)]),
+    );
   } catch (error) {
     ctx.report(`which keys were written to since the failover is not known: ${explain(error)}`);
     return Object.fromEntries(keys.map((key) => [key, null]));

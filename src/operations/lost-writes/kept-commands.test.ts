@@ -3,6 +3,7 @@ import { text } from "node:stream/consumers";
 import { expect, it } from "vitest";
 import { memoryStore } from "../../../test/kit/memory-store.ts";
 import { encoded } from "../../redis/replication-stream.ts";
+import { commandsOf } from "../../runtimes/lost-writes.ts";
 import { AofScan } from "../backup/archive/aof-format.ts";
 import { keptCommands, wholeCommands } from "./kept-commands.ts";
 
@@ -27,6 +28,16 @@ it("reads no further than damage: all that follows would be held in memory", asy
     throw new Error("read beyond the damage");
   }
   expect(await text(wholeCommands(chunks(), new AofScan()))).toBe(WHOLE);
+});
+
+it("fails at an inline command, after it has returned the commands before it", async () => {
+  const [store, entry] = [memoryStore(), { id: "20260101-000000-a", commands: 1 }];
+  await commandsOf(store, entry).write(
+    Readable.from([encoded(["DEL", "a"]), Buffer.from("CONFIG SET port 1\r\n")]),
+  );
+  const commands = keptCommands(store, entry, 10);
+  expect((await commands.next()).value.words.map(String)).toEqual(["DEL", "a"]);
+  await expect(commands.next()).rejects.toThrow("damaged after byte 20");
 });
 
 it("says so when somebody has deleted the writes since they were listed", async () => {

@@ -1,9 +1,10 @@
 import { VedetteError } from "../../errors.ts";
+import type { CommandTable } from "../../redis/command-table.ts";
 import type { ClusterStore } from "../../runtimes/cluster-store.ts";
 import { commandsOf, forgetLostWrites, noteLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
 import { AofScan, nameOf } from "../backup/archive/aof-format.ts";
 import { isData } from "./parting.ts";
-import { isPractice, keyId, keysOf, type KeyPlaces } from "./written-keys.ts";
+import { findReplayKeys, isPractice } from "./written-keys.ts";
 import { encoded } from "../../redis/replication-stream.ts";
 
 /** A write that is kept. */
@@ -43,6 +44,13 @@ export async function* keptCommands(
     scan.push(chunk);
     yield* found;
     found = [];
+    if (scan.damage !== null)
+      throw new VedetteError(
+        `reading the lost writes ${entry.id}: the file is damaged after byte ${scan.whole}`,
+        {
+          next: `vedette lost-writes ${entry.id} --export FILE saves the writes before the damage; --forget deletes them all`,
+        },
+      );
   }
 }
 
@@ -64,30 +72,40 @@ export async function* wholeCommands(chunks: AsyncIterable<Buffer>, scan: AofSca
 export interface Unit {
   commands: KeptCommand[];
   keys: string[];
+  /** The names of its commands that `--apply` must not run. One such command excludes the whole unit. */
+  unsupported: string[];
   bytes: number;
 }
 
 /** A transaction without an end was never done, either (aof.c, loadSingleAppendOnlyFile). */
 export async function* unitsOf(
   commands: AsyncIterable<KeptCommand>,
-  places: KeyPlaces,
+  table: CommandTable,
 ): AsyncGenerator<Unit> {
   let transaction: KeptCommand[] | null = null;
   for await (const command of commands) {
     const name = nameOf(command);
     if (name === "multi") transaction = [];
     else if (name === "exec") {
-      if (transaction !== null && transaction.length > 0) yield unitOf(transaction, places);
+      if (transaction !== null && transaction.length > 0) yield unitOf(transaction, table);
       transaction = null;
-    } else if (transaction === null) yield unitOf([command], places);
+    } else if (transaction === null) yield unitOf([command], table);
     else transaction.push(command);
   }
 }
 
-function unitOf(commands: KeptCommand[], places: KeyPlaces): Unit {
-  const keys = commands.flatMap((each) => keysOf(places, each).map((key) => keyId(each.db, key)));
+function unitOf(commands: KeptCommand[], table: CommandTable): Unit {
+  const found = commands.map((command) => findReplayKeys(table, command));
+  const keys = [...new Set(found.flatMap((each) => each ?? []))];
+  const unsupported = commands.filter((_, at) => found[at] === null).map(nameOf);
   const bytes = commands.flatMap(({ words }) => words).reduce((sum, { length }) => sum + length, 0);
-  return { commands, keys: [...new Set(keys)], bytes };
+  return { commands, keys, unsupported, bytes };
+}
+
+/** Encodes a unit in AOF format, with a `SELECT` before each command. */
+export function encodeUnit({ commands }: Unit): Buffer {
+  const writes = commands.flatMap(({ db, words }) => [["SELECT", String(db)], words]);
+  return Buffer.concat((commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes).map(encoded));
 }
 
 /** Keeps no more than `units` of the writes of `entry`, from when they have ended. */
@@ -98,12 +116,9 @@ export async function keepOnly(
 ): Promise<void> {
   const rest = { ...entry, commands: 0, bytes: 0 };
   async function* chunks(): AsyncGenerator<Buffer> {
-    for await (const { commands } of units) {
-      const writes = commands.flatMap(({ db, words }) => [["SELECT", String(db)], words]);
-      const chunk = Buffer.concat(
-        (commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes).map(encoded),
-      );
-      rest.commands += commands.length;
+    for await (const unit of units) {
+      const chunk = encodeUnit(unit);
+      rest.commands += unit.commands.length;
       rest.bytes += chunk.length;
       yield chunk;
     }

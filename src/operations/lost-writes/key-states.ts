@@ -1,20 +1,51 @@
+import { VedetteError } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
+import type { CommandTable } from "../../redis/command-table.ts";
 import { replicationInfo } from "../../redis/info.ts";
 import { AofScan } from "../backup/archive/aof-format.ts";
-import { sampleCommand } from "../backup/proof/digest.ts";
+import { parseKeyDigest, sampleCommand } from "../backup/proof/digest.ts";
 import type { Context } from "../context.ts";
-import { readInto, replicationOf, type Reader } from "./parting.ts";
-import { keyId, keysOf, type KeyPlaces } from "./written-keys.ts";
+import { isData, readInto, replicationOf, type Reader } from "./parting.ts";
+import { findAffectedKeys } from "./written-keys.ts";
 
 /** Reading a value for its digest holds a server up: bytes. */
 const LARGEST = 64 * 1024;
 const AT_ONCE = 200;
 const DEADLINE_MS = 30_000;
-export const ABSENT = "absent";
+const ABSENT = "absent";
 
 /**
- * The value that a server holds under each key, as a digest that is the same on every server; `absent`, or null for what is too large to
- * be read now. The connection is left in another database.
+ * Returns a digest of the state that `sampleCommand` does not cover: the key's expiry time, the expiry times of hash fields, and the
+ * consumer groups of a stream. It omits idle times, which change without a write.
+ */
+const METADATA_DIGEST = `
+local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
+local parts = {cjson.encode(redis.call('PTTL', key) == -1 or redis.call('PEXPIRETIME', key))}
+if kind == 'hash' then
+  for _, field in ipairs(redis.call('HKEYS', key)) do
+    local reply = redis.pcall('HPEXPIRETIME', key, 'FIELDS', 1, field)
+    if reply.err and string.find(reply.err, 'Unknown') then break end -- no field TTLs on this server
+    if reply.err then return reply end
+    if reply[1] ~= -1 then parts[#parts + 1] = cjson.encode({field, reply[1]}) end
+  end
+elseif kind == 'stream' then
+  for _, group in ipairs(redis.call('XINFO', 'GROUPS', key)) do
+    local name, lastDeliveredId = group[2], group[8]
+    parts[#parts + 1] = cjson.encode({name, lastDeliveredId, redis.call('XPENDING', key, name)})
+  end
+end
+table.sort(parts)
+return redis.sha1hex(table.concat(parts))
+`;
+
+/** Whether two results of `statesOf` prove that a key is unchanged. An unknown state is not equal to any state, including itself. */
+export function isUnchanged(before: string | null | undefined, now: string | null | undefined): boolean {
+  return typeof before === "string" && before === now;
+}
+
+/**
+ * Returns the state of each key: a digest of its value and TTLs that is the same on every server, `absent`, or null if the state is
+ * unknown (a large value, a type without a digest, an error). The connection is left in another database.
  */
 export async function statesOf(
   redis: RedisConnection,
@@ -23,24 +54,33 @@ export async function statesOf(
   const states = new Map<string, string | null>();
   for (let at = 0; at < ids.length; at += AT_ONCE) {
     const part = ids.slice(at, at + AT_ONCE).map((id) => ({ id, ...partsOf(id) }));
-    const sizes = await redis.callAll(
+    const replies = await redis.callAll(
       part.flatMap(({ db, key }) => [["SELECT", db] as const, ["MEMORY", "USAGE", key] as const]),
       DEADLINE_MS,
     );
-    const small = part.filter(
-      (_, i) => typeof sizes[2 * i + 1] === "number" && Number(sizes[2 * i + 1]) <= LARGEST,
-    );
-    for (const [i, { id }] of part.entries()) states.set(id, sizes[2 * i + 1] === null ? ABSENT : null);
+    // After a failed SELECT, the reply is about a key in another database.
+    const sizes = part.map((_, i) => (replies[2 * i] === "OK" ? replies[2 * i + 1] : undefined));
+    const small = part.filter((_, i) => typeof sizes[i] === "number" && sizes[i] <= LARGEST);
+    for (const [i, { id }] of part.entries()) states.set(id, sizes[i] === null ? ABSENT : null);
     const digests = await redis.callAll(
-      small.flatMap(({ db, key }) => [["SELECT", db] as const, sampleCommand(key)]),
+      small.flatMap(({ db, key }) => [
+        ["SELECT", db] as const,
+        sampleCommand(key),
+        ["EVAL", METADATA_DIGEST, 1, key] as const,
+      ]),
       DEADLINE_MS,
     );
-    for (const [i, { id }] of small.entries()) {
-      const reply = digests[2 * i + 1];
-      if (Array.isArray(reply)) states.set(id, reply[0] === "none" ? ABSENT : `${reply[0]} ${reply[1]}`);
-    }
+    for (const [i, { id }] of small.entries())
+      states.set(id, parseKeyState(digests[3 * i + 1], digests[3 * i + 2]));
   }
   return states;
+}
+
+function parseKeyState(valueReply: unknown, metadataReply: unknown): string | null {
+  const value = parseKeyDigest(valueReply);
+  if (value.status === "absent") return ABSENT;
+  if (value.status === "unknown" || typeof metadataReply !== "string") return null;
+  return `${value.type} ${value.digest} ${metadataReply}`;
 }
 
 export function partsOf(id: string): { db: number; key: Buffer } {
@@ -49,7 +89,7 @@ export function partsOf(id: string): { db: number; key: Buffer } {
 }
 
 /**
- * The keys that were written to since the history of the master began.
+ * Returns the keys that were written to since the failover, or null if a command such as `FLUSHALL` may have changed any key.
  *
  * @param reader who has that history in its backlog
  * @throws when it does not reach back so far
@@ -58,17 +98,20 @@ export async function writtenSince(
   ctx: Context,
   reader: Reader,
   offset: number,
-  places: KeyPlaces,
-): Promise<Set<string>> {
+  table: CommandTable,
+): Promise<Set<string> | null> {
   const { replId, masterOffset } = replicationInfo(await replicationOf(ctx, reader.node));
-  const written = new Set<string>();
+  let written: Set<string> | null = new Set();
   const scan = new AofScan({
     keep: LARGEST,
-    command: (command) => {
-      for (const key of keysOf(places, command)) written.add(keyId(command.db ?? 0, key));
+    command: ({ db, words }) => {
+      const keys = isData({ words }) ? findAffectedKeys(table, { db: db ?? 0, words }) : [];
+      if (keys === null) written = null;
+      else for (const key of keys) written?.add(key);
     },
   });
   const until = (masterOffset ?? 0) + 1;
   await readInto(scan, ctx, reader, { replId: replId ?? "", from: offset + 1, until });
+  if (scan.damage !== null) throw new VedetteError(`reading the backlog of ${reader.node}: ${scan.damage}`);
   return written;
 }

@@ -2,6 +2,7 @@ import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { VedetteError } from "../../errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/client.ts";
+import { readCommandTable } from "../../redis/command-table.ts";
 import {
   forgetLostWrites,
   readKeyStates,
@@ -12,10 +13,8 @@ import type { NodeId } from "../../topology/model.ts";
 import { underLease, withNode, tellHistory, type Context } from "../context.ts";
 import { requireMaster } from "../look.ts";
 import type { Verb } from "../verb.ts";
-import { partsOf, statesOf } from "./key-states.ts";
+import { isUnchanged, partsOf, statesOf } from "./key-states.ts";
 import { keptCommands, keepOnly, unitsOf, type Unit } from "./kept-commands.ts";
-import { keyPlaces } from "./written-keys.ts";
-import { nameOf } from "../backup/archive/aof-format.ts";
 
 /** The server does them without a break: commands, and bytes of their words. */
 const MOST_AT_ONCE = 5_000;
@@ -31,8 +30,8 @@ export interface PutBack {
   left: number;
   /** The keys because of which, as `DB:KEY` with each byte as a character. */
   changed: string[];
-  /** Names of commands that are about no key in particular, such as FLUSHALL. */
-  general: string[];
+  /** The names of commands that are never applied, such as FLUSHALL. */
+  unsupported: string[];
 }
 
 type PutBackOf = readonly [LostWrites, PutBack];
@@ -104,7 +103,7 @@ async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): P
   return withNode(ctx, master, async (redis) => {
     const known = await readKeyStates(ctx.runtime.store, entry);
     const now = await statesOf(redis, Object.keys(known));
-    const isChanged = (key: string) => (known[key] ?? null) === null || known[key] !== now.get(key);
+    const isChanged = (key: string) => !isUnchanged(known[key], now.get(key));
     const leave = async (units: AsyncIterable<Unit>) => finished(Readable.from(units).resume());
     return sortOut(ctx, entry, redis, { isChanged, todo: async () => [], leave });
   });
@@ -135,7 +134,7 @@ interface Handling {
 }
 
 async function sortOut(
-  { runtime }: Context,
+  { runtime, topology }: Context,
   entry: LostWrites,
   redis: RedisConnection,
   { isChanged, todo, leave }: Handling,
@@ -156,21 +155,19 @@ async function sortOut(
     batch = [];
     return undone.map(keep);
   };
-  const places = await keyPlaces(redis);
+  const table = await readCommandTable(redis, topology.redis.nodes[0].directives);
   async function* staying(): AsyncGenerator<Unit> {
-    for await (const unit of unitsOf(keptCommands(runtime.store, entry, Infinity), places)) {
-      if (unit.keys.length === 0 || unit.keys.some(isChanged)) yield keep(unit);
+    for await (const unit of unitsOf(keptCommands(runtime.store, entry, Infinity), table)) {
+      if (unit.unsupported.length > 0 || unit.keys.some(isChanged)) yield keep(unit);
       else batch.push(unit);
       if (batch.length >= MOST_AT_ONCE || bytesIn(batch) >= MOST_BYTES) yield* await flush();
     }
     if (batch.length > 0) yield* await flush();
   }
   await leave(staying());
-  const general = left
-    .filter(({ keys }) => keys.length === 0)
-    .flatMap(({ commands }) => commands.map(nameOf));
+  const unsupported = new Set(left.flatMap((unit) => unit.unsupported));
   const changed = new Set(left.flatMap(({ keys }) => keys.filter(isChanged)));
-  return { back, left: commandsIn(left), changed: [...changed], general: [...new Set(general)] };
+  return { back, left: commandsIn(left), changed: [...changed], unsupported: [...unsupported] };
 }
 
 /** Writes only to keys that are as they were when the lost writes were set aside, or as it has left them itself. */
@@ -200,7 +197,7 @@ class KeysAsTheyWere {
     ]);
     await redis.callAll(watch, DEADLINE_MS);
     const now = await statesOf(redis, keys);
-    for (const key of keys) if (now.get(key) !== this.states.get(key)) this.changed.add(key);
+    for (const key of keys) if (!isUnchanged(this.states.get(key), now.get(key))) this.changed.add(key);
     const isLost = (unit: Unit) => unit.keys.some((key) => this.changed.has(key));
     const todo = units.filter((unit) => !isLost(unit));
     const commands = todo

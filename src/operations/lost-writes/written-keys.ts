@@ -1,5 +1,5 @@
-import type { RedisConnection } from "../../redis/client.ts";
-import { nameOf, type ScannedCommand } from "../backup/archive/aof-format.ts";
+import { findCommand, findKeys, isDataWrite, type CommandTable } from "../../redis/command-table.ts";
+import type { ScannedCommand } from "../backup/archive/aof-format.ts";
 
 /** All keys that drills, tests and benchmarks write begin with this, one in each command: what is lost of them was lost on purpose. */
 export const PRACTICE = "vedette:";
@@ -8,24 +8,42 @@ export function isPractice({ words: [, key] }: Pick<ScannedCommand, "words">): b
   return key?.toString("latin1", 0, PRACTICE.length) === PRACTICE;
 }
 
-/** Which words of a command are keys, as `COMMAND` tells it: from, to (from the end when negative), every so many. */
-export type KeyPlaces = ReadonlyMap<string, readonly [first: number, last: number, step: number]>;
-
-export async function keyPlaces(redis: RedisConnection): Promise<KeyPlaces> {
-  const reply = await redis.call("COMMAND");
-  const entries = (Array.isArray(reply) ? reply : []).flatMap((each: unknown) => {
-    const [name, , , first, last, step] = Array.isArray(each) ? each : [];
-    return typeof name === "string" ? [[name.toLowerCase(), [first, last, step]] as const] : [];
-  });
-  return new Map(entries as [string, [number, number, number]][]);
+interface Command {
+  db: number;
+  words: readonly Buffer[];
 }
 
-/** The keys that a command names; none of one that is about all of them, such as FLUSHALL. */
-export function keysOf(places: KeyPlaces, { words }: Pick<ScannedCommand, "words">): Buffer[] {
-  const [first, last, step] = places.get(nameOf({ words })) ?? [0, 0, 0];
-  if (first === 0 || step === 0) return [];
-  const until = last < 0 ? words.length + last : last;
-  return words.filter((_, at) => at >= first && at <= until && (at - first) % step === 0);
+/**
+ * Returns the IDs (`keyId`) of all keys that a command reads or writes, or null if `--apply` must not run the command.
+ *
+ * `--apply` runs only writes with known keys that the server does not list in `@dangerous`.
+ */
+export function findReplayKeys(table: CommandTable, { db, words }: Command): string[] | null {
+  const info = findCommand(table, words);
+  if (info === null || !isDataWrite(info) || info.categories.includes("@dangerous")) return null;
+  const keys = findKeys(info, words) ?? [];
+  if (keys.length === 0) return null;
+  return [...keys.map((key) => keyId(db, key)), ...findKeysInOtherDatabases(info.name, words)];
+}
+
+/** Returns the IDs of all keys that a command may have changed, or null if it may have changed any key (`FLUSHALL`, an unknown command). */
+export function findAffectedKeys(table: CommandTable, { db, words }: Command): string[] | null {
+  const info = findCommand(table, words);
+  if (info === null) return null;
+  if (info.categories.includes("@transaction") || /^(?:function|script)\b/.test(info.name)) return [];
+  const keys = findKeys(info, words) ?? words.slice(1);
+  if (keys.length === 0) return null;
+  return [...keys.map((key) => keyId(db, key)), ...findKeysInOtherDatabases(info.name, words)];
+}
+
+/** Key specifications do not describe databases: `MOVE key db` and `COPY source destination DB db` write to another one. */
+function findKeysInOtherDatabases(name: string, words: readonly Buffer[]): string[] {
+  const [, first, second] = words;
+  if (first === undefined || second === undefined) return [];
+  if (name === "move") return [keyId(Number(second), first)];
+  if (name !== "copy") return [];
+  const databases = words.filter((_, at) => at > 3 && String(words[at - 1]).toLowerCase() === "db");
+  return databases.map((db) => keyId(Number(db), second));
 }
 
 /** A key with its database, as text that keeps each byte. */

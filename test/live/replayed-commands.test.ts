@@ -1,0 +1,191 @@
+import { createHash } from "node:crypto";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeEach, describe, expect, it } from "vitest";
+import { until } from "../../src/clock.ts";
+import { archive } from "../../src/operations/backup/archive/archive.ts";
+import { moment } from "../../src/operations/backup/archive/chain.ts";
+import { chainsOf, writeChain } from "../../src/operations/backup/archive/chain-store.ts";
+import { ownerOf } from "../../src/operations/backup/kept/owner.ts";
+import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
+import { withNode } from "../../src/operations/context.ts";
+import type { RedisConnection } from "../../src/redis/client.ts";
+import { encoded } from "../../src/redis/replication-stream.ts";
+import { commandsOf, noteKeyStates, noteLostWrites } from "../../src/runtimes/lost-writes.ts";
+import { writeAllTypes } from "../kit/all-types.ts";
+import { vedette, vedetteInline } from "../kit/cli.ts";
+import { CURRENT_SERVERS } from "../kit/current-servers.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
+import { sharedCluster } from "../kit/shared-cluster.ts";
+
+/** Encodes commands, given as lines of space-separated arguments, in AOF format. */
+const toAof = (...lines: string[]) => Buffer.concat(lines.map((line) => encoded(line.split(" "))));
+
+const SCRIPT = "EVAL redis.call('SET','planted',1) 0";
+const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
+const SERVERS = [{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS];
+
+describe.each(SERVERS)("stored commands on $name", (server) => {
+  const settings = "redis: { port: BASE, replicas: 1 }\nbackup: { pointInTime: true, compression: none }\n";
+  const test = it.skipIf(server.isSkipped);
+  const shared = sharedCluster(() => LiveCluster.started(ONE_SENTINEL + settings + server.yaml));
+  let cluster: LiveCluster;
+  const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+  const onMaster = async <T>(use: (redis: RedisConnection) => Promise<T>) =>
+    withNode(cluster.ctx, await cluster.master(), use, 20_000);
+  const call = (command: string, ...args: string[]) => onMaster((redis) => redis.call(command, ...args));
+
+  beforeEach(async () => {
+    cluster = shared();
+    await cluster.settled();
+    await call("FLUSHALL");
+    rmSync(join(cluster.topology.stateDir, "lost-writes"), { recursive: true, force: true });
+  });
+
+  /** Stores lost writes. `absentKeys` (`DB:KEY`) are recorded as absent on the new master. */
+  async function plantLostWrites(aof: Buffer, absentKeys: string[]): Promise<void> {
+    const [id, at, node] = ["20260101-000000-redis-master", Date.now(), "redis-master"];
+    const times = { at, from: at, until: at };
+    const counts = { commands: 1, doubtful: 0, gone: 0, bytes: aof.length, missing: null };
+    const entry = {
+      schema: 1 as const,
+      id,
+      epoch: 1,
+      node,
+      to: node,
+      cause: "",
+      advice: "",
+      ...times,
+      ...counts,
+    };
+    const { store } = cluster.runtime;
+    await commandsOf(store, entry).write(
+      (async function* () {
+        yield aof;
+      })(),
+    );
+    await noteKeyStates(store, entry, Object.fromEntries(absentKeys.map((key) => [key, "absent"])));
+    await noteLostWrites(store, entry);
+  }
+
+  test("lost-writes --apply skips a transaction that contains a command other than a write to keys", async () => {
+    await call("SET", "bystander", "1");
+    const forbidden = ["ACL SETUSER thief on nopass +@all", SCRIPT, "FLUSHALL"];
+    const transactions = forbidden.flatMap((line) => ["MULTI", "SET a 1", line, "EXEC"]);
+    await plantLostWrites(toAof(...transactions, "MULTI", "SET b 1", "INCR b", "EXEC"), ["0:a", "0:b"]);
+    const { out } = await run("lost-writes", "--apply", "--yes");
+    expect(await call("ACL", "USERS")).not.toContain("thief");
+    expect(await call("MGET", "a", "planted", "bystander", "b")).toEqual([null, null, "1", "2"]);
+    expect(out).toMatch(/2 writes are back, 6 stay kept\n.*: ACL, EVAL, FLUSHALL/);
+  });
+
+  test("lost-writes --export writes only data commands, and names the others", async () => {
+    const aof = toAof(
+      "SET a 1",
+      "PUBLISH __sentinel__:hello x",
+      "MULTI",
+      "SET b 1",
+      SCRIPT,
+      "EXEC",
+      "FLUSHDB",
+    );
+    await plantLostWrites(aof, []);
+    const file = join(cluster.dir, "exported.aof");
+    const { code, err } = await run("lost-writes", "--export", file);
+    expect(readFileSync(file, "latin1")).toBe(String(toAof("SELECT 0", "SET a 1", "SELECT 0", "FLUSHDB")));
+    expect([code, err]).toEqual([1, expect.stringContaining("EVAL")]);
+  });
+
+  test("lost-writes --apply checks the destination of COPY and MOVE in another database", async () => {
+    const aof = toAof("SET k lost", "COPY k k DB 1 REPLACE", "SET m lost", "MOVE m 2", "COPY k k DB 3");
+    await plantLostWrites(aof, ["0:k", "1:k", "0:m", "2:m", "3:k"]);
+    const inDatabase = (db: number, ...command: [string, ...string[]]) =>
+      onMaster(async (redis) => (await redis.callAll([["SELECT", db], command]))[1]);
+    await inDatabase(1, "SET", "k", "newer");
+    await inDatabase(2, "SET", "m", "newer");
+    const { out } = await run("lost-writes", "--apply", "--yes");
+    expect([await inDatabase(1, "GET", "k"), await inDatabase(3, "GET", "k")]).toEqual(["newer", "lost"]);
+    expect(out).toMatch(/3 writes are back, 2 stay kept\n.*: k \(db 1\), m \(db 2\)/);
+  });
+
+  test("lost-writes --apply does not write to database 0 in place of a database that does not exist", async () => {
+    await plantLostWrites(toAof("SELECT 99", "SET k lost"), ["99:k"]);
+    await run("lost-writes", "--apply", "--yes");
+    expect(await call("GET", "k")).toBeNull();
+  });
+
+  test("lost-writes --apply stops writing to a key that has become too large to compare between two batches", async () => {
+    const fillers = Array.from({ length: 4_999 }, () => "INCR counter");
+    const aof = toAof(`SET large ${"x".repeat(100_000)}`, ...fillers, "SET large lost");
+    await plantLostWrites(aof, ["0:large", "0:counter"]);
+    // A value above the digest limit has no known state, so a client's write cannot be ruled out.
+    const { out } = await run("lost-writes", "--apply", "--yes");
+    expect(out).toMatch(/5000 writes are back, 1 stay kept\n.*: large/);
+  });
+
+  test("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {
+    const store = new DirectoryStore(cluster.topology.backupDir);
+    await archive(cluster.ctx, store, new AbortController().signal);
+    const [chain] = (await chainsOf(store, await ownerOf(cluster.ctx))).own;
+    if (chain === undefined) throw new Error("the archive has no chain");
+    const content = toAof(SCRIPT);
+    const [file, bytes] = [`${chain.id}.999999.aof`, content.length];
+    writeFileSync(join(store.place, file), content);
+    const sha256 = createHash("sha256").update(content).digest("hex");
+    const segment = { file, aof: "x", start: 0, end: bytes, bytes, sha256, firstTime: null, lastTime: null };
+    await writeChain(store, { ...chain, segments: [segment], until: chain.from + 1_000 });
+    expect(await run("restore", "--to-time", moment(chain.from), "--dry-run")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("contains the command EVAL"),
+    });
+  });
+
+  /** Creates an AOF directory with only a base file. */
+  function createAofDir(base: Buffer): string {
+    const dir = join(mkdtempSync(join(cluster.dir, "aof-")), "appendonlydir");
+    mkdirSync(dir);
+    writeFileSync(join(dir, "a.base"), base);
+    writeFileSync(join(dir, "a.manifest"), "file a.base seq 1 type b\n");
+    return dir;
+  }
+
+  test("restore from a directory refuses commands other than writes in an AOF base and after an RDB preamble", async () => {
+    await call("SAVE");
+    const rdb = readFileSync(join(cluster.topology.redis.nodes[0].dataDir, "dump.rdb"));
+    const library = encoded(["FUNCTION", "LOAD", LIBRARY]);
+    const bases = {
+      EVAL: Buffer.concat([rdb, toAof("MULTI", SCRIPT, "EXEC")]),
+      FCALL: Buffer.concat([library, toAof("FCALL one 0")]),
+      EVAL_RO: toAof("EVAL_RO return 0"),
+      CLIENT: toAof("CLIENT PAUSE 1"),
+    };
+    for (const [name, base] of Object.entries(bases))
+      expect(await run("restore", createAofDir(base), "--dry-run")).toMatchObject({
+        code: 1,
+        err: expect.stringContaining(`contains the command ${name}`),
+      });
+  });
+
+  test("restore from a directory loads every data type and function libraries from an AOF base", async () => {
+    const keys = await onMaster((redis) => writeAllTypes(redis, "one", "base:"));
+    // Redis 8.8 cannot write a vector set in AOF format.
+    const deleted = Number(await call("DEL", "base:vectorset"));
+    await call("FUNCTION", "LOAD", "REPLACE", LIBRARY);
+    await call("CONFIG", "SET", "aof-use-rdb-preamble", "no");
+    await call("BGREWRITEAOF");
+    const hasInfo = (pattern: RegExp) =>
+      until(async () => pattern.test(String(await call("INFO", "persistence"))), { deadlineMs: 20_000 });
+    expect(await hasInfo(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/)).toBe(true);
+    keys.push(...(await onMaster((redis) => writeAllTypes(redis, "one", "increment:"))));
+    await call("PFCOUNT", "increment:hyperloglog");
+    await call("SCRIPT", "LOAD", "return 1");
+    await call("SCRIPT", "FLUSH");
+    await call("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "scripted");
+    expect(await hasInfo(/aof_buffer_length:0/)).toBe(true);
+    const dir = join(cluster.dir, "copied");
+    cpSync(join(cluster.topology.redis.nodes[0].dataDir, "appendonlydir"), dir, { recursive: true });
+    expect(readFileSync(join(dir, "appendonly.aof.manifest"), "utf8")).toContain("base.aof");
+    const { out, err } = vedette(cluster.dir, "restore", dir, "--look", "--", "DBSIZE");
+    expect(out.trim(), err).toBe(String(keys.length - deleted + 1));
+  });
+});
