@@ -1,8 +1,12 @@
-import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer, type Server } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { errorCode, explain } from "../errors.ts";
+import { HTTP_SERVER_OPTIONS, serveWithLimits, type HttpHandler } from "../operations/http-limits.ts";
 import { isLoopback } from "../topology/names.ts";
 import { isWithin } from "../topology/subnet.ts";
+
+/** Per address. A Prometheus server needs one. */
+const MAX_CONNECTIONS = 32;
 
 /** Allowed to ask: this machine, and the containers of the nodes' own network. */
 export interface Audience {
@@ -53,22 +57,23 @@ export class MetricsServer {
   }
 
   private listen(host: string): void {
-    const answer: RequestListener = (request, response) => {
+    const answer: HttpHandler = async (request, response) => {
       if (request.method !== "GET" || request.url !== "/metrics") {
         response.writeHead(404, { "content-type": "text/plain" }).end("only GET /metrics\n");
         return;
       }
-      this.render().then(
+      await this.render().then(
         (text) =>
           response.writeHead(200, { "content-type": "text/plain; version=0.0.4; charset=utf-8" }).end(text),
         (error: unknown) => response.writeHead(500).end(`${explain(error)}\n`),
       );
     };
-    const server = createServer(answer);
+    const server = createServer(HTTP_SERVER_OPTIONS);
     // The address of a bridge is this machine's, so a neighbour on the network could send packets to it.
     server.on("connection", (socket: Socket) => {
       if (!this.mayAsk(socket.remoteAddress ?? "")) socket.destroy();
     });
+    serveWithLimits(server, MAX_CONNECTIONS, answer);
     server.once("error", (error) => {
       this.servers.delete(host);
       const owner = errorCode(error) === "EADDRINUSE" ? this.ownerOf(this.audience.port) : null;

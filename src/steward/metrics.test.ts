@@ -1,6 +1,7 @@
 import { networkInterfaces } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
+import { connectMany, countOpen, formatGet } from "../../test/kit/http-flood.ts";
 import { cluster } from "../../test/kit/cluster.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import { MetricsServer } from "./metrics-server.ts";
@@ -148,6 +149,17 @@ describe("serving them", () => {
     expect(await (await fetch(`${at}/metrics`)).text()).toBe("up 1\n");
     expect((await fetch(`${at}/`)).status).toBe(404);
     expect((await fetch(`${at}/metrics`, { method: "POST" })).status).toBe(404);
+  });
+
+  it("limits connections and pipelining, and still serves a scrape", async () => {
+    const { server } = serve(null);
+    await expect.poll(() => server.portAt("127.0.0.1")).toBeGreaterThan(0);
+    const port = server.portAt("127.0.0.1")!;
+    const clients = await connectMany(port, 100);
+    await expect.poll(() => countOpen(clients)).toBe(32);
+    for (const { socket } of clients) socket.write(formatGet("/metrics").repeat(1_400));
+    await expect.poll(() => countOpen(clients)).toBe(0);
+    expect(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).toBe("up 1\n");
   });
 
   it("tells once of an address that it cannot have, however often it tries", async () => {
