@@ -13,8 +13,12 @@ import { fileLimit } from "./examine/host.ts";
 
 /** An old address that cannot be had is tried again so often: ms. */
 const AGAIN_MS = 10_000;
-/** No more are led on at once, wherever this process may open enough files. */
-const MOST_LED = 10_000;
+/** A forwarded client takes 6 KB of the supervisor's 48 MB heap, or 10 KB with TLS. */
+const MOST_LED = 2_000;
+/** The number of recent client addresses that are kept for the status report. */
+const MAX_RECENT_CLIENTS = 100;
+/** Longer strings are not addresses or Sentinel events, and are forwarded without buffering: bytes. */
+const MAX_TRANSLATED_BYTES = 4_096;
 /** The number of files that a process may open at least, where the kernel does not tell. */
 const FEWEST_FILES = 256;
 /** A client that is silent for so long only takes the place of another: ms. */
@@ -70,7 +74,7 @@ export class Doors {
     let greet: (client: Socket) => void;
     const server = createServer((client) => {
       const name = `${client.remoteAddress ?? "somebody"} at ${node}`;
-      this.came.add(name);
+      if (this.came.size < MAX_RECENT_CLIENTS) this.came.add(name);
       if (this.isTooMuch()) return void client.destroy();
       clients.set(client, name);
       client.once("close", () => clients.delete(client));
@@ -154,6 +158,8 @@ const END = Buffer.from("\r\n");
 /** A Sentinel's replies, with the addresses of doors in place of those of nodes. */
 export class OldAddresses extends Transform {
   private rest = Buffer.alloc(0);
+  /** The bytes of a long string that have not been forwarded yet. */
+  private passThroughBytes = 0;
   private before = "";
   private readonly ports = new Map<string, string>();
   private readonly hosts = new Map<string, string>();
@@ -174,11 +180,19 @@ export class OldAddresses extends Transform {
   override _transform(chunk: Buffer, _: BufferEncoding, done: TransformCallback): void {
     this.rest = Buffer.concat([this.rest, chunk]);
     for (;;) {
+      const passed = Math.min(this.passThroughBytes, this.rest.length);
+      if (passed > 0) this.push(this.rest.subarray(0, passed));
+      this.passThroughBytes -= passed;
+      this.rest = this.rest.subarray(passed);
       const end = this.rest.indexOf(END);
       if (end === -1) break;
       const line = this.rest.toString("latin1", 0, end);
       const length = /^\$\d+$/.test(line) ? Number(line.slice(1)) : null;
       const next = end + END.length + (length === null ? 0 : length + END.length);
+      if (length !== null && length > MAX_TRANSLATED_BYTES) {
+        this.passThroughBytes = next;
+        continue;
+      }
       if (this.rest.length < next) break;
       if (length === null) this.push(this.rest.subarray(0, next));
       else this.pushText(this.rest.toString("latin1", end + END.length, next - END.length));
@@ -192,10 +206,14 @@ export class OldAddresses extends Transform {
     const told =
       this.ports.get(`${this.before} ${text}`) ??
       this.hosts.get(text) ??
-      text.replaceAll(/(\S+)([ :])(\d+)(?!\S)/g, (all, host: string, between: string, port: string) => {
-        const old = this.ports.get(`${host} ${port}`);
-        return old === undefined ? all : `${this.hosts.get(host) ?? host}${between}${old}`;
-      });
+      // Without the lookbehind, matching takes quadratic time on a long word, which a client can send with PING.
+      text.replaceAll(
+        /(?<!\S)(\S+)([ :])(\d+)(?!\S)/g,
+        (all, host: string, between: string, port: string) => {
+          const old = this.ports.get(`${host} ${port}`);
+          return old === undefined ? all : `${this.hosts.get(host) ?? host}${between}${old}`;
+        },
+      );
     // Between them, in the table of an instance, is the word `port`.
     if (text !== "port") this.before = text;
     this.push(Buffer.from(`$${told.length}\r\n${told}\r\n`, "latin1"));

@@ -34,6 +34,15 @@ it("tells the old port wherever a Sentinel names the node, however its answer is
   }
 });
 
+it("forwards a large Sentinel reply without buffering it, and translates the next one", () => {
+  const stream = new OldAddresses(topology, doors);
+  const large = text("x".repeat(50_000) + "\r\n$5\r\n");
+  stream.write(large.slice(0, 30_000));
+  expect(stream.read()).toHaveLength(30_000);
+  stream.write(large.slice(30_000) + text("127.0.0.1", "17000"));
+  expect(String(stream.read())).toBe(large.slice(30_000) + text("127.0.0.1", "6379"));
+});
+
 it("tells of a container where the client has reached this machine, also as the master that was replaced", () => {
   const contained = parseTopology(
     "runtime: docker\nredis: { port: 17000 }",
