@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { createHmac } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import * as z from "zod";
@@ -8,6 +9,7 @@ import { VedetteError } from "../errors.ts";
 import { consolePassword } from "../runtimes/state/companion-files.ts";
 import { OrderFiles } from "../runtimes/order-files.ts";
 import { readText } from "../runtimes/state/files.ts";
+import { ownIdentity, type ProcessIdentity } from "../runtimes/state/identity.ts";
 import { packageFile } from "../runtimes/state/package-root.ts";
 import { CONSOLE, isPrivate, type ConsoleSettings } from "../topology/console.ts";
 import type { Topology } from "../topology/model.ts";
@@ -16,14 +18,24 @@ import { askVedette, commandLine } from "./steward-child.ts";
 
 /** The surroundings that a console of this cluster works with, wherever it listens. */
 export function houseOf(topology: Topology, place: ConsoleSettings): House {
+  const password = passwordOf(topology);
   return {
     place,
     tls: isPrivate(place) ? null : () => certificateOf(topology),
-    password: passwordOf(topology),
+    password,
+    linkToken: () => deriveLinkToken(password(), ownIdentity()),
     desk: new OrderDesk(topology),
     ask: (...words) => askVedette(topology, ...words),
     findings: () => readFileSync(packageFile("docs/findings.md"), "utf8"),
   };
+}
+
+/**
+ * Derives the token of the read-only share link. It is valid for one password and one console process, because a
+ * browser that opens the link while the console is down sends the token to any process that has bound the port.
+ */
+export function deriveLinkToken(password: string, { pid, start, boot }: ProcessIdentity): string {
+  return createHmac("sha256", password).update(`look ${pid} ${start} ${boot}`).digest("base64url");
 }
 
 /** Made where there is none; but a cluster that was deleted must not come back because somebody asks its console. */

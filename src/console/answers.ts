@@ -1,7 +1,5 @@
 import type { Context as Request, Hono } from "hono";
-import { streamSSE, type SSEStreamingApi } from "hono/streaming";
 import { statusJson } from "../cluster/status-json.ts";
-import { eventJson } from "../operations/events/cluster-event.ts";
 import { isMove } from "../operations/history/failover-sources.ts";
 import { happenings, historyJson } from "../operations/history/happenings.ts";
 import { monthJson } from "../operations/history/month.ts";
@@ -10,13 +8,14 @@ import type { Topology } from "../topology/model.ts";
 import { parseSize } from "../topology/units.ts";
 import { openApi } from "./openapi.ts";
 import { valueOf } from "./beside.ts";
+import type { Streams } from "./limits.ts";
 import type { Seen, Watch } from "./watch.ts";
 
 const BEING_READ = "it is being read: ask again\n";
 export const NO_MONTH = "a month is written ?month=2026-12\n";
 
 /** For programs: what the pages show as JSON, and for load balancers and probes codes as Patroni has them. */
-export function answers(app: Hono, topology: Topology, watch: Omit<Watch, "close">): void {
+export function answers(app: Hono, topology: Topology, watch: Omit<Watch, "close">, streams: Streams): void {
   const coded = (isSo: boolean, words: string, request: Request) =>
     request.text(`${words}\n`, isSo ? 200 : 503);
   const nodeOf = ({ snapshot }: Seen, id: string) => snapshot.nodes.find(({ node }) => node === id);
@@ -44,9 +43,9 @@ export function answers(app: Hono, topology: Topology, watch: Omit<Watch, "close
       return request.text(latest === null ? BEING_READ : `${latest.failed}\n`, 503);
     });
   app.get("/api/events", (request) =>
-    streamed(request, (stream, left) =>
-      watch.events(left, (event) => void stream.writeSSE({ data: eventJson(event) })),
-    ),
+    streams.serve(request, async function* (left) {
+      for await (const data of watch.events(left)) yield { data };
+    }),
   );
   app.get("/openapi.json", (request) => request.json(openApi(topology.name)));
   app.get("/liveness", (request) => request.text("here\n"));
@@ -73,24 +72,4 @@ export function answers(app: Hono, topology: Topology, watch: Omit<Watch, "close
     const isFit = node?.role === "replica" && node.link === "up" && (node.lagBytes ?? 0) <= most;
     return coded(isFit, isFit ? "follows" : "does not follow the master closely enough", request);
   });
-}
-
-/**
- * Server-sent events until `work` ends, or nobody listens any more: `left` aborts then. What fails ends the stream, and the browser asks
- * anew: hono would print its stack otherwise.
- */
-export function streamed(
-  request: Request,
-  work: (stream: SSEStreamingApi, left: AbortSignal) => Promise<void>,
-): Response | Promise<Response> {
-  if (request.req.method === "HEAD") return request.body(null, 200, { "content-type": "text/event-stream" });
-  const left = new AbortController();
-  return streamSSE(
-    request,
-    async (stream) => {
-      stream.onAbort(() => left.abort());
-      await work(stream, left.signal);
-    },
-    async () => {},
-  );
 }

@@ -3,9 +3,12 @@ import { NOW, seedCluster } from "../../test/kit/cluster.ts";
 import type { Clock } from "../clock.ts";
 import { findings } from "../cluster/findings.ts";
 import { consoleApp } from "./app.ts";
+import { EventFeed } from "./event-feed.ts";
+import { LIMITS } from "./limits.ts";
 import { Status } from "./openapi.ts";
 import type { Order } from "./orders.ts";
-import { lookingToken } from "./visitors.ts";
+import type { Watch } from "./watch.ts";
+import { MAX_SESSIONS } from "./visitors.ts";
 
 const { topology, snapshot } = seedCluster();
 const HERE = "http://localhost:6500";
@@ -25,7 +28,7 @@ const clock: Clock = {
   sleep: async (ms) => void slept.push(ms),
 };
 
-function app(bind = "127.0.0.1") {
+function app(bind = "127.0.0.1", auth: "off" | "acl" = "off", overrides: Partial<Watch> = {}) {
   const seen = {
     snapshot,
     findings: findings(topology, snapshot),
@@ -43,6 +46,7 @@ function app(bind = "127.0.0.1") {
     place: { bind, port: 6500 },
     tls: null,
     password: () => password,
+    linkToken: () => `link-${password}`,
     desk: {
       propose: async () => ({
         words: "would move it",
@@ -62,11 +66,14 @@ function app(bind = "127.0.0.1") {
     now: async () => seen,
     follow: async function* () {},
     drawn: async () => "",
-    events: async () => {},
+    events: async function* () {},
     prefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
     month: async () => null,
   };
-  return consoleApp({ topology, clock }, house, watch);
+  return consoleApp({ topology: { ...topology, security: { ...topology.security, auth } }, clock }, house, {
+    ...watch,
+    ...overrides,
+  });
 }
 
 type App = ReturnType<typeof app>;
@@ -97,7 +104,7 @@ it("lets everybody of this machine look, and nobody else without a login but tho
   );
   expect(codes).toEqual([302, 401, 200, 200, 200, 302]);
   expect((await open.request(`${HERE}/look/guessed`)).status).toBe(403);
-  const entered = await open.request(`${HERE}/look/${lookingToken(password)}`);
+  const entered = await open.request(`${HERE}/look/link-${password}`);
   const cookie = cookieOf(entered);
   expect((await open.request(`${HERE}/wall`, { headers: { cookie } })).status).toBe(200);
   // It is for looking alone, and ends with the password.
@@ -141,7 +148,7 @@ it("shows the ways to orders to all but those who were let in to look", async ()
   const buttons = async (headers: Record<string, string>) =>
     /href="\/order\//.test(await (await here.request(`${HERE}/`, { headers })).text());
   expect(await buttons({})).toBe(true);
-  const cookie = cookieOf(await here.request(`${HERE}/look/${lookingToken(password)}`));
+  const cookie = cookieOf(await here.request(`${HERE}/look/link-${password}`));
   expect(await buttons({ cookie })).toBe(false);
 });
 
@@ -194,7 +201,7 @@ it("takes none from another site, without the token of the form, or after the se
   expect(await status({ token }, { origin: "https://evil.example" })).toBe(403);
   expect(await status({})).toBe(403);
   expect(await status({ token }, { cookie: "" })).toBe(403);
-  const forged = cookie.replace("act", "xct");
+  const forged = `${cookie}x`;
   expect(await status({ token }, { cookie: forged })).toBe(403);
   now += 12 * 3_600_000;
   expect(await status({ token })).toBe(403);
@@ -213,3 +220,118 @@ it("answers programs as its description says, and describes all that it answers 
   const head = await here.request(`${HERE}/primary/redis-slave-1`, { method: "HEAD" });
   expect([head.status, await head.text()]).toEqual([503, ""]);
 });
+
+const statusOf = async (to: App, path: string, cookie = "") =>
+  (await to.request(`${HERE}${path}`, { headers: { cookie } })).status;
+const openLink = async (to: App) => cookieOf(await to.request(`${HERE}/look/link-${password}`));
+
+it("with authentication on, serves only health checks and the login page anonymously, also on loopback", async () => {
+  const here = app("127.0.0.1", "acl");
+  const paths = new Set(here.routes.filter(({ method }) => method === "GET").map(({ path }) => path));
+  const served: string[] = [];
+  for (const path of paths) if (![302, 401].includes(await statusOf(here, path))) served.push(path);
+  expect(served.toSorted()).toEqual([
+    "/favicon.ico",
+    "/live.js",
+    "/liveness",
+    "/login",
+    "/look/:token",
+    "/primary/:node",
+    "/readiness",
+    "/replica/:node",
+    "/style.css",
+  ]);
+});
+
+it("shows key prefixes after a password login, but not with the share link", async () => {
+  const here = app("127.0.0.1", "acl");
+  const statuses = (cookie: string) =>
+    Promise.all(["/", "/memory", "/api/memory", "/api/%6demory"].map((path) => statusOf(here, path, cookie)));
+  expect(await statuses(await openLink(here))).toEqual([200, 302, 401, 401]);
+  expect(await statuses(await loggedIn(here))).toEqual([200, 200, 200, 200]);
+});
+
+it("shows the cause of a failed health check only to a logged-in user", async () => {
+  const here = app("127.0.0.1", "acl", { now: () => Promise.reject(new Error("cannot read /srv/shop")) });
+  const read = async (cookie: string) =>
+    (await here.request(`${HERE}/readiness`, { headers: { cookie } })).text();
+  expect(await read("")).not.toContain("/srv/shop");
+  expect(await read(await loggedIn(here))).toContain("/srv/shop");
+});
+
+it("rejects a cookie after logout and keeps other sessions", async () => {
+  const here = app();
+  const [cookie, other] = [await loggedIn(here), await loggedIn(here)];
+  await post(here, "/logout", {}, { cookie });
+  expect([await statusOf(here, "/order/stop", cookie), await statusOf(here, "/order/stop", other)]).toEqual([
+    302, 200,
+  ]);
+});
+
+it("rejects the cookies and form tokens of a previous console process", async () => {
+  const [before, after] = [app("0.0.0.0"), app("0.0.0.0")];
+  const [cookie, viewer] = [await loggedIn(before), await openLink(before)];
+  const form = await before.request(`${HERE}/order/stop`, { headers: { cookie } });
+  const token = field(await form.text(), "token");
+  expect([await statusOf(after, "/", cookie), await statusOf(after, "/", viewer)]).toEqual([302, 302]);
+  const order = await post(
+    after,
+    "/order/stop",
+    { token, node: "redis-slave-1" },
+    { cookie: await loggedIn(after) },
+  );
+  expect(order.status).toBe(403);
+});
+
+it("evicts the oldest share-link session at the limit and keeps operator sessions", async () => {
+  const here = app("0.0.0.0");
+  const [operator, oldest, second] = [await loggedIn(here), await openLink(here), await openLink(here)];
+  for (let count = 2; count <= MAX_SESSIONS; count++) await openLink(here);
+  const statuses = [operator, oldest, second].map((cookie) => statusOf(here, "/", cookie));
+  expect(await Promise.all(statuses)).toEqual([200, 302, 200]);
+});
+
+function createEventApp(auth: "off" | "acl") {
+  const source = { publish: (_event: string) => {} };
+  const feed = new EventFeed((_, publish) => new Promise(() => (source.publish = publish)));
+  return { source, here: app("127.0.0.1", auth, { events: (signal) => feed.subscribe(signal) }) };
+}
+
+it("sends nothing more on an open stream after logout", async () => {
+  const { here, source } = createEventApp("acl");
+  const cookie = await loggedIn(here);
+  const reader = (await here.request(`${HERE}/api/events`, { headers: { cookie } })).body!.getReader();
+  source.publish("before");
+  expect((await reader.read()).done).toBe(false);
+  await post(here, "/logout", {}, { cookie });
+  source.publish("after");
+  expect((await reader.read()).done).toBe(true);
+});
+
+it("refuses streams over the limit until a client disconnects", async () => {
+  const { here } = createEventApp("off");
+  const open: Response[] = [];
+  while (open.length < LIMITS.streams) open.push(await here.request(`${HERE}/api/events`));
+  for (const path of ["/api/events", "/live/all", "/live/order/1-stop"])
+    expect(await statusOf(here, path), path).toBe(503);
+  await open[0]!.body!.cancel();
+  await expect.poll(() => statusOf(here, "/api/events")).toBe(200);
+});
+
+it.each([
+  { path: "/api/memory", limit: LIMITS.reads },
+  { path: "/api/report", limit: LIMITS.reports },
+])(
+  "refuses more than $limit concurrent requests for $path and still answers health checks",
+  async ({ path, limit }) => {
+    let fail = () => {};
+    const pending = new Promise<never>((_, reject) => (fail = () => reject(new Error("timeout"))));
+    const here = app("127.0.0.1", "off", { prefixes: () => pending, month: () => pending });
+    const running = Array.from({ length: limit }, () => statusOf(here, path));
+    expect(await statusOf(here, path)).toBe(503);
+    expect(await statusOf(here, "/primary/redis-master")).toBe(200);
+    fail();
+    expect(new Set(await Promise.all(running))).toEqual(new Set([500]));
+    expect(await statusOf(here, path)).toBe(500);
+  },
+);

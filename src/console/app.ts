@@ -7,13 +7,14 @@ import { secureHeaders } from "hono/secure-headers";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import { explain } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
-import { isPrivate, type ConsoleSettings } from "../topology/console.ts";
+import { isLoginRequired, isPrivate, type ConsoleSettings } from "../topology/console.ts";
 import { isLoopback } from "../topology/names.ts";
-import { answers, NO_MONTH, streamed } from "./answers.ts";
+import { answers, NO_MONTH } from "./answers.ts";
 import { LIVE, STYLE, STYLE_HASH } from "./assets.ts";
 import { findingPage, memory } from "./still-pages.ts";
-import { entrance, guard } from "./entrance.ts";
+import { entrance, guard, isPublicPath } from "./entrance.ts";
 import { plainPage, type Html } from "./html.ts";
+import { limitConcurrency, LIMITS, Streams } from "./limits.ts";
 import { monthReport } from "./month-report.ts";
 import { orderRoutes } from "./order-routes.ts";
 import { page, pageOf, PAGES } from "./page.ts";
@@ -30,6 +31,8 @@ export interface House {
   tls: (() => { cert: string; key: string }) | null;
   /** With which one may give orders. Asked each time: it may be renewed meanwhile. */
   password: () => string;
+  /** The token of the read-only share link. It changes with the password and with the process. */
+  linkToken: () => string;
   desk: Desk;
   ask: Ask;
   /** docs/findings.md */
@@ -49,7 +52,12 @@ const ELSEWHERE =
 /** Pages for people and answers for programs. */
 export function consoleApp(ctx: Surroundings, house: House, watch: Omit<Watch, "close">): Hono {
   const { topology } = ctx;
-  const visitors = new Visitors(topology.name, house.password, () => ctx.clock.now());
+  const visitors = new Visitors(topology.name, house.place.port, house.password, house.linkToken, () =>
+    ctx.clock.now(),
+  );
+  const needsLogin = isLoginRequired(house.place, topology.security);
+  const isAuthorized = (request: Request) => !needsLogin || visitors.of(request) !== null;
+  const streams = new Streams(isAuthorized);
   const app = new Hono();
   // Another site's page could have its name lead here, and read what a browser of this machine may read.
   app.use(async (request, next) => {
@@ -73,10 +81,11 @@ export function consoleApp(ctx: Surroundings, house: House, watch: Omit<Watch, "
     }),
   );
   app.use(csrf(), bodyLimit({ maxSize: LARGEST_FORM }));
-  guard(app, house.place, visitors);
+  guard(app, needsLogin, visitors);
+  limitReads(app);
   entrance(app, ctx, visitors);
-  const shown = async (request: Request, name: string, now: Html) => {
-    const visitor = await visitors.of(request);
+  const shown = (request: Request, name: string, now: Html) => {
+    const visitor = visitors.of(request);
     return request.html(page(topology.name, name, now, visitor?.may !== "look"));
   };
   for (const [name, draw] of PAGES)
@@ -97,18 +106,18 @@ export function consoleApp(ctx: Surroundings, house: House, watch: Omit<Watch, "
   app.get("/live.js", (request) => request.body(LIVE, 200, { "content-type": "text/javascript" }));
   app.get("/favicon.ico", (request) => request.body(null, 204)); // browsers ask, and would tell that there is none
   app.get("/live/:page", (request) =>
-    streamed(request, async (stream, left) => {
+    streams.serve(request, async function* (left) {
       const draw = pageOf(request.req.param("page"));
       let last = "";
       for await (const seen of watch.follow(left)) {
         const data = await watch.drawn(draw, seen);
-        if (data !== last) await stream.writeSSE({ data });
+        if (data !== last) yield { data };
         last = data;
       }
     }),
   );
-  orderRoutes(app, ctx, house.desk, visitors);
-  answers(app, topology, watch);
+  orderRoutes(app, ctx, house.desk, visitors, streams);
+  answers(app, topology, watch, streams);
   app.notFound((request) =>
     told(
       request,
@@ -120,9 +129,21 @@ export function consoleApp(ctx: Surroundings, house: House, watch: Omit<Watch, "
   app.onError((error, request) =>
     error instanceof HTTPException
       ? told(request, error.status, "This was not taken", REFUSED)
-      : told(request, 500, "This cannot be shown now", explain(error)),
+      : told(
+          request,
+          500,
+          "This cannot be shown now",
+          isAuthorized(request) ? explain(error) : "log in to see the cause",
+        ),
   );
   return app;
+}
+
+/** Limits expensive reads. Health checks and the login page are exempt, so that readers cannot crowd them out. */
+function limitReads(app: Hono): void {
+  const reads = limitConcurrency(LIMITS.reads, "requests");
+  app.get("*", (request, next) => (isPublicPath(request.req.path) ? next() : reads(request, next)));
+  app.on("GET", ["/report", "/api/report"], limitConcurrency(LIMITS.reports, "reports"));
 }
 
 /** People get a page with a way back, programs the sentence. */

@@ -2,7 +2,6 @@ import type { Context as Request, Hono } from "hono";
 import { html } from "hono/html";
 import type { Clock } from "../clock.ts";
 import type { Context } from "../operations/context.ts";
-import { isPrivate, type ConsoleSettings } from "../topology/console.ts";
 import { plainPage } from "./html.ts";
 import type { Visitor, Visitors } from "./visitors.ts";
 import { typedLine } from "./orders.ts";
@@ -11,18 +10,29 @@ import { typedLine } from "./orders.ts";
 const OPEN =
   /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|look)\/[^/]+)$/;
 
+/** Key prefixes are application data, so the share link does not grant access to them. */
+const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
+
+/** Whether a path is served without a session in every configuration. */
+export function isPublicPath(path: string): boolean {
+  return OPEN.test(path);
+}
+
 /**
- * The check of who may look. On loopback that is everybody on this machine, who sees no more than `vedette status` has; from elsewhere only with the
- * password, or by the link.
+ * Installs the authentication middleware. If a login is required, it denies every path that is not public:
+ * pages contain client names, log lines and command output, and a new route is protected by default.
  */
-export function guard(app: Hono, place: ConsoleSettings, visitors: Visitors): void {
-  const isOpen = isPrivate(place);
+export function guard(app: Hono, isLoginRequired: boolean, visitors: Visitors): void {
+  if (!isLoginRequired) return;
   app.use(async (request, next) => {
     const { path, method } = request.req;
-    if (isOpen || OPEN.test(path) || (await visitors.of(request)) !== null) return next();
+    if (isPublicPath(path)) return next();
+    const visitor = KEY_NAME_PATHS.has(path) ? actor(request, visitors) : visitors.of(request);
+    if (visitor !== null) return next();
     if (method !== "GET" || /^\/(?:api|live)\/|^\/openapi/.test(path))
       return request.text("log in first, at /login\n", 401);
-    return request.redirect(loginFor(path));
+    const { pathname, search } = new URL(request.req.url);
+    return request.redirect(loginFor(pathname + search));
   });
 }
 
@@ -40,9 +50,9 @@ export function entrance(
   const guesses = new Guesses(clock);
   const asked = (request: Request, to: string, name: string, wrong: boolean) =>
     request.html(loginPage(topology.name, to, name, wrong), wrong ? 401 : 200);
-  app.get("/login", async (request) => {
+  app.get("/login", (request) => {
     const to = ownPath(request.req.query("to"));
-    const visitor = await visitors.of(request);
+    const visitor = visitors.of(request);
     return visitor?.may === "act" ? request.redirect(to) : asked(request, to, "", false);
   });
   app.post("/login", async (request) => {
@@ -53,24 +63,27 @@ export function entrance(
       return asked(request, to, name, true);
     }
     guesses.forget();
-    await visitors.letIn(request, "act", name || "somebody");
+    visitors.letIn(request, "act", name || "somebody");
     return request.redirect(to, 303);
   });
   app.post("/logout", (request) => {
     visitors.sendAway(request);
     return request.redirect("/", 303);
   });
-  app.get("/look/:token", async (request) => {
+  app.get("/look/:token", (request) => {
     if (!visitors.isLink(request.req.param("token")))
       return request.html(
         plainPage(
           "This link is over",
-          html`<p>There is a new password since: <code>vedette console</code> prints the link of now.</p>`,
+          html`<p>
+            The console has restarted or its password has changed. <code>vedette console</code> prints the
+            current link.
+          </p>`,
         ),
         403,
       );
-    const visitor = await visitors.of(request);
-    if (visitor === null || visitor.may === "look") await visitors.letIn(request, "look", "");
+    const visitor = visitors.of(request);
+    if (visitor === null || visitor.may === "look") visitors.letIn(request, "look", "");
     // A browser that comes from elsewhere, as from a chat, shows the cookie only to a page that ours has led to.
     return request.html(
       plainPage(
@@ -83,8 +96,8 @@ export function entrance(
 }
 
 /** The visitor, if allowed to give orders; null for all others, who are to be led to the login. */
-export async function actor(request: Request, visitors: Visitors): Promise<Visitor | null> {
-  const visitor = await visitors.of(request);
+export function actor(request: Request, visitors: Visitors): Visitor | null {
+  const visitor = visitors.of(request);
   return visitor?.may === "act" ? visitor : null;
 }
 

@@ -7,7 +7,7 @@ import { actor, loginFor } from "./entrance.ts";
 import { FIELDS, isOrder, kindOf, orderOf, type Desk, type Given, type Proposed } from "./orders.ts";
 import { plainPage } from "./html.ts";
 import { orderForm, orderList, orderPage, progress, proposal } from "./order-pages.ts";
-import { streamed } from "./answers.ts";
+import type { Streams } from "./limits.ts";
 import type { Visitors } from "./visitors.ts";
 
 /** Between two looks at what a command has said: ms. */
@@ -22,24 +22,25 @@ export function orderRoutes(
   ctx: Pick<Context, "topology" | "clock">,
   desk: Desk,
   visitors: Visitors,
+  streams: Streams,
 ): void {
   const { topology } = ctx;
-  app.get("/order/:name", async (request) => {
+  app.get("/order/:name", (request) => {
     const name = request.req.param("name");
     if (!isOrder(name)) return request.notFound();
-    const visitor = await actor(request, visitors);
+    const visitor = actor(request, visitors);
     const { pathname, search } = new URL(request.req.url);
     if (visitor === null) return request.redirect(loginFor(pathname + search));
-    const asked = { name, given: givenIn(request.req.query()), token: visitors.formToken(visitor) };
+    const asked = { name, given: givenIn(request.req.query()), token: visitor.formToken };
     return request.html(orderForm(topology, asked));
   });
   app.post("/order/:name", async (request) => {
     const name = request.req.param("name");
     if (!isOrder(name)) return request.notFound();
     const form = await request.req.parseBody();
-    const visitor = await actor(request, visitors);
+    const visitor = actor(request, visitors);
     if (visitor === null || !visitors.isFormToken(visitor, form["token"])) return turnedAway(request, name);
-    const asked = { name, given: givenIn(form), token: visitors.formToken(visitor) };
+    const asked = { name, given: givenIn(form), token: visitor.formToken };
     const order = orderOf(topology, name, asked.given);
     if (Array.isArray(order)) return request.html(orderForm(topology, asked, order), 400);
     let proposed: Proposed;
@@ -63,20 +64,27 @@ export function orderRoutes(
     const order = desk.find(request.req.param("id"));
     return order === null ? request.notFound() : request.html(orderPage(order));
   });
-  app.get("/live/order/:id", (request) => follow(request, ctx, () => desk.find(request.req.param("id"))));
+  app.get("/live/order/:id", (request) =>
+    streams.serve(request, (left) => follow(ctx, left, () => desk.find(request.req.param("id")))),
+  );
 }
 
 /** Until the command has ended, which is told, so that nobody asks again. */
-function follow(request: Request, { clock }: Pick<Context, "clock">, look: () => ReturnType<Desk["find"]>) {
-  return streamed(request, async (stream, left) => {
-    for (let last = ""; !left.aborted; await clock.sleep(FOLLOW_MS, left)) {
-      const order = look();
-      const drawn = order === null ? "" : String(await progress(order));
-      if (drawn !== last) await stream.writeSSE({ data: drawn });
-      last = drawn;
-      if (order?.state !== "running") return stream.writeSSE({ event: "end", data: "over" });
+async function* follow(
+  { clock }: Pick<Context, "clock">,
+  left: AbortSignal,
+  look: () => ReturnType<Desk["find"]>,
+) {
+  for (let last = ""; !left.aborted; await clock.sleep(FOLLOW_MS, left)) {
+    const order = look();
+    const drawn = order === null ? "" : String(await progress(order));
+    if (drawn !== last) yield { data: drawn };
+    last = drawn;
+    if (order?.state !== "running") {
+      yield { event: "end", data: "over" };
+      return;
     }
-  });
+  }
 }
 
 /** The refusal for a visitor who may only look, whose time is over, or whom another site's page has sent. */

@@ -1,11 +1,14 @@
-import { createServer, Server as TlsServer } from "node:https";
-import type { Server } from "node:http";
-import { serve } from "@hono/node-server";
+import { createServer, type Server } from "node:http";
+import { createServer as createTlsServer, Server as TlsServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { getRequestListener } from "@hono/node-server";
 import { errorCode, VedetteError } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
+import { HTTP_SERVER_OPTIONS, serveWithLimits } from "../operations/http-limits.ts";
 import { consoleUrl } from "../topology/console.ts";
 import { isWildcard } from "../topology/names.ts";
 import { consoleApp, type House } from "./app.ts";
+import { LIMITS } from "./limits.ts";
 import { Watch } from "./watch.ts";
 
 /** A certificate is renewed weeks before its end: ms. */
@@ -25,14 +28,19 @@ export async function serveConsole(
 ): Promise<void> {
   const { place, tls } = house;
   const watch = new Watch(ctx, house.ask);
-  const options = {
-    fetch: consoleApp(ctx, house, watch).fetch,
-    port: place.port,
-    // Without one Node.js listens on all addresses of IPv6 as well, which a firewall may not know of.
-    hostname: isWildcard(place.bind) ? (place.bind.includes(":") ? "::" : "0.0.0.0") : place.bind,
-    ...(tls && { createServer, serverOptions: tls() }),
-  };
-  const server = serve(options, ({ port }) => ready(consoleUrl({ ...place, port }))) as Server;
+  // Without one Node.js listens on all addresses of IPv6 as well, which a firewall may not know of.
+  const hostname = isWildcard(place.bind) ? (place.bind.includes(":") ? "::" : "0.0.0.0") : place.bind;
+  const server =
+    tls === null ? createServer(HTTP_SERVER_OPTIONS) : createTlsServer({ ...HTTP_SERVER_OPTIONS, ...tls() });
+  serveWithLimits(
+    server,
+    LIMITS.connections,
+    getRequestListener(consoleApp(ctx, house, watch).fetch, { hostname }),
+  );
+  server.listen(place.port, hostname, () => {
+    const { port } = server.address() as AddressInfo;
+    ready(consoleUrl({ ...place, port }));
+  });
   const renewing = setInterval(() => renew(server, tls), RENEWED_MS);
   try {
     await new Promise<void>((resolve, reject) => {

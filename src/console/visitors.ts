@@ -1,9 +1,7 @@
-import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Context as Request } from "hono";
-import { deleteCookie, getSignedCookie, setSignedCookie } from "hono/cookie";
-import * as z from "zod";
+import { deleteCookie, getCookie, setCookie } from "hono/cookie";
 import { HOUR_MS } from "../topology/units.ts";
-import { jsonOrNull } from "../runtimes/file-reads.ts";
 
 /** A visitor who has shown that he may be here. */
 export interface Visitor {
@@ -13,45 +11,61 @@ export interface Visitor {
   name: string;
   /** Wall clock ms. */
   until: number;
+  /** The CSRF token in this session's forms. */
+  formToken: string;
 }
 
 /** A working day; and for a screen on a wall, which nobody logs in again, a month from each start of its browser. */
 const LASTS_MS = { act: 12 * HOUR_MS, look: 31 * 24 * HOUR_MS };
 
-const Cookie = z.tuple([z.enum(["look", "act"]), z.string(), z.number()]);
+/** Counted per role, so that users of the share link cannot evict operators. */
+export const MAX_SESSIONS = 1_000;
 
 /**
- * Sessions are signed cookies that scripts cannot read. All that is signed is signed with what is made of the password: a new one ends
- * every session and every link, and there is no second secret to keep.
+ * Stores sessions in memory; the cookie holds only a random ID. A session ends at logout, on expiry, when the
+ * password changes, and when the process exits. While the console is down, any local user can bind its port and
+ * receive the cookies of open tabs, so no cookie may be valid in the next process.
  */
 export class Visitors {
   private readonly cookie: string;
+  /** By session ID, oldest first. */
+  private readonly sessions = new Map<string, Visitor & { password: string }>();
 
   /**
    * @param cluster its name
+   * @param port the port of this console
    * @param password as it is now
+   * @param linkToken the current token of the share link
    * @param now wall clock ms
    */
   constructor(
     cluster: string,
+    port: number,
     private readonly password: () => string,
+    private readonly linkToken: () => string,
     private readonly now: () => number,
   ) {
     // A browser's cookies know no ports, and consoles of several clusters may be at localhost, of one name, too.
-    const own = createHash("sha256").update(`cookie ${password()}`).digest("hex").slice(0, 8);
+    const own = createHash("sha256").update(`cookie ${port} ${password()}`).digest("hex").slice(0, 8);
     this.cookie = `vedette-${cluster}-${own}`;
   }
 
-  /** Null for somebody unknown, and for one whose time is over. */
-  async of(request: Request): Promise<Visitor | null> {
-    const value = await getSignedCookie(request, this.key("session"), this.cookie);
-    const [may, name, until] = read(value) ?? ["look", "", 0];
-    return until > this.now() ? { may, name, until } : null;
+  /** Returns the request's session, or null if it has none or the session has ended. */
+  of(request: Request): Visitor | null {
+    const session = this.sessions.get(this.readSessionId(request));
+    if (session === undefined) return null;
+    return session.until > this.now() && session.password === this.password() ? session : null;
   }
 
-  async letIn(request: Request, may: Visitor["may"], name: string): Promise<void> {
-    const value = JSON.stringify([may, name, this.now() + LASTS_MS[may]] satisfies z.infer<typeof Cookie>);
-    await setSignedCookie(request, this.cookie, value, this.key("session"), {
+  /** Starts a session, which replaces the request's previous one, and sets its cookie. */
+  letIn(request: Request, may: Visitor["may"], name: string): void {
+    this.sessions.delete(this.readSessionId(request));
+    const sameRole = [...this.sessions].filter(([, session]) => session.may === may);
+    for (const [oldId] of sameRole.slice(0, 1 - MAX_SESSIONS)) this.sessions.delete(oldId);
+    const id = generateToken();
+    const until = this.now() + LASTS_MS[may];
+    this.sessions.set(id, { may, name, until, formToken: generateToken(), password: this.password() });
+    setCookie(request, this.cookie, id, {
       httpOnly: true,
       sameSite: "Strict",
       secure: new URL(request.req.url).protocol === "https:",
@@ -59,7 +73,9 @@ export class Visitors {
     });
   }
 
+  /** Ends the request's session and deletes its cookie. */
   sendAway(request: Request): void {
+    this.sessions.delete(this.readSessionId(request));
     deleteCookie(request, this.cookie);
   }
 
@@ -69,38 +85,24 @@ export class Visitors {
 
   /** The end of the link with which one may look. */
   isLink(given: string): boolean {
-    return isSame(given, lookingToken(this.password()));
-  }
-
-  /** Stands in the forms that this visitor is shown: another site's page does not know it. */
-  formToken({ name, until }: Visitor): string {
-    return signed(this.password(), `form ${until} ${name}`);
+    return isSame(given, this.linkToken());
   }
 
   isFormToken(visitor: Visitor, given: unknown): boolean {
-    return typeof given === "string" && isSame(given, this.formToken(visitor));
+    return typeof given === "string" && isSame(given, visitor.formToken);
   }
 
-  private key(purpose: string): string {
-    return signed(this.password(), purpose);
+  private readSessionId(request: Request): string {
+    return getCookie(request, this.cookie) ?? "";
   }
 }
 
-/** The token in the link with which one may look, and nothing else, until there is a new password. */
-export function lookingToken(password: string): string {
-  return signed(password, "look");
-}
-
-function signed(password: string, text: string): string {
-  return createHmac("sha256", password).update(text).digest("base64url");
+function generateToken(): string {
+  return randomBytes(32).toString("base64url");
 }
 
 /** In the same time wherever they differ. A slow hash would protect nothing: the file has the password itself, to be printed. */
 function isSame(one: string, other: string): boolean {
   const digest = (text: string) => createHash("sha256").update(text).digest();
   return timingSafeEqual(digest(one), digest(other));
-}
-
-function read(value: string | false | undefined): z.infer<typeof Cookie> | null {
-  return typeof value === "string" ? (Cookie.safeParse(jsonOrNull(value)).data ?? null) : null;
 }

@@ -1,5 +1,5 @@
 import type { Context } from "../operations/context.ts";
-import type { ClusterEvent } from "../operations/events/cluster-event.ts";
+import { eventJson } from "../operations/events/cluster-event.ts";
 import { EventStream } from "../operations/events/event-stream.ts";
 import { keyPrefixes, type Prefixes } from "../operations/examine/key-sample.ts";
 import { judgeMonth, monthOf, monthSpan, type Month } from "../operations/history/month.ts";
@@ -8,6 +8,7 @@ import { ConnectionPool } from "../redis/pool.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { Topology } from "../topology/model.ts";
 import { Beside, type Ask, type BesideSeen } from "./beside.ts";
+import { EventFeed } from "./event-feed.ts";
 import { Looks, noAnswer, type Late, type Look } from "./looks.ts";
 
 /** All that the pages are made of, of one moment. */
@@ -35,6 +36,11 @@ export class Watch {
   private coming: Promise<Seen> | null = null;
   private sample: { at: number; found: Promise<Prefixes> } | null = null;
   private readonly beside: Beside;
+  private readonly feed = new EventFeed(async (signal, publish) => {
+    const stream = new EventStream(this.ctx);
+    await stream.last(0, () => false); // skips past events
+    await stream.follow(signal, (event) => publish(eventJson(event)));
+  });
 
   constructor(
     private readonly ctx: Context,
@@ -87,11 +93,9 @@ export class Watch {
     return String(await known.get(draw));
   }
 
-  /** The cluster's events from now on, until `signal` aborts. */
-  async events(signal: AbortSignal, use: (event: ClusterEvent) => void): Promise<void> {
-    const stream = new EventStream(this.ctx);
-    await stream.last(0, () => false); // what was before is passed over
-    await stream.follow(signal, use);
+  /** Yields the cluster's new events as JSON until `signal` aborts. All callers share one subscription per Sentinel. */
+  events(signal: AbortSignal): AsyncIterable<string> {
+    return this.feed.subscribe(signal);
   }
 
   close(): void {

@@ -17,9 +17,14 @@ export const CONSOLE_KEY = shownWhenOn(
 /** The name of its process. */
 export const CONSOLE = "redis-console";
 
-/** Whether only this machine reaches it: then whoever is here may look, and plain HTTP will do. */
+/** Whether the console listens on loopback only, where it serves plain HTTP. */
 export function isPrivate({ bind }: Pick<ConsoleSettings, "bind">): boolean {
   return isLoopback(bind);
+}
+
+/** Whether reading needs a login. Anonymous access is allowed only where the same user can read Redis directly. */
+export function isLoginRequired(place: Pick<ConsoleSettings, "bind">, security: { auth: string }): boolean {
+  return security.auth !== "off" || !isPrivate(place);
 }
 
 /** Where people and programs of this machine go. */

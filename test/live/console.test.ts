@@ -1,11 +1,11 @@
 import { request } from "node:http";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { OrderDesk } from "../../src/cli/console-house.ts";
+import { deriveLinkToken, OrderDesk } from "../../src/cli/console-house.ts";
 import { until } from "../../src/clock.ts";
 import { consolePassword, renewConsolePassword } from "../../src/runtimes/state/companion-files.ts";
+import { identify } from "../../src/runtimes/state/identity.ts";
 import { ORDERS } from "../../src/console/orders.ts";
-import { lookingToken } from "../../src/console/visitors.ts";
 import { CONSOLE } from "../../src/topology/console.ts";
 import { expectAccessible, lacksBrowser, openBrowser } from "../kit/browser.ts";
 import { busily } from "../kit/busily.ts";
@@ -14,8 +14,11 @@ import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
 
+// These tests read pages without a login. secured.test.ts and test/attack/ cover the console with authentication.
 const shared = sharedCluster(async () =>
-  LiveCluster.started(`console: { port: ${await freePorts(1)} }\n`, { steward: true }),
+  LiveCluster.started(`security: { auth: off }\nconsole: { port: ${await freePorts(1)} }\n`, {
+    steward: true,
+  }),
 );
 
 const SOON = { deadlineMs: 20_000, everyMs: 50 };
@@ -301,7 +304,8 @@ describe.skipIf(lacksBrowser())("in a browser", () => {
   });
 
   it("shows no button to whom the link lets in to look, and takes no order from him", async () => {
-    await page.goto(`${url()}/look/${lookingToken(consolePassword(shared().topology.stateDir))}`);
+    const server = identify((await seen())?.pid ?? 0)!;
+    await page.goto(`${url()}/look/${deriveLinkToken(consolePassword(shared().topology.stateDir), server)}`);
     await says("Writes OK");
     await page.goto(url());
     await says("Writes OK");

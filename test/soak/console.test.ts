@@ -21,7 +21,9 @@ it.runIf(minutes > 0)(
   { timeout: 0 },
   async () => {
     const port = await freePorts(1);
-    const cluster = await LiveCluster.started(`console: { port: ${port} }\n`, { steward: true });
+    const cluster = await LiveCluster.started(`security: { auth: off }\nconsole: { port: ${port} }\n`, {
+      steward: true,
+    });
     const browser = await openBrowser();
     try {
       const page = await browser.newPage();

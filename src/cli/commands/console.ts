@@ -1,12 +1,12 @@
 import { serveConsole } from "../../console/serve.ts";
-import { lookingToken } from "../../console/visitors.ts";
 import { UsageError } from "../../errors.ts";
 import { renewConsolePassword } from "../../runtimes/state/companion-files.ts";
 import { ownAddresses } from "../../runtimes/own-addresses.ts";
-import { CONSOLE, consoleUrl, isPrivate, type ConsoleSettings } from "../../topology/console.ts";
+import { identify } from "../../runtimes/state/identity.ts";
+import { CONSOLE, consoleUrl, isLoginRequired, type ConsoleSettings } from "../../topology/console.ts";
 import { isWildcard } from "../../topology/names.ts";
 import type { Invocation } from "../command.ts";
-import { houseOf } from "../console-house.ts";
+import { deriveLinkToken, houseOf } from "../console-house.ts";
 import { untilInterrupted, type Io } from "../io.ts";
 import { openAnyway } from "../open.ts";
 import { openInBrowser } from "../open-in-browser.ts";
@@ -26,8 +26,11 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const beside = (await runtime.companions.inspect()).find(
     ({ node, pid }) => node === CONSOLE && pid !== null,
   );
-  if (options.port === undefined && beside !== undefined) {
-    tell(io, beside.url, place, houseOf(topology, place).password());
+  const running = beside?.pid == null ? null : identify(beside.pid);
+  const needsLogin = isLoginRequired(place, topology.security);
+  if (options.port === undefined && beside !== undefined && running !== null) {
+    const password = houseOf(topology, place).password();
+    tell(io, beside.url, place, password, needsLogin ? deriveLinkToken(password, running) : null);
     if (io.terminal) openInBrowser(beside.url);
     return 0;
   }
@@ -37,22 +40,22 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const house = houseOf(topology, { ...place, port });
   await serveConsole(ctx, house, untilInterrupted(), (url) => {
     // A cluster that was never started has no place for it yet.
-    if (runtime.wasStarted()) tell(io, url, place, house.password());
+    if (runtime.wasStarted()) tell(io, url, place, house.password(), needsLogin ? house.linkToken() : null);
     else io.out(url);
     io.note("  Ctrl-C ends the console, and nothing else");
   });
   return 0;
 }
 
-function tell(io: Io, url: string, place: ConsoleSettings, password: string): void {
+function tell(io: Io, url: string, place: ConsoleSettings, password: string, linkToken: string | null): void {
   io.out(url);
   io.note(`  password   ${password}`);
   // The address of one that listens on all is this machine's own.
   const [own] = isWildcard(place.bind) ? ownAddresses() : [];
   const elsewhere = own === undefined ? url : consoleUrl({ bind: own, port: Number(new URL(url).port) });
   io.note(
-    isPrivate(place)
+    linkToken === null
       ? `  to give orders; everybody on this machine may look, and ${url}/wall is for a screen on the wall`
-      : `  to look only, as for a screen on the wall: ${elsewhere}/look/${lookingToken(password)}`,
+      : `  read-only link, valid until the console restarts: ${elsewhere}/look/${linkToken}`,
   );
 }

@@ -1,0 +1,58 @@
+import { setImmediate } from "node:timers/promises";
+import { expect, it } from "vitest";
+import { EventFeed, MAX_BACKLOG } from "./event-feed.ts";
+
+function createFeed() {
+  const runs: { signal: AbortSignal; publish: (event: string) => void; fail: (error: Error) => void }[] = [];
+  const feed = new EventFeed(
+    (signal, publish) => new Promise((_, fail) => runs.push({ signal, publish, fail })),
+  );
+  const subscribe = () => {
+    const controller = new AbortController();
+    const events = feed.subscribe(controller.signal);
+    return { events, first: events.next(), leave: () => controller.abort() };
+  };
+  return { runs, subscribe };
+}
+
+it("runs one source for all subscribers and stops it when the last one leaves", async () => {
+  const { runs, subscribe } = createFeed();
+  const [one, other] = [subscribe(), subscribe()];
+  expect(runs).toHaveLength(1);
+  runs[0]!.publish("+sdown");
+  expect([(await one.first).value, (await other.first).value]).toEqual(["+sdown", "+sdown"]);
+  one.leave();
+  expect(runs[0]!.signal.aborted).toBe(false);
+  other.leave();
+  expect(runs[0]!.signal.aborted).toBe(true);
+});
+
+it("starts the next source only after the previous one has finished", async () => {
+  const { runs, subscribe } = createFeed();
+  for (let count = 0; count < 10; count++) subscribe().leave();
+  const last = subscribe();
+  expect(runs).toHaveLength(1);
+  runs[0]!.fail(new Error("aborted"));
+  await setImmediate();
+  runs[1]!.publish("+odown");
+  expect((await last.first).value).toBe("+odown");
+});
+
+it("drops a subscriber that stops reading and keeps the others", async () => {
+  const { runs, subscribe } = createFeed();
+  const [stalled, reading] = [subscribe(), subscribe()];
+  let next = reading.first;
+  for (let count = 0; count < MAX_BACKLOG + 2; count++, next = reading.events.next()) {
+    runs[0]!.publish(String(count));
+    expect((await next).value).toBe(String(count));
+  }
+  expect((await stalled.events.next()).done).toBe(true);
+});
+
+it("closes all subscriptions when the source fails", async () => {
+  const { runs, subscribe } = createFeed();
+  const { first } = subscribe();
+  runs[0]!.fail(new Error("cannot read the log"));
+  expect((await first).done).toBe(true);
+  expect(runs).toHaveLength(1);
+});

@@ -1,0 +1,65 @@
+import type { Context as Request, MiddlewareHandler } from "hono";
+import { streamSSE, type SSEMessage } from "hono/streaming";
+
+/** The console's limits. They keep it within its 64 MB heap. */
+export const LIMITS = {
+  connections: 256,
+  /** Server-sent event streams; each open page has one. */
+  streams: 64,
+  /** Pages and API responses that are being computed. */
+  reads: 32,
+  /** Monthly reports that are being computed; each reads the logs of all nodes. */
+  reports: 2,
+} as const;
+
+/** Returns middleware that responds with 503 while `max` requests are in progress behind it. */
+export function limitConcurrency(max: number, what: string): MiddlewareHandler {
+  let running = 0;
+  return async (request, next) => {
+    if (running >= max) return refuse(request, max, what);
+    running++;
+    try {
+      return await next();
+    } finally {
+      running--;
+    }
+  };
+}
+
+function refuse(request: Request, max: number, what: string): Response {
+  const message = `the console is at its limit of ${max} concurrent ${what}: try again later\n`;
+  return request.text(message, 503, { "retry-after": "1" });
+}
+
+/** Serves a limited number of server-sent event streams. */
+export class Streams {
+  private open = 0;
+
+  /** @param isAuthorized checked before each message, so that a stream does not outlive its session */
+  constructor(private readonly isAuthorized: (request: Request) => boolean) {}
+
+  /**
+   * Sends the messages of `produce`, taking the next one only after the client has accepted the previous one.
+   * The signal aborts when the client disconnects. An error closes the stream, and the browser reconnects.
+   */
+  serve(request: Request, produce: (signal: AbortSignal) => AsyncIterable<SSEMessage>): Response {
+    if (request.req.method === "HEAD")
+      return request.body(null, 200, { "content-type": "text/event-stream" });
+    if (this.open >= LIMITS.streams) return refuse(request, LIMITS.streams, "streams");
+    this.open++;
+    return streamSSE(request, async (stream) => {
+      const disconnected = new AbortController();
+      stream.onAbort(() => disconnected.abort());
+      try {
+        for await (const message of produce(disconnected.signal)) {
+          if (!this.isAuthorized(request)) break;
+          await stream.writeSSE(message);
+        }
+      } catch {
+        // Hono would print the stack trace to the log, once for every reconnect.
+      } finally {
+        this.open--;
+      }
+    });
+  }
+}
