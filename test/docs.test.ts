@@ -238,3 +238,11 @@ describe("what Vedette says", () => {
     expect([...named].flatMap((link) => broken("README.md", link) ?? [])).toEqual([]);
   });
 });
+
+test("no document advises trusting the generated CA in a browser, because it has no name constraints", () => {
+  const sentences = documents
+    .filter((path) => path !== "CHANGELOG.md")
+    .flatMap((path) => read(path).split(/(?<=\.\**)\s+|\n\n/));
+  const advice = sentences.filter((each) => /browser/.test(each) && /ca\.crt|authority/.test(each));
+  expect(advice.filter((each) => !each.includes("Do not import"))).toEqual([]);
+});

@@ -3,6 +3,7 @@ import { expect } from "vitest";
 import { bindAddress, isLoopback } from "../../src/topology/names.ts";
 import { allNodes } from "../../src/topology/model.ts";
 import { readableBackups } from "./backup-intruder.ts";
+import { attackConsoleAnonymously, replayConsoleCredentials } from "./console-intruder.ts";
 import { emptyHanded, powersOf, readableByOthers, waysFrom } from "./intruder.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { tapped } from "./network-intruder.ts";
@@ -24,6 +25,8 @@ export const ATTACKS: Record<Attacker, (cluster: LiveCluster, mode: Mode) => Pro
     chmodSync(cluster.dir, 0o755); // as a project's directory is
     return powersOf(cluster, [emptyHanded(cluster), ...waysFrom(cluster, readableByOthers(cluster.dir))]);
   },
+  "a local user at the console, without its password": attackConsoleAnonymously,
+  "a local user who replays an ended console session": replayConsoleCredentials,
   "an application that was broken into": (cluster) =>
     powersOf(cluster, [cluster.ctx.accessOf("application")]),
   "an exporter that was broken into": (cluster) => powersOf(cluster, [cluster.ctx.accessOf("exporter")]),

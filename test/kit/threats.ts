@@ -41,6 +41,8 @@ export const THREATS = {
   "another machine": all("nothing"),
   "somebody who reads the network": { ...all("everything"), off: "nothing", "acl and tls": "nothing" },
   "another user of a node's machine": { ...all("nothing"), off: "everything" },
+  "a local user at the console, without its password": { ...all("nothing"), off: "everything" },
+  "a local user who replays an ended console session": { ...all("nothing"), off: "everything" },
   "an application that was broken into": {
     ...all("everything"),
     acl: "its own keys",
