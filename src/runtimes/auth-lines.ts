@@ -19,6 +19,12 @@ export function authLines(topology: Topology, node: ClusterNode, { passwords, al
     : [...shared, bothLine(passwords.application, also.application)];
 }
 
+/** All users that the topology defines for a node, including those in `redis.config.user`. Each is its name, then its rules. */
+export function listTopologyUsers(topology: Topology, node: ClusterNode, secrets: LetIn): string[][] {
+  const lines = [...authLines(topology, node, secrets), ...node.directives];
+  return lines.filter(({ name }) => name === "user").map(({ args }) => args);
+}
+
 /** The user of those who give a password alone; `requirepass` knows one only. */
 function bothLine(password: string, another: string): ConfLine {
   const rules = ["on", passwordHash(password), passwordHash(another), "~*", "&*", "+@all"];

@@ -99,22 +99,53 @@ function refusedOfLate(given: Case, { id, examined }: NodeCase): Symptom | null 
 }
 
 /**
- * Does every node let in the same users, with the same rules? A client follows the master, and must be known there. `ACL LIST`
- * writes rules in its own words, so that nodes are compared with each other and not with the topology.
+ * Does every node let in the same users, with the same rules? A client follows the master, and must be known there. Nodes are
+ * compared with each other, and with the topology for anything that they grant beyond it.
  */
 export function judgeUsers(given: Case): Symptom[] {
   const { topology, snapshot, nodes } = given;
   // While passwords are rotated nodes take turns; and each version has its own words for the same rules.
   const busy = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
   const versions = new Set(nodes.map(({ seen }) => seen.version));
-  if (topology.security.auth !== "acl" || busy || versions.size > 1) return [];
-  return nodes.flatMap((node) => usersDiffer(given, node) ?? []);
+  if (topology.security.auth !== "acl" || busy) return [];
+  const comparable = (node: NodeCase) => (versions.size > 1 ? [node] : nodes);
+  const differing = nodes.flatMap((node) => usersDiffer({ ...given, nodes: comparable(node) }, node) ?? []);
+  return [...differing, ...findUnmanagedUsers(given, versions.size > 1)];
 }
 
-function usersDiffer({ topology, nodes }: Case, node: NodeCase): Symptom | null {
+/** Users outside the topology. `usersDiffer` already reports one that only a minority of nodes has, unless versions differ. */
+function findUnmanagedUsers({ topology, snapshot, nodes }: Case, hasMixedVersions: boolean): Symptom[] {
+  if (snapshot.oldWay != null) return []; // an access migration keeps the previous users on purpose
+  const managed = new Set(["default", ...USERS.map((user) => userName(user, topology.security.application))]);
+  const users = nodes.flatMap((node) =>
+    (node.examined.users ?? []).filter(
+      ({ name, excess }) =>
+        !managed.has(name) && excess === undefined && (hasMixedVersions || !isAlone(nodes, node, name)),
+    ),
+  );
+  if (users.length === 0) return [];
+  const names = [...new Set(users.map(({ name }) => name))];
+  const admins = names.filter((name) => users.some((user) => user.name === name && user.isAdmin === true));
+  return [
+    symptom("USER_UNMANAGED", admins.length > 0 ? "warning" : "info", null, {
+      message: `the nodes have users that are not in vedette.yaml: ${listed(names)}${admins.length > 0 ? `; ${listed(admins)} may run administrative commands` : ""}`,
+      action:
+        "define your own users in redis.config.user; for any other, run ACL DELUSER and CONFIG REWRITE on every node, then vedette rotate password",
+      risk: "such a user keeps its access when passwords are rotated",
+      evidence: { users: names.join(", ") },
+    }),
+  ];
+}
+
+function usersDiffer({ topology, snapshot, nodes }: Case, node: NodeCase): Symptom | null {
   const { users, pendingUsers } = node.examined;
   if (users === null) return null;
   const ours = new Set(USERS.map((user) => userName(user, topology.security.application)));
+  // A refused user has another password, and an access migration keeps the previous ones on purpose.
+  const exceeding = users.filter(
+    ({ name, refused, excess = [] }) =>
+      excess.length > 0 && !refused && !pendingUsers.includes(name) && snapshot.oldWay == null,
+  );
   const wrong = {
     unknown: missing(nodes, node, ours),
     refused: users
@@ -122,14 +153,16 @@ function usersDiffer({ topology, nodes }: Case, node: NodeCase): Symptom | null 
       .map(({ name }) => name),
     open: open(users),
     unlike: unlike(nodes, node),
+    exceeding: exceeding.map(({ name }) => name),
   };
   const names = Object.values(wrong).flat();
   if (names.length === 0) return null;
-  const strangers = names.filter((name) => !ours.has(name) && name !== "default");
+  const isDefined = (name: string) => ours.has(name) || name === "default" || wrong.exceeding.includes(name);
+  const strangers = names.filter((name) => !isDefined(name));
   const mends = strangers.length < names.length;
-  const severity = wrong.open.length + wrong.refused.length > 0 ? "error" : "warning";
+  const severity = wrong.open.length + wrong.refused.length + exceeding.length > 0 ? "error" : "warning";
   return symptom("USERS_DIFFER", severity, node.id, {
-    message: `${node.id} ${inWords(wrong)}`,
+    message: `${node.id} ${inWords(wrong, exceeding)}`,
     action: [
       ...(mends ? ["vedette doctor --fix"] : []),
       ...(strangers.length > 0
@@ -147,12 +180,19 @@ function usersDiffer({ topology, nodes }: Case, node: NodeCase): Symptom | null 
 
 type Wrong = "unknown" | "refused" | "open" | "unlike";
 
-function inWords({ unknown, refused, open, unlike }: Record<Wrong, string[]>): string {
+function inWords(
+  { unknown, refused, open, unlike }: Record<Wrong, string[]>,
+  exceeding: readonly UserExamined[],
+): string {
   const parts = [
     unknown.length > 0 ? `does not know ${listed(unknown)}` : null,
     refused.length > 0 ? `refuses ${listed(refused)}, with the password of vedette.yaml` : null,
     open.length > 0 ? `lets ${listed(open)} in without a password` : null,
     unlike.length > 0 ? `has other rules or passwords for ${listed(unlike)} than the other nodes` : null,
+    ...exceeding.map(
+      ({ name, excess = [] }) =>
+        `grants ${name} more than vedette.yaml does (${excess.slice(0, 5).join(", ")}${excess.length > 5 ? ", ..." : ""})`,
+    ),
   ];
   return parts.filter((part) => part !== null).join(", and ");
 }

@@ -63,6 +63,27 @@ describe("users", () => {
     expect(all.map(({ node }) => node)).toEqual(["redis-master", "redis-slave-2", "redis-slave-3"]);
   });
 
+  it("reports a password that the topology does not have, even if all nodes agree", () => {
+    const planted = usual.map((user) =>
+      user.name === "operator" ? { ...user, excess: ["1 password"] } : user,
+    );
+    const all = found(withUsers(planted, planted));
+    expect(all).toHaveLength(4);
+    expect(all[0]).toMatchObject({
+      code: "USERS_DIFFER",
+      severity: "error",
+      message: "redis-master grants operator more than vedette.yaml does (1 password)",
+      remedy: { do: "set-users", nodes: ["redis-master"] },
+    });
+  });
+
+  it("warns about an administrator that is on all nodes but not in the topology", () => {
+    const planted = [...usual, { ...bob, isAdmin: true }];
+    expect(found(withUsers(planted, planted))).toMatchObject([
+      { code: "USER_UNMANAGED", severity: "warning" },
+    ]);
+  });
+
   it.each<[string, Change, Partial<Diagnosis> | null]>([
     ["the same everywhere", withUsers(usual), null],
     ["one more everywhere", withUsers([...usual, bob], [...usual, bob]), null],

@@ -110,6 +110,10 @@ export interface UserExamined {
   mark: string;
   /** It is one of the topology's, and does not get in with the password that this has for it. */
   refused: boolean;
+  /** For a user of the topology: the passwords and permissions that it has beyond those in the topology. */
+  excess?: string[];
+  /** For any other user: whether it may run administrative commands. */
+  isAdmin?: boolean;
 }
 
 export interface Refusal {

@@ -2,7 +2,7 @@ import { inSafeOrder } from "../../cluster/eviction.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId, ClusterNode } from "../../topology/model.ts";
 import { requireNode, withNode, askNode, type Context } from "../context.ts";
-import { authLines } from "../../runtimes/auth-lines.ts";
+import { listTopologyUsers } from "../../runtimes/auth-lines.ts";
 import { NO_SCRIPTS } from "../../runtimes/for-now.ts";
 import { SCRIPTS_REFUSED } from "../../runtimes/notes.ts";
 import { ASKED } from "../../render/conf-file.ts";
@@ -39,9 +39,9 @@ export async function setSentinel(ctx: Context, id: NodeId, option: string, valu
 /** Gives the users of the topology at one node what they have by it, and leaves all others alone. Who is connected stays. */
 export async function setUsers(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  const lines = authLines(ctx.topology, node, ctx.secrets).filter(({ name }) => name === "user");
+  const users = listTopologyUsers(ctx.topology, node, ctx.secrets);
   await withNode(ctx, node, async (redis) => {
-    for (const { args } of lines) await redis.call(...userCommand(args));
+    for (const user of users) await redis.call(...userCommand(user));
     if (node.kind === "redis" && (await ctx.runtime.store.read(SCRIPTS_REFUSED)) !== null)
       await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, NO_SCRIPTS);
     await persist(redis, node);

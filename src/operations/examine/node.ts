@@ -4,9 +4,10 @@ import type { NodeExamined, NodeRatesExamined, LogLineExamined } from "../../clu
 import type { RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { connectNode, type Context } from "../context.ts";
+import { examineUsers } from "./acl-users.ts";
 import { bigKeys } from "./key-sample.ts";
 import { astrayIn } from "./clients.ts";
-import { figuresOf, bufferedReplicas, refusalsOf, settingsOf, slowOf, usersOf } from "./replies.ts";
+import { figuresOf, bufferedReplicas, refusalsOf, settingsOf, slowOf } from "./replies.ts";
 import { fileLimit } from "./host.ts";
 import { openLogs } from "../logs/logs.ts";
 
@@ -92,7 +93,7 @@ async function closer(
     rates: rated,
     slow: slowOf(slow),
     bigKeys: sampled ? await bigKeys(redis, second.figures) : null,
-    users: usersOf(users, ctx),
+    users: await examineUsers(ctx, node, redis, users),
     refusals: refusalsOf(refused, ctx.clock.now()),
     astray: astrayIn(normal).map(({ client }) => client),
     replicaBuffers: bufferedReplicas(clients),

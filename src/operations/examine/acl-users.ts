@@ -1,0 +1,42 @@
+import { canAdminister, findAclExcess, type AclCategories } from "../../cluster/doctor/acl-excess.ts";
+import type { UserExamined } from "../../cluster/doctor/examination.ts";
+import type { RedisConnection } from "../../redis/client.ts";
+import { listTopologyUsers } from "../../runtimes/auth-lines.ts";
+import type { RedisNode } from "../../topology/model.ts";
+import type { Context } from "../context.ts";
+import { usersOf } from "./replies.ts";
+
+/**
+ * Describes the users of a node and, with `auth: acl`, compares each with the topology.
+ *
+ * @param aclList the reply to `ACL LIST`
+ * @returns null if the node does not list its users
+ */
+export async function examineUsers(
+  ctx: Context,
+  node: RedisNode,
+  redis: RedisConnection,
+  aclList: unknown,
+): Promise<UserExamined[] | null> {
+  const users = usersOf(aclList, ctx);
+  if (users === null || !Array.isArray(aclList) || ctx.topology.security.auth !== "acl") return users;
+  const categories = await readCategories(redis);
+  const defined = listTopologyUsers(ctx.topology, node, ctx.secrets);
+  return users.map((user, index) => {
+    const rules = String(aclList[index]).split(" ").slice(2);
+    const expected = defined.find(([name]) => name === user.name)?.slice(1);
+    return expected === undefined
+      ? { ...user, isAdmin: canAdminister(rules, categories) }
+      : { ...user, excess: findAclExcess(rules, expected, categories) };
+  });
+}
+
+async function readCategories(redis: RedisConnection): Promise<AclCategories> {
+  const toNames = (reply: unknown) => {
+    if (!Array.isArray(reply)) throw new TypeError("the reply to ACL CAT is not a list", { cause: reply });
+    return reply.map((name) => String(name).toLowerCase());
+  };
+  const names = toNames(await redis.call("ACL", "CAT"));
+  const replies = await redis.callAll(names.map((name) => ["ACL", "CAT", name] as const));
+  return new Map(names.map((name, index) => [name, toNames(replies[index])]));
+}
