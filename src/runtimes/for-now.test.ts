@@ -24,6 +24,14 @@ it("a Sentinel that starts while the application is shut out refuses it, and nob
   expect(next({ ...NOW, now: 100_000, shutOut: leftBehind })).toContain("\nuser app on ");
 });
 
+it("a node that exited during a switchover starts with its configured ping period", () => {
+  const conf = "port 6379\nrepl-ping-replica-period 3600\nhz 10\n";
+  expect(asOfNow(topology, { ...node, directives: [] }, conf, NOW)).toBe("port 6379\nhz 10\n");
+  const yaml = "redis: { config: { repl-ping-replica-period: 3 } }";
+  const { topology: configured } = parseTopology(yaml, "/srv/app/vedette.yaml", "vedette.yaml");
+  expect(asOfNow(configured, configured.redis.nodes[0], conf, NOW)).toBe(conf.replace("3600", "3"));
+});
+
 it("a node that starts while the application may run no scripts has its user without them", () => {
   const conf = "user default off\nuser app on #12 +@all\nuser backup on #34 +eval\n";
   expect(asOfNow(topology, node, conf, NOW)).toBe(conf);

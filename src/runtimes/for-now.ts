@@ -33,6 +33,20 @@ const OUT_AT_MOST_MS = 60_000;
 /** Behind the application's other rules: scripts and functions, and all about them. */
 export const NO_SCRIPTS = "-@scripting";
 
+export const PING_PERIOD = "repl-ping-replica-period";
+/** Set on the old master during a switchover: seconds. */
+export const SUSPENDED_PING_PERIOD = "3600";
+
+/**
+ * Restores the ping period of a node that exited during a switchover, after a Sentinel had rewritten its file. The start script resets
+ * the other settings that a switchover changes.
+ */
+function restorePingPeriod({ directives }: ClusterNode, conf: string): string {
+  const configured = directives.findLast(({ name }) => name === PING_PERIOD)?.args[0];
+  const line = configured === undefined ? "" : `${PING_PERIOD} ${configured}\n`;
+  return conf.replace(new RegExp(`^${PING_PERIOD} ${SUSPENDED_PING_PERIOD}\\n`, "m"), line);
+}
+
 export async function readForNow(store: Pick<ClusterStore, "read">, now: number): Promise<ForNow> {
   return {
     now,
@@ -51,7 +65,7 @@ export async function readForNow(store: Pick<ClusterStore, "read">, now: number)
 export function asOfNow(topology: Topology, node: ClusterNode, text: string, forNow: ForNow): string {
   const { name, security, sentinel } = topology;
   const { id, kind } = node;
-  const conf = withOldUsers(text, node, forNow.oldWay);
+  const conf = withOldUsers(restorePingPeriod(node, text), node, forNow.oldWay);
   const own = `user ${security.application.name} `;
   const isOut = (record: KeptOut | ShutOut | null) => {
     const outMs = forNow.now - (record?.since ?? -Infinity);

@@ -4,6 +4,7 @@ import { explain, VedetteError } from "../../../errors.ts";
 import { findNode, type NodeId } from "../../../topology/model.ts";
 import { requireNode, underLease, withNode, askNode, type Context } from "../../context.ts";
 import { look } from "../../look.ts";
+import { rewriteConfigFile } from "../config-file.ts";
 import { setPeriods } from "../sentinel-timing/sentinel-periods.ts";
 import { partyNamed, SWITCHOVER, type Changed, type SwitchoverRecord } from "./switchover-record.ts";
 import { masterName } from "../../../cluster/view.ts";
@@ -123,7 +124,7 @@ export async function restoreSettings(ctx: Context): Promise<void> {
     if (isOurs && !processes.some((each) => each.node === id && each.state === "running")) continue;
     await restoreServer(ctx, id, own).catch((error: unknown) => {
       if (isOurs) failures.push({ id, error });
-      else ctx.report(explain(error)); // it may never come back, and has its own settings if it does
+      else ctx.report(explain(error)); // an external server may never come back
     });
   }
   // A node that does not answer must not keep the others from their settings.
@@ -137,6 +138,7 @@ async function restoreServer(ctx: Context, id: string, changed: readonly Changed
     await withNode(ctx, partyNamed(ctx.topology, id), async (redis) => {
       for (const { name, previous } of changed) await redis.call("CONFIG", "SET", name, previous);
       if (findNode(ctx.topology, id) !== null) await redis.call("CONFIG", "REWRITE");
+      else await rewriteConfigFile(redis);
     });
   } catch (error) {
     const names = changed.map(({ name, previous }) => `${name} ${previous}`).join(", ");
