@@ -116,6 +116,8 @@ const LIFECYCLE = inGroup("Lifecycle", [
     summary: "take the place of a Redis that you have, while its clients go on",
     options: [
       ["--user <name>", "as whom to log in there; its password is in REDISCLI_AUTH"],
+      ["--sentinels <addresses>", "its Sentinels (HOST:PORT,...); required if it has any"],
+      ["--replicas <addresses>", "its replicas (HOST:PORT,...); required if it has any"],
       ["--back", "one step back: that server is master again, or is left as it was"],
       ["--finish", "that server is gone for good"],
       DRY_RUN,

@@ -40,7 +40,8 @@ export interface Options {
   allowScripts?: boolean;
   /** Of `init`. */
   security?: string;
-  replicas?: boolean;
+  /** A flag, or the addresses of `adopt`. */
+  replicas?: boolean | string;
   requests?: string;
   clients?: string;
   dataSize?: string;
@@ -59,6 +60,7 @@ export interface Options {
   /** Of `adopt`. */
   back?: boolean;
   finish?: boolean;
+  sentinels?: string;
   standIn?: boolean;
   runs?: string;
   report?: string;

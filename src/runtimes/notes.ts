@@ -71,6 +71,23 @@ const AdmissionShape = z.object({
 });
 export type Admission = z.infer<typeof AdmissionShape>;
 
+const ErrorCountersShape = z.object({
+  runId: z.string(),
+  /** `unexpected_error_replies`: commands from a master that the server could not run. */
+  rejected: z.number(),
+  /** A call count that only CONFIG RESETSTAT lowers. */
+  markerCalls: z.number(),
+});
+export type ErrorCounters = z.infer<typeof ErrorCountersShape>;
+
+/** A Sentinel or replica of the adopted server that the operator has named. */
+const PEER_FIELDS = {
+  host: z.string(),
+  port: z.number(),
+  /** The uid of its process, if it runs on this host. */
+  owner: z.number().nullish(),
+};
+
 const GuestShape = AdmissionShape.extend({
   host: z.string(),
   port: z.number(),
@@ -85,7 +102,11 @@ const GuestShape = AdmissionShape.extend({
   /** `adopt --back` has begun to leave it as it was: it may not know our users any more. */
   leaving: z.boolean().optional(),
   /** Those that watched it before, and decide together with ours since. */
-  sentinels: z.array(AdmissionShape.extend({ host: z.string(), port: z.number() })).default([]),
+  sentinels: z.array(AdmissionShape.extend(PEER_FIELDS)).default([]),
+  /** Its own replicas, with their original `replica-priority` (null if unknown). */
+  replicas: z.array(z.object({ ...PEER_FIELDS, priority: z.number().nullable() })).optional(),
+  /** Its error counters when it was last the master. */
+  errorBaseline: ErrorCountersShape.nullish(),
 });
 export type Guest = z.infer<typeof GuestShape>;
 

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { vedetteInline } from "../kit/cli.ts";
 import { inTheEnd, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
+import { listAddresses } from "../kit/old-deployment.ts";
 import { Writer } from "../kit/writer.ts";
 
 /** The way from a cluster of processes that docs/kubernetes.md tells. */
@@ -38,7 +39,9 @@ it.runIf(HERE !== undefined)(
       await writer.wroteAgain();
       const [{ host, port }] = from.topology.redis.nodes;
       process.env["REDISCLI_AUTH"] = from.ctx.access.password ?? "";
-      await to.vedette("adopt", `${host}:${port}`, "--user", "operator", "--yes");
+      const sentinels = ["--sentinels", listAddresses(from.topology.sentinel.nodes)];
+      const replicas = ["--replicas", listAddresses(from.topology.redis.nodes.slice(1))];
+      await to.vedette("adopt", `${host}:${port}`, ...sentinels, ...replicas, "--user", "operator", "--yes");
       delete process.env["REDISCLI_AUTH"];
       for (const replica of from.redis().slice(1)) await type(from.dir, "stop", replica);
       await writer.wroteAgain();

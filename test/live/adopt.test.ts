@@ -15,6 +15,7 @@ import { dismissSentinels } from "../../src/operations/adopt/old-sentinels.ts";
 import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { freePorts, LiveCluster, OPEN_DOORS, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { isAlone, Neighbour } from "../kit/neighbour.ts";
+import { listAddresses } from "../kit/old-deployment.ts";
 import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
 import { seldom } from "../kit/seldom.ts";
@@ -58,8 +59,8 @@ it.each<Case>([
     expect(done, done.err).toMatchObject({ code: 0 });
     return done.out;
   };
-  const told = async () =>
-    findings(running.topology, await running.look()).filter(
+  const told = async (current = running) =>
+    findings(current.topology, await current.look()).filter(
       ({ severity, code }) => severity !== "info" || code === "ADOPTING",
     );
 
@@ -81,7 +82,9 @@ it.each<Case>([
   const writer = new Writer(cluster).start();
   await writer.wroteAgain();
 
-  const back = { do: "back", server: null, login: OPEN } as const;
+  const peers = { sentinels: [], replicas: [] };
+  const reopen = () => LiveCluster.open(dir).ctx;
+  const back = { do: "back", server: null, login: OPEN, peers, reopen } as const;
   const { plan: toLeave } = await adoptVerb.propose(running.ctx, back, true);
   await type("switchover");
   await writer.wroteAgain();
@@ -117,9 +120,10 @@ it.each<Case>([
   await type("adopt", "--back");
   expect(await old.call("ROLE")).toEqual(["master", expect.anything(), []]);
   expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
-  await cluster.settled();
-  expect(await cluster.master()).toBe("redis-master");
-  expect(await told()).toEqual([]);
+  running.disconnect();
+  cluster = LiveCluster.open(dir); // the internal passwords were rotated
+  expect(await cluster.settled().then(({ master }) => master?.node)).toBe("redis-master");
+  expect(await told(cluster)).toEqual([]);
 });
 
 it("one that Sentinels watch is taken over with them, each with passwords of its own: who asks them is led on, and they are left as they were", async () => {
@@ -145,7 +149,7 @@ it("one that Sentinels watch is taken over with them, each with passwords of its
     delete process.env["REDISCLI_AUTH"];
     expect(done, done.err).toMatchObject({ code: 0 });
   };
-  await type("adopt", old.name);
+  await type("adopt", old.name, "--sentinels", listAddresses(watching));
   expect(await told()).toEqual([old.port, old.port]);
   // Those that could not ask one another would have no majority for a failover.
   for (const at of watching)
@@ -270,7 +274,7 @@ seldom("an old server that was stopped is forgotten by all, and by the Sentinels
   const running = (cluster = await LiveCluster.started(OPEN_DOORS, { steward: true }));
   await running.settled();
   const watching = await old.watch(running.topology.name);
-  for (const args of [["adopt", old.name], ["switchover"]])
+  for (const args of [["adopt", old.name, "--sentinels", listAddresses(watching)], ["switchover"]])
     expect((await vedetteInline(running.dir, ...args, "--yes")).code).toBe(0);
   await old.end();
   const done = await vedetteInline(running.dir, "adopt", "--finish", "--yes");
@@ -304,7 +308,9 @@ seldom(
     try {
       await writer.wroteAgain();
       // As docs/runbooks/replace-a-machine.md has it.
-      await type(to.dir, "adopt", `${host}:${port}`);
+      const sentinels = listAddresses(from.topology.sentinel.nodes);
+      const replicas = listAddresses(from.topology.redis.nodes.slice(1));
+      await type(to.dir, "adopt", `${host}:${port}`, "--sentinels", sentinels, "--replicas", replicas);
       for (const replica of from.redis().slice(1)) await type(from.dir, "stop", replica);
       await type(to.dir, "switchover");
       await writer.wroteAgain();

@@ -1,5 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import { adoptVerb, type Adopted, type AdoptRequest } from "../../operations/adopt/adopt.ts";
+import { parseAddressList } from "../../operations/adopt/peers.ts";
 import { keysOf } from "../../operations/adopt/why-not.ts";
 import type { AdoptPlan } from "../../operations/plans/plan-adopt.ts";
 import { UsageError } from "../../errors.ts";
@@ -25,10 +26,26 @@ export async function run(invocation: Invocation): Promise<number> {
   // As redis-cli takes it: an argument could be read by everybody on the machine.
   const password = process.env["REDISCLI_AUTH"] || null;
   const username = password === null || typeof options.user !== "string" ? null : options.user;
-  const request = { do: way, server, login: { username, password } };
-  return carryOut(invocation, open(io, options), adoptVerb, request, {
+  const peers = {
+    sentinels: parseAddressList("--sentinels", options.sentinels),
+    replicas: parseAddressList(
+      "--replicas",
+      typeof options.replicas === "string" ? options.replicas : undefined,
+    ),
+  };
+  if (way !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
+    throw new UsageError("--sentinels and --replicas apply only to vedette adopt HOST:PORT");
+  const reopen = () => open(io, options);
+  const request = { do: way, server, login: { username, password }, peers, reopen };
+  return carryOut(invocation, reopen(), adoptVerb, request, {
     ...(options.dryRun === true && { plan: printPlan }),
-    result: (done) => tell(done, way),
+    result: (done) =>
+      [
+        tell(done, way),
+        ...done.warnings.map((warning) => `warning: ${warning}`),
+        ...done.problems.map((problem) => `action required: ${problem}`),
+      ].join("\n"),
+    failed: ({ problems }) => problems.length > 0,
   });
 }
 
@@ -40,8 +57,9 @@ function printPlan({ server, keys, bytes, steps }: AdoptPlan, colours: Colours):
   return holds + printSteps(`adopt ${server}`, steps, colours);
 }
 
-function tell({ server, master, keys, seconds }: Adopted, way: Way): string {
+function tell({ server, master, keys, seconds, problems }: Adopted, way: Way): string {
   if (way === "finish") return `${server} is forgotten`;
+  if (master !== server && problems.length > 0) return `${server} is detached from the cluster`;
   if (master !== server) return `${server} is as it was, and ${master ?? "nobody"} is master here`;
   return [
     `${server} is the master, and all nodes copy it, after ${seconds.toFixed(1)} s${keys === null ? "" : `: ${keysOf(keys.there)} there, ${keys.here} here`}`,

@@ -6,7 +6,7 @@ import { open } from "../open.ts";
 import { printBenchmark } from "../print/benchmark.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
-  const settings = readSettings(options);
+  const settings = readSettings({ ...options, replicas: options.replicas === true });
   const ctx = open(io, options);
   const result = await benchmark(ctx, settings, interruptible(io, `benchmarking ${ctx.topology.name}`));
   if (options.json) json(io, { schema: 1, ...result });

@@ -1,10 +1,13 @@
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { masterName } from "../../cluster/view.ts";
+import { masterName, type Refusal } from "../../cluster/view.ts";
 import { explain, VedetteError, untouched } from "../../errors.ts";
+import { askInfo } from "../../redis/client.ts";
+import { replicationInfo } from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import { GUEST, type Guest } from "../../runtimes/notes.ts";
-import { allNodes } from "../../topology/model.ts";
+import { OLD_WAY, usersLetIn } from "../../runtimes/old-way.ts";
+import { allNodes, nodeAt } from "../../topology/model.ts";
 import { renewProxy } from "../actions/companions.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
@@ -13,14 +16,23 @@ import { assertCan, assertOurs, withoutOwnOperation } from "../preconditions.ts"
 import { assertFits } from "../restore/fit.ts";
 import { run } from "../run/runner.ts";
 import type { Proposal, Verb } from "../verb.ts";
-import { finish, goBack, proposeBack, proposeFinish, stepsTo } from "./go-back.ts";
+import { finish, goBack, proposeBack, proposeFinish, stepsTo, type Outcome } from "./go-back.ts";
+import { readReplicas } from "./old-replicas.ts";
 import {
   admissionsTo,
   admitSentinels,
   hearSentinels,
+  listMonitoredReplicas,
   returnSentinels,
-  type OldSentinel,
 } from "./old-sentinels.ts";
+import { checkPeersNamed, checkSentinelsAnnounced, hasAddress, type Hello, type Peers } from "./peers.ts";
+import {
+  assertNoRotation,
+  beginRevocation,
+  completeRevocation,
+  saveUsers,
+  type EndReport,
+} from "./revoke-access.ts";
 import {
   admit,
   connectTo,
@@ -45,9 +57,13 @@ export interface AdoptRequest {
   /** `HOST:PORT`; null but for `copy`. */
   server: string | null;
   login: Login;
+  /** The old server's Sentinels and replicas, as named by the operator. No other address receives a password. */
+  peers: Peers;
+  /** Returns a context with the current secrets: ending an adoption rotates the internal passwords. */
+  reopen: () => Context;
 }
 
-export interface Adopted {
+export interface Adopted extends EndReport {
   /** The current master: a node, or `HOST:PORT` of the old server. */
   master: string | null;
   server: string;
@@ -69,13 +85,24 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
     const begun = ctx.clock.monotonic();
     const work = (lease: Lease) =>
       request.do === "copy" ? copy(ctx, request, lease) : goBack(ctx, lease, request.login, leaves);
-    const keys =
-      request.do === "finish"
-        ? await finish(ctx, request.login)
-        : await underLease(ctx, "adopt", "change", work);
+    const working =
+      request.do === "finish" ? finish(ctx, request.login) : underLease(ctx, "adopt", "change", work);
+    const outcome = await working.catch(async (error: unknown) => {
+      // A server that failed to join has received passwords, too.
+      await completeRevocation(request.reopen).catch((cause: unknown) => ctx.report(explain(cause)));
+      throw error;
+    });
     await renewProxy(ctx);
+    const revoked = await completeRevocation(request.reopen);
     const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
-    return { master: masterName(await look(ctx)), server, keys, seconds };
+    return {
+      master: masterName(await look(request.reopen())),
+      server,
+      keys: outcome.keys,
+      seconds,
+      problems: [...outcome.problems, ...revoked.problems],
+      warnings: [...outcome.warnings, ...revoked.warnings],
+    };
   },
 };
 
@@ -117,19 +144,62 @@ async function assertAdoptable(
   if (known === null)
     assertCan(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, doing);
   else await assertOurs(ctx, doing);
-  const seen = await asked(ctx, server, request.login, doing);
+  await assertNoRotation(ctx, doing);
+  // Ending the adoption rewrites all users, which would lock out clients that still use the previous ones.
+  if (usersLetIn(await ctx.runtime.store.read(OLD_WAY), "redis").length > 0)
+    throw untouched(
+      `${doing}: a migration of authentication is in progress`,
+      "vedette up --finish, then retry",
+    );
+  const named = {
+    sentinels: [...request.peers.sentinels, ...(known?.sentinels ?? [])],
+    replicas: [...request.peers.replicas, ...(known?.replicas ?? [])],
+  };
+  const seen = await asked(ctx, server, request.login, named.sentinels, doing);
   const refusal = whyNot(ctx.topology, snapshot, server, seen, known !== null);
   if (refusal !== null) throw untouched(`${doing}: ${refusal.reason}`, refusal.next);
+  const replicas = await confirmPeers(ctx, server, seen, named, request);
   const bytes = seen.bytes ?? 0;
   const last = Math.max(0, ...Object.keys(seen.keys).map((database) => Number(database.slice(2))));
   await assertFits(ctx, snapshot, { memoryBytes: bytes, rdbBytes: bytes, databases: last + 1 }, doing);
-  return seen;
+  return { ...seen, replicas };
+}
+
+/**
+ * Throws unless the operator has named every Sentinel and replica. No password is sent to a Sentinel before all of them are named.
+ *
+ * @returns the old server's replicas, as it and its Sentinels report them
+ */
+async function confirmPeers(
+  ctx: Context,
+  server: Address,
+  { sentinels, replicas }: Peers,
+  named: Peers,
+  request: AdoptRequest,
+): Promise<Address[]> {
+  const assertNone = (refusal: Refusal | null) => {
+    if (refusal !== null) throw untouched(`adopting ${request.server}: ${refusal.reason}`, refusal.next);
+  };
+  // Port 0 is a program such as `redis-cli --rdb`, to which Sentinel never connects.
+  const foreign = (all: readonly Address[]) =>
+    all.filter(({ host, port }) => port > 0 && nodeAt(ctx.topology, host, port) === null);
+  assertNone(checkPeersNamed({ sentinels, replicas: foreign(replicas) }, named));
+  assertNone(checkSentinelsAnnounced(sentinels, request.peers.sentinels));
+  const all = foreign([...replicas, ...(await listMonitoredReplicas(ctx, sentinels, server, request.login))]);
+  assertNone(checkPeersNamed({ sentinels, replicas: all }, named));
+  return [...new Map(all.map((each) => [nameOf(each), each])).values()];
 }
 
 /** Another server than ours may be watched already. */
-type Asked = ServerSeen & { sentinels: OldSentinel[] };
+type Asked = ServerSeen & { sentinels: Hello[]; replicas: Address[] };
 
-async function asked(ctx: Context, server: Address, login: Login, doing: string): Promise<Asked> {
+async function asked(
+  ctx: Context,
+  server: Address,
+  login: Login,
+  named: readonly Address[],
+  doing: string,
+): Promise<Asked> {
   try {
     const redis = await connectTo(server, login);
     const hear = async () => {
@@ -137,8 +207,16 @@ async function asked(ctx: Context, server: Address, login: Login, doing: string)
       const own = allNodes(ctx.topology);
       const isOurs = ({ host, port }: Address) =>
         own.some((node) => node.port === port && node.host === host);
-      const sentinels = (await hearSentinels(ctx, redis)).filter((each) => !isOurs(each));
-      return { ...seen, sentinels, watchedAs: sentinels[0]?.master ?? null, watchers: sentinels.length };
+      const { replicas } = replicationInfo(await askInfo(redis, "replication"));
+      const sentinels = (await hearSentinels(ctx, redis, named)).filter((each) => !isOurs(each));
+      const trusted = sentinels.filter((each) => hasAddress(named, each));
+      return {
+        ...seen,
+        sentinels,
+        replicas,
+        watchedAs: trusted[0]?.master ?? null,
+        watchers: trusted.length,
+      };
     };
     return await hear().finally(() => redis.close());
   } catch (cause) {
@@ -152,22 +230,23 @@ async function asked(ctx: Context, server: Address, login: Login, doing: string)
   }
 }
 
-async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<KeysOfBoth> {
+async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<Outcome> {
   const server = await resolveServer(request.server ?? "");
   const snapshot = withoutOwnOperation(await look(ctx));
-  const { sentinels } = await assertAdoptable(ctx, snapshot, server, request);
+  const { sentinels, replicas } = await assertAdoptable(ctx, snapshot, server, request);
   const { store } = ctx.runtime;
   const known = await store.read(GUEST);
   const redis = await connectTo(server, request.login);
   let guest = known;
   try {
-    guest ??= await noteServer(
-      ctx,
-      redis,
-      server,
-      await admissionsTo(ctx, sentinels, request.login),
-      request.login,
-    );
+    if (guest === null) {
+      const peers = {
+        sentinels: await admissionsTo(ctx, sentinels, request.login),
+        replicas: await readReplicas(replicas, request.login),
+      };
+      await saveUsers(ctx);
+      guest = await noteServer(ctx, redis, server, peers, request.login);
+    }
     try {
       await admit(ctx, redis, guest);
       await admitSentinels(ctx, guest.sentinels, request.login);
@@ -177,6 +256,9 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
         // The server must not keep what it has taken until then. One that refuses to be told may refuse that, too.
         await returnSentinels(ctx, guest, request.login).catch(() => {});
         await dismiss(ctx, redis, guest).catch(() => {});
+        await beginRevocation(ctx).catch((cause: unknown) =>
+          ctx.report(`${explain(cause)}; run vedette rotate password`),
+        );
         await forgetServer(ctx);
       }
       throw error;
@@ -195,7 +277,7 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
       next: "type it again, and it goes on; vedette adopt --back leaves that server as it was",
     });
   }
-  return countKeys(ctx, guest);
+  return { keys: await countKeys(ctx, guest), problems: [], warnings: [] };
 }
 
 /** Whether our servers get in there, as they would say who they are. */

@@ -8,6 +8,7 @@ import { userBehind } from "../../redis/peer.ts";
 import { authLines } from "../../runtimes/auth-lines.ts";
 import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
 import { isIp } from "../../topology/names.ts";
+import { readErrorBaseline } from "../actions/replication-errors.ts";
 import { ASK_DEADLINE_MS, withGuest, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { admissionTo, admitting, dismissing, obeyed, usersOf } from "./users-there.ts";
@@ -30,9 +31,29 @@ export async function resolveServer(text: string): Promise<Address> {
   }
 }
 
-/** @throws RedisError when it cannot be reached, or lets us not in */
-export function connectTo({ host, port }: Address, { username, password }: Login): Promise<RedisConnection> {
-  return connect({ host, port, username, password, deadlineMs: 3 * ASK_DEADLINE_MS });
+/** Whether a host (name or IP address) and port that a replica or Sentinel reports refer to `server`. */
+export async function isAddressOf(
+  server: Address,
+  host: string | null,
+  port: number | null,
+): Promise<boolean> {
+  if (host === null || port !== server.port) return false;
+  if (host === server.host) return true;
+  const resolved = await lookup(host, { all: true }).catch(() => []);
+  return resolved.some(({ address }) => address === server.host);
+}
+
+/**
+ * Connects and logs in. With a recorded `owner`, the password is not sent if another local user has taken the port since.
+ *
+ * @throws RedisError if the server is unreachable, rejects the login, or has another owner
+ */
+export function connectTo(
+  { host, port, owner }: Address & { owner?: number | null | undefined },
+  { username, password }: Login,
+): Promise<RedisConnection> {
+  const owners = owner == null ? {} : { owners: [owner] };
+  return connect({ host, port, username, password, ...owners, deadlineMs: 3 * ASK_DEADLINE_MS });
 }
 
 /** The same as ourselves, and only where it is that server: another user may have its port by now. */
@@ -64,7 +85,7 @@ export async function noteServer(
   ctx: Context,
   redis: RedisConnection,
   server: Address,
-  sentinels: Guest["sentinels"],
+  peers: Pick<Guest, "sentinels" | "replicas">,
   login: Login,
 ): Promise<Guest> {
   const admission = await admissionTo(redis, nameOf(server), usersOf(ctx, "redis"));
@@ -75,7 +96,8 @@ export async function noteServer(
     priority: (await settingOf(redis, "replica-priority")) ?? "100",
     owner: await userBehind(server),
     copied: false,
-    sentinels,
+    ...peers,
+    errorBaseline: await readErrorBaseline(redis),
   };
   const { store } = ctx.runtime;
   const masteruser = (await settingOf(redis, "masteruser")) ?? "";

@@ -107,11 +107,26 @@ async function rotate(ctx: Context, users: User[], { given, reopen }: RotateRequ
     throw new UsageError(`rotating passwords of ${ctx.topology.name}: only the application's can be given`, {
       next: `add --user ${ctx.topology.security.application.name}, or leave --from out`,
     });
+  const record = await beginRotation(ctx, users, given);
+  return continueRotation(record, reopen);
+}
+
+async function beginRotation(ctx: Context, users: User[], given: string | null): Promise<RotationRecord> {
   await stepsRotate(ctx, users);
   await ctx.runtime.makeNextPasswords(users, given);
   const record: RotationRecord = { schema: 1, users, phase: "accept", since: null };
   await ctx.runtime.store.write(ROTATION, record);
-  return goOn(record, { reopen, force: false }, users.includes("application"));
+  return record;
+}
+
+/** Records a rotation of Vedette's own passwords without changing any node. `vedette rotate finish` can complete it. */
+export async function beginInternalRotation(ctx: Context): Promise<void> {
+  await beginRotation(ctx, [...OWN_USERS], null);
+}
+
+/** Runs a rotation that was just recorded, as far as it can go without the application. Takes the lease. */
+export function continueRotation(record: RotationRecord, reopen: () => Context): Promise<RotationState> {
+  return goOn(record, { reopen, force: false }, record.users.includes("application"));
 }
 
 /** Under one lease from beginning to end: a steward that restarted a node in between would have it start with old secrets. */

@@ -8,6 +8,7 @@ import { accessAt } from "../../../redis/access.ts";
 import { connect, askInfo, type RedisConnection } from "../../../redis/client.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, persistenceInfo, replicationInfo, serverInfo } from "../../../redis/info.ts";
+import { PING_PERIOD, SUSPENDED_PING_PERIOD } from "../../../runtimes/for-now.ts";
 import { START_FENCE } from "../../../topology/durability.ts";
 import { dialAt, findNode, type ClusterNode, type NodeId, type RedisNode } from "../../../topology/model.ts";
 import { withoutOwnOperation } from "../../preconditions.ts";
@@ -21,6 +22,7 @@ import { fenceAgainstDetachment, guardPause } from "./switchover-settings.ts";
 import { change, ownSwitchover, SWITCHOVER, type Moved } from "./switchover-record.ts";
 import type { StepOf } from "../../steps.ts";
 import { proxyRuns } from "../companions.ts";
+import { renewErrorBaseline } from "../replication-errors.ts";
 
 type Move = StepOf<"move-master">;
 
@@ -52,11 +54,12 @@ export async function moveMaster(ctx: Context, move: Move): Promise<void> {
   const open = () => connect({ ...at, ...access, deadlineMs: COMMAND_DEADLINE_MS });
   const line = await open();
   try {
+    if (isGuest(now, now.master)) await renewErrorBaseline(ctx, line);
     await suspendMinReplicas(ctx, to);
     await fenceAgainstDetachment(ctx, move.from, line);
     const isProxied = await proxyRuns(ctx);
     // A PING to its replicas that the promoted one never got would cost a full copy.
-    if (isProxied) await change(ctx, move.from, "repl-ping-replica-period", "3600");
+    if (isProxied) await change(ctx, move.from, PING_PERIOD, SUSPENDED_PING_PERIOD);
     const moving = { ...move, line, open, to, now, isProxied };
     const moveAndSee = async (ready: Context) => {
       const moved = await pauseAndMove(ready, moving);

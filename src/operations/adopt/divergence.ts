@@ -1,0 +1,29 @@
+import type { ErrorCounters } from "../../runtimes/notes.ts";
+
+/**
+ * Explains why the old server may lack writes although its replication offset equals the master's; null if it has applied all of them.
+ *
+ * @param baseline its counters when it was last the master
+ * @param now its current counters
+ */
+export function findRejectedWrites(baseline: ErrorCounters | null, now: ErrorCounters | null): string | null {
+  const unknown = (why: string) => `${why}, so it is unknown whether it has applied every replicated write`;
+  if (baseline === null || now === null || baseline.markerCalls === 0)
+    return unknown("its replication error counters are not available");
+  if (now.runId !== baseline.runId) return unknown("it has restarted since it was the master");
+  if (now.markerCalls < baseline.markerCalls || now.rejected < baseline.rejected)
+    return unknown("its statistics were reset (CONFIG RESETSTAT)");
+  const count = now.rejected - baseline.rejected;
+  if (count === 0) return null;
+  return `it has rejected ${count} replicated ${count === 1 ? "command" : "commands"} (see its log), so a rollback would lose writes`;
+}
+
+/** Compares the key counts per database, taken at the same replication offset; null if they are equal. */
+export function findKeyCountMismatch(
+  master: Readonly<Record<string, number>>,
+  old: Readonly<Record<string, number>>,
+): string | null {
+  const database = Object.keys({ ...master, ...old }).find((name) => master[name] !== old[name]);
+  if (database === undefined) return null;
+  return `its key count in ${database} is ${old[database] ?? 0} and the master's is ${master[database] ?? 0} at the same replication offset`;
+}

@@ -1,0 +1,101 @@
+import type { Address } from "../../cluster/snapshot.ts";
+import type { Refusal } from "../../cluster/view.ts";
+import { UsageError } from "../../errors.ts";
+import { sameAddress, toldHost } from "../../topology/names.ts";
+import { nameOf } from "./why-not.ts";
+
+/** The Sentinels and replicas of the server that is being adopted. */
+export interface Peers {
+  sentinels: readonly Address[];
+  replicas: readonly Address[];
+}
+
+/** A Sentinel as described by a hello message. Any client of the server can forge one. */
+export interface Hello extends Address {
+  /** Its name for the master. */
+  master: string;
+  /** The config epoch that it knows. */
+  epoch: number;
+}
+
+/** An attacker can announce any number of addresses; a message lists at most this many. */
+const MAX_LISTED = 10;
+
+/**
+ * Parses the value of `--sentinels` or `--replicas`: `HOST:PORT`, separated by commas.
+ *
+ * @throws UsageError for any other entry
+ */
+export function parseAddressList(option: string, text: string | undefined): Address[] {
+  return (text?.split(",") ?? []).map((entry) => {
+    const [, host, port] = /^\[?([^\]]+)\]?:(\d+)$/.exec(entry.trim()) ?? [];
+    const address = toAddress(host, port);
+    if (address !== null) return address;
+    throw new UsageError(`reading ${option}: "${entry}" is not HOST:PORT`, {
+      next: `for example ${option} 10.0.0.6:26379,10.0.0.7:26379`,
+    });
+  });
+}
+
+/** Parses a message on `__sentinel__:hello` (sentinelSendHello); null if it is malformed. */
+export function parseHello(message: string): Hello | null {
+  // ip, port, run id, current epoch, master name, master ip, master port, config epoch
+  const fields = message.split(",");
+  const [host, port, , , master = "", , , epoch = ""] = fields;
+  const address = toAddress(host, port);
+  if (address === null || fields.length !== 8 || !/^\S+$/.test(master) || !/^\d{1,15}$/.test(epoch))
+    return null;
+  return { ...address, master, epoch: Number(epoch) };
+}
+
+function toAddress(hostText: string | undefined, portText = ""): Address | null {
+  const [host, port] = [toldHost(hostText), Number(portText)];
+  return host !== null && /^\d+$/.test(portText) && port > 0 && port <= 65_535 ? { host, port } : null;
+}
+
+/** Whether the list has this address, spelled the same way. */
+export function hasAddress(list: readonly Address[], address: Address): boolean {
+  return list.some((each) => sameAddress(each, address));
+}
+
+/**
+ * Refuses an adoption that would send a password to an address that the operator has not named.
+ *
+ * Vedette logs in to the old Sentinels and replicas, and the cluster's Sentinels log in to every peer and replica that they discover.
+ * The advice has a placeholder instead of the addresses, so that a forged one is not confirmed by copy and paste.
+ *
+ * @param reported the addresses that the server and its Sentinels report, without the cluster's own nodes
+ */
+export function checkPeersNamed(reported: Peers, named: Peers): Refusal | null {
+  const unnamed = (["sentinels", "replicas"] as const)
+    .map((kind) => ({ kind, addresses: reported[kind].filter((each) => !hasAddress(named[kind], each)) }))
+    .filter(({ addresses }) => addresses.length > 0);
+  if (unnamed.length === 0) return null;
+  const lists = unnamed.map(
+    ({ kind, addresses }) => `${kind === "sentinels" ? "Sentinels" : kind} at ${formatList(addresses)}`,
+  );
+  const options = unnamed.map(({ kind }) => `--${kind} HOST:PORT,...`);
+  return {
+    reason: `it has ${lists.join(" and ")} that you have not named. They would receive passwords, and any client of the server can forge such an address`,
+    next: `check that each address is yours, then add ${options.join(" ")} (--yes does not confirm them). Otherwise disconnect the client that announces it, and run SENTINEL RESET on the old Sentinels`,
+  };
+}
+
+/** Refuses a named Sentinel that sends no hello messages: a mistyped address must not receive a password. */
+export function checkSentinelsAnnounced(
+  announced: readonly Address[],
+  named: readonly Address[],
+): Refusal | null {
+  const missing = named.filter((each) => !hasAddress(announced, each));
+  if (missing.length === 0) return null;
+  return {
+    reason: `no Sentinel announces itself there as ${formatList(missing)}`,
+    next: "name only running Sentinels in --sentinels, by the address that each announces",
+  };
+}
+
+function formatList(addresses: readonly Address[]): string {
+  const names = [...new Set(addresses.map(nameOf))];
+  const more = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : "";
+  return names.slice(0, MAX_LISTED).join(", ") + more;
+}

@@ -1,0 +1,178 @@
+import * as z from "zod";
+import { untouched, VedetteError } from "../../errors.ts";
+import { listTopologyUsers, passwordHash } from "../../runtimes/auth-lines.ts";
+import type { Note } from "../../runtimes/cluster-store.ts";
+import { GUEST } from "../../runtimes/notes.ts";
+import { ROTATION } from "../../runtimes/rotation-record.ts";
+import { allNodes, nodeAt, type ClusterNode } from "../../topology/model.ts";
+import type { User } from "../../topology/users.ts";
+import { setUsers, userCommand } from "../actions/set-settings.ts";
+import { askNode, underLease, withNode, type Context } from "../context.ts";
+import { look } from "../look.ts";
+import { SETTLE_DEADLINE_MS } from "../plans/plan-up.ts";
+import { run } from "../run/runner.ts";
+import { beginInternalRotation, continueRotation } from "../security/rotate.ts";
+import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
+import { nameOf } from "./why-not.ts";
+
+// A replica runs every command in its master's stream without an ACL check, and the adopted server receives the cluster's internal
+// passwords. This module takes that access away when the adoption ends.
+
+/** What the end of an adoption has to report. */
+export interface EndReport {
+  /** State that could not be restored or secured. The command fails. */
+  problems: string[];
+  warnings: string[];
+}
+
+/** Per node, the users that were not in the topology before the adoption. Stored as a secret because it has password hashes. */
+const SAVED_USERS: Note<Record<string, string[][]>> = {
+  name: "secrets/users-before-adoption",
+  shape: z.record(z.string(), z.array(z.array(z.string()))),
+};
+
+/** Not `replication`: closing the replicas' links could make the master refuse writes (min-replicas-to-write). */
+const USERS_TO_DISCONNECT: readonly User[] = ["operator", "sentinel", "backup"];
+
+/** Refuses while a password rotation is unfinished, because ending an adoption starts another one. */
+export async function assertNoRotation({ runtime }: Context, doing: string): Promise<void> {
+  if ((await runtime.store.read(ROTATION)) !== null)
+    throw untouched(`${doing}: a password rotation is in progress`, "vedette rotate finish, then retry");
+}
+
+/** Records the users that the operator has created by hand. Call it before any node replicates from the old server. */
+export async function saveUsers(ctx: Context): Promise<void> {
+  const saved: Record<string, string[][]> = {};
+  for (const node of allNodes(ctx.topology)) {
+    // The password of `default` follows the topology, unless an ACL file defines that user.
+    const hasAclFile = node.directives.some(({ name }) => name === "aclfile");
+    const managed = [...(hasAclFile ? [] : ["default"]), ...listManagedUsers(ctx, node)];
+    const users = parseAclList(await askNode(ctx, node, "ACL", "LIST"));
+    saved[node.id] = users.filter(([name = ""]) => !managed.includes(name));
+  }
+  await ctx.runtime.store.write(SAVED_USERS, saved);
+}
+
+/**
+ * Rewrites the users of all nodes and records a rotation of the internal passwords. Call it after the nodes are detached from the old
+ * server and before that server is forgotten: after a crash, either the adoption or the rotation is then reported as unfinished.
+ *
+ * @returns warnings for the operator
+ */
+export async function beginRevocation(ctx: Context): Promise<string[]> {
+  const { auth, application } = ctx.topology.security;
+  const warnings = await resetUsers(ctx);
+  if (auth === "acl") {
+    await beginInternalRotation(ctx);
+    const command = `vedette rotate password --user ${application.name}`;
+    return [
+      ...warnings,
+      `if clients have logged in to the old server as ${application.name}, run ${command}`,
+    ];
+  }
+  if (auth === "off") return warnings;
+  return [...warnings, "the old server knows the cluster's password: run vedette rotate password"];
+}
+
+/**
+ * Runs the rotation that `beginRevocation` has recorded, if any. Call it without a lease, and after the proxy has stopped checking the
+ * old server, which would otherwise receive a new password.
+ *
+ * @param reopen returns a context with the current secrets
+ */
+export async function completeRevocation(reopen: () => Context): Promise<EndReport> {
+  const { store } = reopen().runtime;
+  const report: EndReport = { problems: [], warnings: [] };
+  if ((await store.read(GUEST)) !== null || (await store.read(SAVED_USERS)) === null) return report;
+  const rotation = await store.read(ROTATION);
+  if (rotation !== null) {
+    await continueRotation(rotation, reopen);
+    const ctx = reopen();
+    await underLease(ctx, "adopt", "change", async (lease) => {
+      // The old passwords were valid until now, and a connection outlives the password that opened it.
+      for (const node of allNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
+      report.warnings = await resetUsers(ctx);
+      await run(ctx, "adopt", lease, [{ do: "await", condition: "settled", patienceMs: SETTLE_DEADLINE_MS }]);
+    });
+    report.problems = await findForeignAddresses(ctx);
+  }
+  await store.write(SAVED_USERS, null);
+  return report;
+}
+
+function listManagedUsers({ topology, secrets }: Context, node: ClusterNode): string[] {
+  return listTopologyUsers(topology, node, secrets).map(([name = ""]) => name);
+}
+
+/** Describes the users that ending the adoption would remove or restore, for the confirmation. Skips unreachable nodes. */
+export async function previewUserReset(ctx: Context): Promise<string[]> {
+  const resets = await Promise.all(
+    allNodes(ctx.topology).map((node) => readUserReset(ctx, node).catch(() => null)),
+  );
+  const names = resets.flatMap((reset) => [
+    ...(reset?.remove ?? []),
+    ...(reset?.restore ?? []).map(([name]) => name),
+  ]);
+  if (names.length === 0) return [];
+  return [
+    `this removes or resets users that were created or changed during the adoption: ${[...new Set(names)].join(", ")} (to keep one, define it in redis.config.user first)`,
+  ];
+}
+
+async function readUserReset(ctx: Context, node: ClusterNode): Promise<UserReset> {
+  const saved = (await ctx.runtime.store.read(SAVED_USERS))?.[node.id] ?? [];
+  const password = ctx.secrets.passwords?.application;
+  // Without `auth: acl` the topology has no line for `default`, as which Vedette logs in.
+  const defaultUser = [
+    "default",
+    "on",
+    password === undefined ? "nopass" : passwordHash(password),
+    "~*",
+    "&*",
+    "+@all",
+  ];
+  const current = parseAclList(await askNode(ctx, node, "ACL", "LIST"));
+  return planUserReset(current, listManagedUsers(ctx, node), [...saved, defaultUser]);
+}
+
+/** Returns one warning for each user outside the topology that was removed or restored. */
+async function resetUsers(ctx: Context): Promise<string[]> {
+  const warnings = new Set<string>();
+  for (const node of allNodes(ctx.topology)) {
+    try {
+      const { remove, restore } = await readUserReset(ctx, node);
+      if (remove.length > 0) await askNode(ctx, node, "ACL", "DELUSER", ...remove);
+      for (const user of restore) await askNode(ctx, node, ...userCommand(user));
+      await setUsers(ctx, node.id);
+      for (const name of remove)
+        warnings.add(`removed the user ${name}, which was created during the adoption`);
+      for (const [name] of restore)
+        warnings.add(`restored the user ${name}, which was changed during the adoption`);
+    } catch (cause) {
+      throw new VedetteError(`rewriting the users of ${node.id} after the adoption`, {
+        cause,
+        next: "vedette up, then retry; vedette doctor lists users that differ from vedette.yaml",
+      });
+    }
+  }
+  return [...warnings];
+}
+
+async function disconnectInternalUsers(ctx: Context, node: ClusterNode): Promise<void> {
+  const users = USERS_TO_DISCONNECT.filter((user) => listManagedUsers(ctx, node).includes(user));
+  await withNode(ctx, node, async (redis) => {
+    for (const user of users) await redis.call("CLIENT", "KILL", "USER", user);
+  });
+}
+
+/** The Sentinels log in to every peer and replica that they know, so a foreign one has received the new `sentinel` password. */
+async function findForeignAddresses(ctx: Context): Promise<string[]> {
+  const { sentinels } = await look(ctx);
+  const foreign = sentinels
+    .flatMap(({ peers, replicas }) => [...peers, ...replicas])
+    .filter(({ host, port }) => port > 0 && nodeAt(ctx.topology, host, port) === null);
+  return [...new Set(foreign.map(nameOf))].map(
+    (address) =>
+      `the Sentinels still log in to ${address}, which is not part of the cluster: stop it, then run vedette reset --all and vedette rotate password`,
+  );
+}

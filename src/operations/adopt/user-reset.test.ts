@@ -1,0 +1,21 @@
+import { expect, it } from "vitest";
+import { parseAclList, planUserReset } from "./user-reset.ts";
+
+const SAVED = parseAclList(["user own on #1 ~* +get", "user deleted on #2 +get"]);
+
+it("removes new users, restores changed ones, and does not bring back a deleted one", () => {
+  const current = parseAclList([
+    "user operator on #3 +@all",
+    "user own on #1 #4 ~* +get",
+    "user thief on nopass +@all",
+  ]);
+  expect(planUserReset(current, ["operator"], SAVED)).toEqual({
+    remove: ["thief"],
+    restore: [["own", "on", "#1", "~*", "+get"]],
+  });
+});
+
+it("leaves a user alone that differs only in flags that the server adds", () => {
+  const current = parseAclList(["user own on sanitize-payload #1 ~* alldbs +get"]);
+  expect(planUserReset(current, [], SAVED)).toEqual({ remove: [], restore: [] });
+});

@@ -1,0 +1,39 @@
+/** What to change on one node so that it has only the users that it had before an adoption. */
+export interface UserReset {
+  /** Users that were created during the adoption. */
+  remove: string[];
+  /** Users that were changed during the adoption: the name, then the rules to restore. */
+  restore: string[][];
+}
+
+/** Flags that servers add to `ACL LIST` by version. They grant nothing. */
+const NEUTRAL_FLAGS: ReadonlySet<string> = new Set(["sanitize-payload", "alldbs"]);
+
+/** Splits the reply of `ACL LIST` into one array per user: the name, then the rules. */
+export function parseAclList(reply: unknown): string[][] {
+  if (!Array.isArray(reply)) throw new TypeError("the reply to ACL LIST is not a list");
+  return reply.map((line) => String(line).split(" ").slice(1));
+}
+
+/**
+ * Compares a node's users with those that it should have. A user that was deleted during the adoption stays deleted.
+ *
+ * @param managed names of the topology's users, which are rewritten separately
+ * @param expected the other users that may exist, in the format of `parseAclList`
+ */
+export function planUserReset(
+  current: readonly string[][],
+  managed: readonly string[],
+  expected: readonly string[][],
+): UserReset {
+  const reset: UserReset = { remove: [], restore: [] };
+  const normalize = (user: readonly string[]) => user.filter((rule) => !NEUTRAL_FLAGS.has(rule)).join(" ");
+  for (const user of current) {
+    const [name = ""] = user;
+    if (managed.includes(name)) continue;
+    const wanted = expected.find(([each]) => each === name);
+    if (wanted === undefined) reset.remove.push(name);
+    else if (normalize(wanted) !== normalize(user)) reset.restore.push(wanted);
+  }
+  return reset;
+}

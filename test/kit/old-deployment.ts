@@ -1,0 +1,162 @@
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer, type AddressInfo, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished, vi } from "vitest";
+import { until } from "../../src/clock.ts";
+import type { Address } from "../../src/cluster/snapshot.ts";
+import { connect, withConnection } from "../../src/redis/client.ts";
+import { removeTree } from "../../src/runtimes/state/files.ts";
+import { vedetteInline, type CliResult } from "./cli.ts";
+import { freePorts } from "./live-cluster.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
+
+const HOST = "127.0.0.1";
+
+/** Waits until the text that `read` returns contains `expected`. Errors count as "not yet". */
+export async function waitForText(read: () => unknown, expected: string): Promise<void> {
+  const hasText = async () => String(await Promise.resolve(read()).catch(() => "")).includes(expected);
+  if (await until(hasText, { deadlineMs: 30_000, everyMs: 50 })) return;
+  throw new WaitTimeoutError(`timed out waiting for "${expected}"`);
+}
+
+/** Formats addresses for `--sentinels` and `--replicas`. */
+export function listAddresses(addresses: readonly Address[]): string {
+  return addresses.map(({ host, port }) => `${host}:${port}`).join(",");
+}
+
+/** Runs a command with `--yes`, and with the old server's password in the environment. */
+export async function runWithLogin(
+  dir: string,
+  password: string | null,
+  ...args: string[]
+): Promise<CliResult> {
+  vi.stubEnv("REDISCLI_AUTH", password ?? "");
+  return vedetteInline(dir, ...args, "--yes").finally(() => vi.unstubAllEnvs());
+}
+
+/** A server or Sentinel outside any cluster that runs from a configuration file. It is stopped when the test ends. */
+export class ExternalServer implements Address {
+  readonly host = HOST;
+  private child: ChildProcess | null = null;
+
+  private constructor(
+    readonly port: number,
+    readonly password: string | null,
+    readonly file: string,
+    private readonly flags: string[],
+  ) {}
+
+  static async start(
+    password: string | null,
+    lines: string[] = [],
+    flags: string[] = [],
+  ): Promise<ExternalServer> {
+    const port = await freePorts(1);
+    const dir = mkdtempSync(join(tmpdir(), "vedette-external-"));
+    mkdirSync(join(dir, "conf"));
+    const server = new ExternalServer(port, password, join(dir, "conf", "server.conf"), flags);
+    const auth = password === null ? [] : [`requirepass ${password}`];
+    writeFileSync(
+      server.file,
+      [`port ${port}`, `bind ${HOST}`, `dir ${dir}`, ...auth, ...lines, ""].join("\n"),
+    );
+    onTestFinished(async () => {
+      await server.stop();
+      await removeTree(dir);
+    });
+    await server.restart();
+    return server;
+  }
+
+  /** A data node with an append-only file that accepts `DEBUG REPLICATE`. */
+  static startNode(password: string | null, ...lines: string[]): Promise<ExternalServer> {
+    const auth = password === null ? [] : [`masterauth ${password}`];
+    const usual = ["appendonly yes", "repl-diskless-sync-delay 0", "enable-debug-command yes"];
+    // As in the default cluster, so that an adoption does not change how keys are evicted.
+    const memory = ["maxmemory 256mb", "maxmemory-policy allkeys-lru"];
+    return ExternalServer.start(password, [...usual, ...memory, ...auth, ...lines]);
+  }
+
+  /** A replica of this server, once it is in sync. */
+  async startReplica(...lines: string[]): Promise<ExternalServer> {
+    const replica = await ExternalServer.startNode(this.password, `replicaof ${HOST} ${this.port}`, ...lines);
+    await waitForText(() => replica.call("INFO", "replication"), "master_link_status:up");
+    return replica;
+  }
+
+  /** A Sentinel that monitors this server, once it has subscribed to its hello channel. */
+  async startSentinel(name: string): Promise<ExternalServer> {
+    const auth = this.password === null ? [] : [`sentinel auth-pass ${name} ${this.password}`];
+    const lines = [`sentinel monitor ${name} ${HOST} ${this.port} 2`, ...auth];
+    const sentinel = await ExternalServer.start(this.password, lines, ["--sentinel"]);
+    const id = String(await sentinel.call("SENTINEL", "MYID")).slice(0, 8);
+    await waitForText(() => this.call("CLIENT", "LIST", "TYPE", "pubsub"), id);
+    return sentinel;
+  }
+
+  get name(): string {
+    return `${HOST}:${this.port}`;
+  }
+
+  call(command: string, ...args: string[]): Promise<unknown> {
+    const options = { host: HOST, port: this.port, password: this.password, deadlineMs: 3_000 };
+    return withConnection(options, (redis) => redis.call(command, ...args));
+  }
+
+  readConfig(): string {
+    return readFileSync(this.file, "utf8");
+  }
+
+  async restart(): Promise<void> {
+    await this.stop();
+    this.child = spawn("redis-server", [this.file, ...this.flags], { stdio: "ignore" });
+    await waitForText(() => this.call("PING"), "PONG");
+  }
+
+  async stop(): Promise<void> {
+    const { child } = this;
+    if (child === null || child.exitCode !== null || child.signalCode !== null) return;
+    const exited = once(child, "exit");
+    child.kill("SIGKILL");
+    await exited;
+  }
+}
+
+/** Announces a fake Sentinel on the server's hello channel until the test ends. `received` returns all that was sent to it. */
+export async function forgeSentinel(
+  server: ExternalServer,
+  masterName: string,
+): Promise<Address & { received: () => string }> {
+  let received = "";
+  const sockets = new Set<Socket>();
+  const listener = createServer((socket) => {
+    sockets.add(socket.on("error", () => {}));
+    socket.on("data", (bytes) => {
+      const text = bytes.toString("latin1");
+      received += text;
+      // One reply per command, so that the caller goes on to send its next secret.
+      for (const command of text.split(/^\*\d+\r\n/m).slice(1))
+        socket.write(/\r\nUSERS\r\n/.test(command) ? "*0\r\n" : "+OK\r\n");
+    });
+  }).listen(0, HOST);
+  await once(listener, "listening");
+  const { port } = listener.address() as AddressInfo;
+  const options = { host: HOST, port: server.port, password: server.password, deadlineMs: 3_000 };
+  const hello = [HOST, port, "f".repeat(40), 0, masterName, HOST, server.port, 0].join(",");
+  const subscriber = await connect(options);
+  await subscriber.subscribe("__sentinel__:hello", () => {});
+  const timer = setInterval(
+    () => void server.call("PUBLISH", "__sentinel__:hello", hello).catch(() => {}),
+    100,
+  );
+  onTestFinished(() => {
+    clearInterval(timer);
+    subscriber.close();
+    listener.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  return { host: HOST, port, received: () => received };
+}

@@ -1,0 +1,275 @@
+import { rmSync } from "node:fs";
+import { dirname } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { connect } from "../../src/redis/client.ts";
+import { GUEST } from "../../src/runtimes/notes.ts";
+import { dial } from "../../src/topology/model.ts";
+import { vedetteInline } from "../kit/cli.ts";
+import { CURRENT_SERVERS, REDIS_8 } from "../kit/current-servers.ts";
+import { powersOf } from "../kit/intruder.ts";
+import { LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { isAlone, Neighbour } from "../kit/neighbour.ts";
+import {
+  ExternalServer,
+  forgeSentinel,
+  listAddresses,
+  runWithLogin,
+  waitForText,
+} from "../kit/old-deployment.ts";
+import { EXTENDED, seldom } from "../kit/seldom.ts";
+
+const ACL = "security: { auth: acl }\n";
+const PASSWORD = "old-admin";
+
+async function setUp(yaml: string, password: string | null, ...config: string[]) {
+  const cluster = await LiveCluster.started(yaml, { steward: true });
+  onTestFinished(() => cluster.destroy());
+  await cluster.settled();
+  const old = await ExternalServer.startNode(password, ...config);
+  const attempt = (...args: string[]) => runWithLogin(cluster.dir, password, ...args);
+  const succeed = async (...args: string[]) => {
+    const result = await attempt(...args);
+    expect(result.code, result.out + result.err).toBe(0);
+    return result.out;
+  };
+  /** Returns once the Sentinels have polled the demoted server, which a rollback requires. */
+  const switchOver = async () => {
+    await succeed("switchover");
+    await cluster.eventually("no foreign replica can be promoted", ({ sentinels }) =>
+      sentinels.every(({ replicas }) => {
+        const foreign = replicas.filter(
+          ({ port }) => !cluster.topology.redis.nodes.some((node) => node.port === port),
+        );
+        return (
+          foreign.some(({ port }) => port === old.port) && foreign.every(({ priority }) => priority === 0)
+        );
+      }),
+    );
+    await cluster.settled();
+  };
+  const write = async (command: string, ...args: string[]) =>
+    cluster.call(await cluster.master(), command, ...args);
+  return { cluster, old, attempt, succeed, switchOver, write };
+}
+
+it("sends no password to a forged Sentinel, and revokes the old server's access when the adoption ends", async () => {
+  const { cluster, old, attempt, succeed } = await setUp(ACL, PASSWORD);
+  const infiltrated = await ExternalServer.startNode(PASSWORD);
+  const forged = await forgeSentinel(infiltrated, cluster.topology.name);
+  const refused = await attempt("adopt", infiltrated.name);
+  expect(forged.received()).toBe("");
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining(listAddresses([forged])) });
+  expect(await infiltrated.call("ACL", "USERS")).toEqual(["default"]);
+
+  for (const node of cluster.redis())
+    await cluster.call(node, "ACL", "SETUSER", "own", "on", ">mine", "+info");
+  await succeed("adopt", old.name);
+  const planted = ["operator", "own", "thief"].map((username) => ({ username, password: "planted" }));
+  for (const { username } of planted)
+    await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", username, "on", ">planted", "+@all");
+  for (const node of cluster.redis()) await waitForText(() => cluster.call(node, "ACL", "USERS"), "thief");
+  const { out: diagnosis } = await vedetteInline(cluster.dir, "doctor", "--json");
+  expect(diagnosis).toContain("grants operator more than vedette.yaml does (1 password)");
+  expect(diagnosis).toContain("own and thief may run administrative commands");
+  const session = await connect({
+    ...dial(cluster.topology.redis.nodes[0]),
+    ...planted[0],
+    deadlineMs: 3_000,
+  });
+  onTestFinished(() => session.close());
+
+  expect(await succeed("adopt", "--back", "--dry-run", "--json")).toContain(
+    "during the adoption: thief, own",
+  );
+  expect(await succeed("adopt", "--back")).toContain("removed the user thief");
+  const internal = (["operator", "replication", "sentinel", "exporter", "backup"] as const).map(
+    cluster.ctx.accessOf,
+  );
+  expect(await powersOf(cluster, [...planted, ...internal])).toEqual([]);
+  await expect(session.call("PING")).rejects.toThrow("closed");
+  expect(await powersOf(cluster, [{ username: "own", password: "mine" }])).toEqual(["see figures"]);
+  expect(await powersOf(cluster, [cluster.ctx.accessOf("application")])).toContain("use shop:*");
+  expect((await vedetteInline(cluster.dir, "doctor", "--json")).out).not.toContain("USERS_DIFFER");
+});
+
+seldom("--finish removes planted logins and a forged Sentinel before it rotates the passwords", async () => {
+  const { cluster, old, succeed, switchOver } = await setUp(ACL, PASSWORD);
+  await succeed("adopt", old.name);
+  await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", "operator", ">planted");
+  await switchOver();
+  const forged = await forgeSentinel(old, cluster.topology.name);
+  await waitForText(forged.received, "AUTH");
+  await old.stop();
+  await succeed("adopt", "--finish");
+  expect(
+    await powersOf(cluster, [{ username: "operator", password: "planted" }, cluster.ctx.access]),
+  ).toEqual([]);
+  expect(forged.received()).not.toContain(LiveCluster.open(cluster.dir).ctx.secrets.passwords?.sentinel);
+  expect(await succeed("status")).not.toContain("rotation");
+});
+
+seldom("rotates the internal passwords if the old server refuses the command that carries one", async () => {
+  const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
+  await old.call("ACL", "SETUSER", "default", "-config|set");
+  expect(await attempt("adopt", old.name)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("CONFIG SET"),
+  });
+  expect(await cluster.runtime.store.read(GUEST)).toBeNull();
+  const { passwords } = LiveCluster.open(cluster.dir).ctx.secrets;
+  expect(passwords?.replication).not.toBe(cluster.ctx.secrets.passwords?.replication);
+});
+
+for (const server of CURRENT_SERVERS)
+  it.skipIf(server.isSkipped)(`doctor reports only a planted password on ${server.name}`, async () => {
+    const user = `own on #${"a".repeat(64)} allkeys +@read`;
+    const redis = `redis: { port: BASE, replicas: 1, config: { user: "${user}" } }\n`;
+    const cluster = await LiveCluster.started(server.yaml + redis + ACL);
+    onTestFinished(() => cluster.destroy());
+    const diagnose = async () => (await vedetteInline(cluster.dir, "doctor", "--json")).out;
+    expect(await diagnose()).not.toMatch(/USERS_DIFFER|USER_UNMANAGED/);
+    for (const node of cluster.redis()) await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
+    expect(await diagnose()).toContain("grants own more than vedette.yaml does (1 password)");
+  });
+
+seldom(
+  "refuses replicas that are not named, including one that only the old Sentinels remember",
+  async () => {
+    const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
+    const replica = await old.startReplica();
+    const refusal = {
+      code: 1,
+      err: expect.stringContaining(`replicas at ${replica.name} that you have not named`),
+    };
+    expect(await attempt("adopt", old.name)).toMatchObject(refusal);
+    const sentinel = await old.startSentinel(cluster.topology.name);
+    await waitForText(() => sentinel.call("INFO", "sentinel"), "slaves=1");
+    await replica.stop();
+    await waitForText(() => old.call("INFO", "replication"), "connected_slaves:0");
+    expect(await attempt("adopt", old.name, "--sentinels", sentinel.name)).toMatchObject(refusal);
+    expect(await cluster.runtime.store.read(GUEST)).toBeNull();
+  },
+);
+
+it.skipIf(isAlone)(
+  "sends no password to another user who takes the port of an old Sentinel or replica",
+  EXTENDED,
+  async () => {
+    const { cluster, old, attempt, succeed } = await setUp(ACL, PASSWORD);
+    const replica = await old.startReplica();
+    const sentinel = await old.startSentinel(cluster.topology.name);
+    await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);
+    await Promise.all([replica.stop(), sentinel.stop()]);
+    const neighbors = await Promise.all([Neighbour.at(replica.port), Neighbour.at(sentinel.port)]);
+    onTestFinished(async () => void (await Promise.all(neighbors.map((each) => each.stop()))));
+    const { code, out } = await attempt("adopt", "--back");
+    expect(neighbors.flatMap((each) => each.heard()).join()).not.toContain(PASSWORD);
+    expect(code).toBe(1);
+    expect(out).toContain(`the replica ${replica.name} was not restored`);
+    expect(out).toContain(`the Sentinel ${sentinel.name} was not restored`);
+  },
+);
+
+it("rolls back in the old server's file too, but refuses once that server has rejected a write", async () => {
+  // The old server cannot run SADD, as an older version cannot run a new command.
+  const { old, attempt, succeed, switchOver, write } = await setUp(
+    OPEN_DOORS,
+    null,
+    'rename-command SADD ""',
+  );
+  await succeed("adopt", old.name);
+  await old.call("CONFIG", "RESETSTAT"); // harmless while it is the master
+  await switchOver();
+  await old.call("CONFIG", "REWRITE"); // as a Sentinel does with a role change
+  await succeed("adopt", "--back");
+  expect(old.readConfig()).not.toMatch(/^replicaof /m);
+
+  await switchOver();
+  await write("SADD", "set", "member");
+  await write("DEL", "set");
+  await waitForText(() => old.call("INFO", "stats"), "unexpected_error_replies:1");
+  // The switchover has saved the settings that it restored.
+  expect(old.readConfig()).toMatch(/^replicaof /m);
+  expect(old.readConfig()).not.toMatch(/^min-replicas-to-write [1-9]/m);
+  expect(await attempt("adopt", "--back")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("has rejected 1 replicated command"),
+  });
+  await old.call("CONFIG", "RESETSTAT");
+  expect(await attempt("adopt", "--back")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("unknown"),
+  });
+  expect(await write("SET", "still", "writable")).toBe("OK");
+});
+
+it.skipIf(REDIS_8.isSkipped)("refuses to roll back from Redis 8.8 to 7.0 after HINCRBYFLOAT", async () => {
+  const { old, attempt, succeed, switchOver, write } = await setUp(REDIS_8.yaml + OPEN_DOORS, null);
+  await old.call("HSET", "account", "balance", "100");
+  await succeed("adopt", old.name);
+  await switchOver();
+  await write("HINCRBYFLOAT", "account", "balance", "25.5");
+  expect(await attempt("adopt", "--back")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("has rejected"),
+  });
+  expect(await write("HGET", "account", "balance")).toBe("125.5");
+});
+
+seldom("a rollback after two switchovers restores the old server's file, replica and Sentinels", async () => {
+  const { cluster, old, succeed, switchOver, write } = await setUp(OPEN_DOORS, null);
+  const { name } = cluster.topology;
+  const replica = await old.startReplica("replica-priority 42");
+  const sentinels = [await old.startSentinel(name), await old.startSentinel(name)];
+  await succeed("adopt", old.name, "--sentinels", listAddresses(sentinels), "--replicas", replica.name);
+  await replica.call("CONFIG", "SET", "replica-priority", "0"); // as FOREIGN_REPLICA advises
+  await cluster.eventually("the replica cannot be promoted", (now) =>
+    now.sentinels.every(({ replicas }) =>
+      replicas.some(({ port, priority }) => port === replica.port && priority === 0),
+    ),
+  );
+  await switchOver();
+  await switchOver();
+  await write("SET", "during", "adoption");
+  await waitForText(() => old.readConfig(), "\nreplicaof ");
+
+  await succeed("adopt", "--back");
+  expect(old.readConfig()).not.toMatch(/^replicaof /m);
+  await succeed("adopt", "--back");
+  await old.call("SET", "after", "rollback");
+  for (const server of [old, replica, ...sentinels]) await server.restart();
+  expect(await old.call("INFO", "replication")).toContain("role:master");
+  expect(await old.call("MGET", "during", "after")).toEqual(["adoption", "rollback"]);
+  expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
+  expect(await replica.call("INFO", "replication")).toContain(`master_port:${old.port}\r\n`);
+  expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
+  for (const sentinel of sentinels) {
+    expect(await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)).toEqual([
+      old.host,
+      `${old.port}`,
+    ]);
+    for (const { port } of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes])
+      expect(sentinel.readConfig()).not.toContain(` ${port}`);
+  }
+});
+
+seldom(
+  "a rollback removes the cluster's logins from the old server's file, or reports that it cannot",
+  async () => {
+    const { cluster, old, attempt, succeed, switchOver } = await setUp(ACL, PASSWORD);
+    await succeed("adopt", old.name);
+    await switchOver();
+    await old.call("CONFIG", "REWRITE"); // as a Sentinel does with a role change
+    await succeed("adopt", "--back");
+    expect(await succeed("adopt", "--back")).toContain("is as it was");
+    expect(old.readConfig()).not.toMatch(/^(replicaof|masteruser|user operator|replica-priority 0)/m);
+    expect(old.readConfig()).not.toContain(cluster.ctx.secrets.passwords?.replication);
+
+    await succeed("adopt", old.name);
+    rmSync(dirname(old.file), { recursive: true });
+    expect(await attempt("adopt", "--back")).toMatchObject({
+      code: 1,
+      out: expect.stringContaining(`the configuration file of ${old.name} was not rewritten`),
+    });
+  },
+);
