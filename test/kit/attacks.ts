@@ -2,6 +2,7 @@ import { chmodSync } from "node:fs";
 import { expect } from "vitest";
 import { bindAddress, isLoopback } from "../../src/topology/names.ts";
 import { allNodes } from "../../src/topology/model.ts";
+import { attackAsAdoptedServer, attackWithForgedSentinel } from "./adoption-attacks.ts";
 import { readableBackups } from "./backup-intruder.ts";
 import { attackConsoleAnonymously, replayConsoleCredentials } from "./console-intruder.ts";
 import { emptyHanded, powersOf, readableByOthers, waysFrom } from "./intruder.ts";
@@ -32,6 +33,9 @@ export const ATTACKS: Record<Attacker, (cluster: LiveCluster, mode: Mode) => Pro
   "an exporter that was broken into": (cluster) => powersOf(cluster, [cluster.ctx.accessOf("exporter")]),
   "who may write to where backups are": (cluster) =>
     powersOf(cluster, waysFrom(cluster, readableBackups(cluster))),
+  "a client that forges a Sentinel before `adopt`": (_, mode) => attackWithForgedSentinel(mode),
+  "the adopted server, during the adoption": (_, mode) => attackAsAdoptedServer(mode, "during"),
+  "the adopted server, after the adoption": (_, mode) => attackAsAdoptedServer(mode, "after"),
   "another user, who takes the port of a node that is down": async (cluster) =>
     powersOf(cluster, [emptyHanded(cluster), ...(await takenPorts(cluster))]),
 };

@@ -22,6 +22,7 @@ export const GETS = {
   nothing: [],
   "figures, no key": ["see figures"],
   "its own keys": ["see figures", "use shop:*"],
+  "the application's keys": ["see figures", "use shop:*"],
   everything: POWERS,
 } as const satisfies Record<string, readonly Power[]>;
 export type Gets = keyof typeof GETS;
@@ -54,6 +55,13 @@ export const THREATS = {
     "acl and tls": "figures, no key",
   },
   "who may write to where backups are": all("nothing"),
+  "a client that forges a Sentinel before `adopt`": all("nothing"),
+  "the adopted server, during the adoption": { ...all("everything"), "acl and tls": "nothing" },
+  "the adopted server, after the adoption": {
+    ...all("everything"),
+    acl: "the application's keys",
+    "acl and tls": "nothing",
+  },
   "another user, who takes the port of a node that is down": {
     ...all("everything"),
     "acl and tls": "nothing",
