@@ -1,5 +1,6 @@
+import { Readable } from "node:stream";
 import { describe, expect, it } from "vitest";
-import { parseAofManifest, AofScan } from "./aof-format.ts";
+import { parseAofManifest, AofScan, findFirstCommandAfter } from "./aof-format.ts";
 
 const command = (...words: string[]) =>
   `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join("")}`;
@@ -44,6 +45,20 @@ describe("an append-only file that comes by", () => {
       lastTime: 101,
       damage: null,
     });
+  });
+
+  it("reports whether a command precedes the first time annotation", () => {
+    expect(scan(text).startsWithTime).toBe(false);
+    expect(scan(`#TS:99\r\n${text}`).startsWithTime).toBe(true);
+  });
+
+  it("finds the first command after a second, and ignores annotations inside values", async () => {
+    const find = (second: number, aof = text) =>
+      findFirstCommandAfter(Readable.from([Buffer.from(aof)]), second);
+    expect(await find(99)).toBe(text.indexOf("*3"));
+    expect(await find(100)).toBe(text.lastIndexOf("*2"));
+    expect(await find(101)).toBeNull();
+    await expect(find(101, `${text}damaged\r\n`)).rejects.toThrow("where a command belongs");
   });
 
   it("tells no time where there is none", () => {

@@ -40,6 +40,8 @@ export class AofScan {
   /** Of the first and last annotation: seconds. */
   firstTime: number | null = null;
   lastTime: number | null = null;
+  /** False if a command precedes the first annotation. Such a command has the last time of the bytes before these. */
+  startsWithTime = false;
   /** Why the rest cannot be read; null while it can. */
   damage: string | null = null;
 
@@ -100,6 +102,7 @@ export class AofScan {
   private annotation(text: string): void {
     const time = /^#TS:(\d+)$/.exec(text)?.[1];
     if (time !== undefined) {
+      if (this.whole === 0) this.startsWithTime = true;
       this.firstTime ??= Number(time);
       this.lastTime = Number(time);
     }
@@ -123,6 +126,32 @@ export class AofScan {
     if (nameOf({ words }) === "select") this.db = Number(words[1]);
     this.listener?.command({ words, start, end: this.seen, time: this.lastTime, db: this.db });
   }
+}
+
+/**
+ * Returns the byte offset of the first command that is later than `second` (Unix time), or null if there is none.
+ *
+ * `redis-check-aof --truncate-to-timestamp` cannot replace this: Valkey 9.1's version does not recognize its own RDB base.
+ *
+ * @throws if the bytes before that command are not in the format of an append-only file
+ */
+export async function findFirstCommandAfter(
+  chunks: AsyncIterable<Buffer>,
+  second: number,
+): Promise<number | null> {
+  let offset: number | null = null;
+  const scan = new AofScan({
+    keep: 0,
+    command: ({ time, start }) => {
+      if (time !== null && time > second) offset ??= start;
+    },
+  });
+  for await (const chunk of chunks) {
+    scan.push(chunk);
+    if (offset !== null) break;
+    if (scan.damage !== null) throw new Error(scan.damage);
+  }
+  return offset;
 }
 
 /** Redis' list of its append-only files: which of them make up the data set. */

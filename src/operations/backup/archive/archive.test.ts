@@ -22,6 +22,7 @@ const segment = (change: Partial<Segment> = {}): Segment => ({
   sha256: "",
   firstTime: null,
   lastTime: null,
+  startsWithTime: true,
   ...change,
 });
 
@@ -77,25 +78,29 @@ describe("chains", () => {
     expect(found).toEqual([[], ["a"], ["a"], ["b", "a"], ["b"], []]);
   });
 
-  it("take no more segments than they need, and tell whether the last one is to be cut", () => {
+  it("use only the segments that a time needs", () => {
     const segments = [
       segment({ firstTime: 100, lastTime: 110 }),
       segment({ firstTime: null, lastTime: null }),
       segment({ firstTime: 120, lastTime: 130 }),
     ];
-    const needed = (time: number) => {
-      const found = segmentsFor(chain({ segments }), time);
-      return [found.segments.length, found.cut];
-    };
-    expect([99_000, 105_000, 110_999, 119_000, 120_000, 131_000].map(needed)).toEqual([
-      [0, false],
-      [2, true],
-      [2, false],
-      [2, false],
-      [3, true],
-      [3, false],
+    const countNeeded = (time: number) => segmentsFor(chain({ segments }), time).length;
+    expect([99_000, 105_000, 110_999, 119_000, 120_000, 131_000].map(countNeeded)).toEqual([
+      0, 1, 2, 2, 3, 3,
     ]);
   });
+
+  it.each([false, undefined])(
+    "include a later segment that may begin with earlier commands (startsWithTime: %s)",
+    (startsWithTime) => {
+      const segments = [
+        segment({ firstTime: 100, lastTime: 100 }),
+        segment({ firstTime: 120, lastTime: 130, startsWithTime }),
+        segment({ firstTime: 140, lastTime: 150, startsWithTime }),
+      ];
+      expect(segmentsFor(chain({ segments }), 110_000)).toEqual(segments.slice(0, 2));
+    },
+  );
 
   it("go on in the file that they end in, and stop before one that nobody has seen", () => {
     const incr = (...numbers: number[]) => numbers.map((number) => `appendonly.aof.${number}.incr.aof`);

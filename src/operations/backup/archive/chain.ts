@@ -21,6 +21,8 @@ const Segment = z.object({
   /** Of the first and the last command: seconds; null where nothing tells. */
   firstTime: z.number().nullable(),
   lastTime: z.number().nullable(),
+  /** True if no command precedes the annotation of `firstTime`. Absent in archives of earlier versions. */
+  startsWithTime: z.boolean().optional(),
 });
 export type Segment = z.infer<typeof Segment>;
 
@@ -119,12 +121,18 @@ export function chainsFor(chains: readonly Chain[], time: number): Chain[] {
   return reaching.toSorted((a, b) => b.from - a.from);
 }
 
-/** The segments that are needed for a time; whether the last one goes further than that. */
-export function segmentsFor(chain: Chain, time: number): { segments: Segment[]; cut: boolean } {
+/**
+ * Returns the segments that are needed to recover to `time` (wall clock ms). The last one may also contain later commands.
+ *
+ * Redis writes one time annotation per second, so a segment can begin with commands from the last second of the previous
+ * segment, however much later its own first annotation is.
+ */
+export function segmentsFor({ segments }: Chain, time: number): Segment[] {
   const second = Math.floor(time / 1000);
-  const beyond = chain.segments.findIndex(({ firstTime }) => firstTime !== null && firstTime > second);
-  const segments = beyond === -1 ? chain.segments : chain.segments.slice(0, beyond);
-  return { segments, cut: segments.some(({ lastTime }) => lastTime !== null && lastTime > second) };
+  const last = segments.find(({ lastTime }) => lastTime !== null && lastTime > second);
+  if (last === undefined) return segments;
+  const isEntirelyLater = last.startsWithTime === true && last.firstTime !== null && last.firstTime > second;
+  return segments.slice(0, segments.indexOf(last) + (isEntirelyLater ? 0 : 1));
 }
 
 export interface Span {

@@ -81,8 +81,8 @@ async function addTo(job: ArchiveJob, chain: Chain, aof: string): Promise<Chain>
   const number = String(chain.segments.length + 1).padStart(6, "0");
   const open = () => data.read(chain.node, path, start, end);
   const { file, bytes, sha256 } = await ship(job, chain, `${chain.id}.${number}.aof`, open);
-  const { firstTime, lastTime } = scan;
-  const segment: Segment = { file, aof, start, end, bytes, sha256, firstTime, lastTime };
+  const { firstTime, lastTime, startsWithTime } = scan;
+  const segment: Segment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
   return { ...chain, segments: [...chain.segments, segment] };
 }
 

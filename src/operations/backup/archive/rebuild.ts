@@ -1,5 +1,5 @@
-import { createWriteStream } from "node:fs";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { createReadStream, createWriteStream } from "node:fs";
+import { mkdir, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { VedetteError } from "../../../errors.ts";
@@ -7,8 +7,8 @@ import { Meter, through } from "../packing/meter.ts";
 import { unpack } from "../packing/packing.ts";
 import type { BackupStore } from "../store/store.ts";
 import type { Context } from "../../context.ts";
-import { runProgram } from "../../programs.ts";
 import { assertRoomHere } from "../room.ts";
+import { findFirstCommandAfter } from "./aof-format.ts";
 import { bytesOf, segmentsFor, type Chain, type Shipped } from "./chain.ts";
 
 /** Stored data on its way to this machine. */
@@ -30,15 +30,13 @@ const INCREMENT = "appendonly.aof.1.incr.aof";
 /**
  * Makes an append-only directory that ends at a time (wall clock ms; commands of that second are the last ones), and returns
  * its path.
- *
- * All that followed the base becomes one file: `redis-check-aof` cuts only the last one of several.
  */
 export async function rebuild(request: Bringing, chain: Chain, time: number): Promise<string> {
-  const { ctx, dir, doing, signal, onBytes } = request;
+  const { dir, doing, onBytes } = request;
   const place = join(dir, DIRECTORY);
   await rm(place, { recursive: true, force: true }); // of a chain that was not whole
   await mkdir(place, { mode: 0o700 });
-  const { segments, cut } = segmentsFor(chain, time);
+  const segments = segmentsFor(chain, time);
   const total = bytesOf({ ...chain, segments });
   let done = 0;
   const bring = async (part: Shipped, to: string) => {
@@ -48,17 +46,34 @@ export async function rebuild(request: Bringing, chain: Chain, time: number): Pr
   const plainBytes = segments.reduce((sum, { start, end }) => sum + end - start, chain.base.plainBytes);
   await assertRoomHere(place, plainBytes, doing);
   await bring(chain.base, BASE);
-  await writeFile(join(place, INCREMENT), "", { mode: 0o600 });
-  for (const segment of segments)
+  const increment = join(place, INCREMENT);
+  await writeFile(increment, "", { mode: 0o600 });
+  let lastSegmentStart = 0;
+  for (const segment of segments) {
+    lastSegmentStart = (await stat(increment)).size;
     await bring({ ...segment, plainBytes: segment.end - segment.start }, INCREMENT);
+  }
+  await truncateAfter(request, increment, lastSegmentStart, time);
   const manifest = join(place, "appendonly.aof.manifest");
   await writeFile(manifest, `file ${BASE} seq 1 type b\nfile ${INCREMENT} seq 1 type i\n`, { mode: 0o600 });
-  if (!cut) return place;
-  const program = await ctx.runtime.program("redis-check-aof", { dir });
-  const args = ["--truncate-to-timestamp", String(Math.floor(time / 1000)), manifest];
-  const said = await runProgram(`${doing}: cutting the append-only file`, program, args, { signal });
-  if (/Successfully truncated AOF/.test(said)) return place;
-  throw new VedetteError(`${doing}: redis-check-aof did not cut the append-only file`);
+  return place;
+}
+
+/** Removes the commands that are later than `time` (wall clock ms). The search begins at byte `start`. */
+async function truncateAfter(
+  { doing, signal }: Bringing,
+  file: string,
+  start: number,
+  time: number,
+): Promise<void> {
+  try {
+    const chunks = createReadStream(file, { start, signal });
+    const offset = await findFirstCommandAfter(chunks, Math.floor(time / 1000));
+    if (offset !== null) await truncate(file, start + offset);
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw new VedetteError(`${doing}: truncating the append-only file at the requested time`, { cause });
+  }
 }
 
 async function append(
