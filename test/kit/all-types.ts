@@ -91,7 +91,9 @@ const DATA_TYPES: DataType[] = [
     name: "vectorset",
     requires: "VADD",
     write: (key, value) => [
-      ["VADD", key, "VALUES", 3, 1, 2, value.length, "element", "NOQUANT"],
+      ["VADD", key, "VALUES", 3, 1, 2, 3, "element", "NOQUANT"],
+      // A new element, because Redis 8.8.0 does not replicate a VADD that updates an existing one.
+      ["VADD", key, "VALUES", 3, 1, 2, value.length, `element-${value}`, "NOQUANT"],
       ["VSETATTR", key, "element", JSON.stringify({ value })],
     ],
     read: readVectorSet,

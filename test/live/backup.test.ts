@@ -450,10 +450,19 @@ describe("a backup is good only when it holds what its source held", () => {
 
   it("and can be proved again at any time, every key if wished", async () => {
     const manifest = await backup(cluster.ctx, never, { full: true });
-    expect(manifest.verified?.digest).toMatch(/^[0-9a-f]{32}$/);
+    expect(manifest.verified?.digest).toMatch(/^v2:[0-9a-f]{32}$/);
     const again = await verified(manifest, true);
     expect(again.verified).toMatchObject({ ok: true, problems: [], digest: manifest.verified?.digest });
     expect(readManifest(manifest.id).verified).toEqual(again.verified);
+  });
+
+  it("fails every --full verification after a digest mismatch, not only the first", async () => {
+    const made = await backup(cluster.ctx, never);
+    const verified = made.verified && { ...made.verified, digest: "v2:other" };
+    writeFileSync(join(dir, `${made.id}.json`), JSON.stringify({ ...made, verified }));
+    const verify = async (...flags: string[]) =>
+      (await vedetteInline(cluster.dir, "backup", "verify", made.id, ...flags)).code;
+    expect([await verify("--full"), await verify("--full")]).toEqual([1, 1]);
   });
 
   it("not when a single key is missing", async () => {

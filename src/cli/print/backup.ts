@@ -33,7 +33,7 @@ export function printBackup(manifest: BackupManifest, place: string, colours: Co
 function verdict(verified: Verification | null, colours: Colours): string {
   if (verified === null) return colours.yellow("not verified yet: vedette backup verify");
   if (!verified.ok) return colours.red(`NOT GOOD: ${verified.problems.join("; ")}`);
-  const digest = verified.digest === null ? "" : ", and the digest of all was taken";
+  const digest = verified.digest === null ? "" : ", and a full digest is stored";
   return colours.green(
     `good: loaded in ${prettyMs(verified.ms)}, with as many keys as its source; ${verified.samples} compared${digest}`,
   );

@@ -123,9 +123,19 @@ const saved = backupManifest("dump-20260102-030405", {
   expected: {
     keys: { db0: 1001, db3: 7 },
     expires: { db0: 2, db3: 0 },
+    hashesWithFieldTtls: { db0: 1, db3: 0 },
     offset: 4_801,
     replId: "5f1c",
-    samples: [{ db: 0, key: "a", type: "string", digest: "z", expiresAt: -1 }],
+    samples: [
+      {
+        db: 0,
+        key: "a",
+        type: "hash",
+        digest: "z",
+        expiresAt: -1,
+        fieldTtls: { digest: "t", lastExpiresAt: -1 },
+      },
+    ],
   },
   verified,
   durationsMs: { snapshot: 1_020, store: 33, verify: 612, total: 1_761 },

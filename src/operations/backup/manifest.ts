@@ -24,6 +24,8 @@ const Sample = z.object({
   digest: z.string(),
   /** Wall clock ms; -1: it never expires. */
   expiresAt: z.number(),
+  /** Only for a hash in which a field has a TTL. `lastExpiresAt` is wall clock ms, or -1 if a field has no TTL. */
+  fieldTtls: z.object({ digest: z.string(), lastExpiresAt: z.number() }).optional(),
 });
 export type SampledKey = z.infer<typeof Sample>;
 
@@ -33,12 +35,25 @@ const Expected = z.object({
   keys: countsPerDatabase,
   /** Of them, those with a lifetime. */
   expires: countsPerDatabase,
+  /** Hashes in which a field has a TTL. A hash is deleted when its last field expires. */
+  hashesWithFieldTtls: countsPerDatabase.default({}),
   /** Where it was in the stream of writes: bytes. */
   offset: z.number().nullable(),
   replId: words.nullable(),
   samples: z.array(Sample),
 });
 export type Expected = z.infer<typeof Expected>;
+export type KeyCounts = Pick<Expected, "keys" | "expires" | "hashesWithFieldTtls">;
+
+/** Returns, per database, an upper bound for the keys that can disappear through a key TTL or through field TTLs. */
+export function countVolatileKeys({ keys, expires, hashesWithFieldTtls }: KeyCounts): Record<string, number> {
+  return Object.fromEntries(
+    Object.entries(keys).map(([db, total]) => [
+      db,
+      Math.min(total, (expires[db] ?? 0) + (hashesWithFieldTtls[db] ?? 0)),
+    ]),
+  );
+}
 
 /** The outcome of loading the backup into a server of its own. */
 const Verification = z.object({
@@ -48,9 +63,9 @@ const Verification = z.object({
   /** The mismatches; empty when it is good. */
   problems: z.array(words),
   keys: countsPerDatabase,
-  /** Sampled keys that were compared; those that have expired since cannot be. */
+  /** Sampled keys that were compared; expired keys, hashes with expired fields and unknown types are not. */
   samples: z.number(),
-  /** Over every key; null when only samples were read. */
+  /** Over every key without a key or field TTL; null when only samples were read. */
   digest: z.string().nullable(),
   ms: z.number(),
 });

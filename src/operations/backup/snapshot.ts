@@ -12,7 +12,7 @@ import {
 import { dial, type RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { randomKeys, readSample, sampleCommand } from "./proof/digest.ts";
-import type { Expected, SampledKey } from "./manifest.ts";
+import { totalOf, type Expected, type KeyCounts, type SampledKey } from "./manifest.ts";
 import { untilFound } from "../../clock.ts";
 
 /** A source that does not answer for so long is given up; how long it takes to save is nobody's business: ms. */
@@ -115,9 +115,10 @@ async function begin(
   sampled: Map<number, string[]>,
 ): Promise<Omit<Snapshot, "file" | "databases"> | null> {
   signal.throwIfAborted();
+  const fieldTtls = totalOf(countsOf(await askInfo(redis, "keyspace")).hashesWithFieldTtls) > 0;
   const questions = [...sampled].flatMap(([db, keys]) => [
     { command: ["SELECT", String(db)] as [string, ...string[]], sample: null },
-    ...keys.map((key) => ({ command: sampleCommand(key), sample: { db, key } })),
+    ...keys.map((key) => ({ command: sampleCommand(key, { fieldTtls }), sample: { db, key } })),
   ]);
   const queued = await redis.callAll([
     ["MULTI"],
@@ -161,13 +162,16 @@ export function offsetOf(info: Info): number | null {
   return info.get("replication")?.get("repl_backlog_active") === "0" ? null : masterOffset;
 }
 
-/** `db0:keys=5,expires=2,…` of INFO. */
-export function countsOf(info: Info): Pick<Expected, "keys" | "expires"> {
+/** Parses `db0:keys=5,expires=2,…` of INFO. Redis counts hashes with field TTLs as `subexpiry`, Valkey as `keys_with_volatile_items`. */
+export function countsOf(info: Info): KeyCounts {
   const lines = [...(info.get("keyspace") ?? new Map<string, string>())];
-  const expires = Object.fromEntries(
-    lines.map(([db, text]) => [db, Number(/(?:^|,)expires=(\d+)/.exec(text)?.[1] ?? 0)]),
-  );
-  return { keys: keyspaceInfo(info), expires };
+  const readCounts = (field: RegExp) =>
+    Object.fromEntries(lines.map(([db, text]) => [db, Number(field.exec(text)?.[1] ?? 0)]));
+  return {
+    keys: keyspaceInfo(info),
+    expires: readCounts(/,expires=(\d+)/),
+    hashesWithFieldTtls: readCounts(/,(?:subexpiry|keys_with_volatile_items)=(\d+)/),
+  };
 }
 
 function milliseconds(time: unknown): number {

@@ -5,7 +5,7 @@ import { notGood, manifestText, type BackupManifest, type Verification } from ".
 import type { BackupStore } from "./store/store.ts";
 import { withWorkDir } from "../../runtimes/work-dir.ts";
 import { DamagedBackup, fetchRdb, type Fetch } from "./proof/fetch-rdb.ts";
-import { verifyRdb } from "./proof/verify.ts";
+import { isComparableDigest, verifyRdb } from "./proof/verify.ts";
 import { withoutIdentity } from "./packing/packing.ts";
 
 export interface VerifyBackupsRequest {
@@ -48,7 +48,10 @@ export async function verifyBackups(
 /** Fetches a backup, loads it, and writes what came of that into its manifest. */
 async function verifyStored(ctx: Context, fetch: Fetch, rdb: string, full: boolean): Promise<BackupManifest> {
   const { manifest, doing, signal, store } = fetch;
-  const verified = await loadStored(ctx, fetch, rdb, full);
+  const result = await loadStored(ctx, fetch, rdb, full);
+  // The first digest stays the reference. Otherwise a repeated run would compare a mismatch with itself and pass.
+  const reference = manifest.verified?.digest;
+  const verified = isComparableDigest(reference) ? { ...result, digest: reference } : result;
   const next: BackupManifest = { ...manifest, verified };
   signal.throwIfAborted();
   await store.replace(`${manifest.id}.json`, manifestText(next));

@@ -4,7 +4,7 @@ import { fromPath, loadedFrom, SAVE_MS } from "./from-path.ts";
 import type { BroughtData, RestoreSource, SourceRequest } from "./source.ts";
 import { VedetteError, explain } from "../../errors.ts";
 import { findBackup } from "../backup/kept/catalog.ts";
-import type { BackupManifest } from "../backup/manifest.ts";
+import { countVolatileKeys, type BackupManifest } from "../backup/manifest.ts";
 import { fetchRdb } from "../backup/proof/fetch-rdb.ts";
 import { NoMemory, withScratch } from "../backup/proof/scratch-server.ts";
 import { verifyRdb, assertMemory } from "../backup/proof/verify.ts";
@@ -67,7 +67,7 @@ async function fromBackup(request: SourceRequest): Promise<BroughtData> {
     place: store.place,
     rdb,
     keys: expected.keys,
-    expires: expected.expires,
+    expires: countVolatileKeys(expected),
     size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: databasesFor(expected.keys) },
   };
 }
@@ -200,6 +200,7 @@ async function revived(
   const use = { rdb, databases: size.databases, appendOnly, doing: taking, signal };
   return withScratch(ctx, use, async (redis) => {
     await redis.callWithin(SAVE_MS, "SAVE");
-    return countsOf(await askInfo(redis, "keyspace"));
+    const counts = countsOf(await askInfo(redis, "keyspace"));
+    return { keys: counts.keys, expires: countVolatileKeys(counts) };
   });
 }

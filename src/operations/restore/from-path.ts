@@ -4,6 +4,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { explain, VedetteError } from "../../errors.ts";
 import { memoryInfo } from "../../redis/info.ts";
+import { countVolatileKeys } from "../backup/manifest.ts";
 import { CHUNK, Meter, through } from "../backup/packing/meter.ts";
 import { unpack } from "../backup/packing/packing.ts";
 import { roomHere } from "../backup/room.ts";
@@ -42,10 +43,11 @@ export async function loadedFrom(
   else await fromFile(request, path, rdb);
   const use = { rdb, databases: MANY_DATABASES, doing: `${doing}: loading it`, signal };
   const info = await withScratch(ctx, use, (redis) => askInfo(redis));
-  const { keys, expires } = countsOf(info);
+  const counts = countsOf(info);
+  const { keys } = counts;
   const memoryBytes = memoryInfo(info).usedBytes ?? 0;
   const size = { memoryBytes, rdbBytes: (await stat(rdb)).size, databases: databasesFor(keys) };
-  return { rdb, keys, expires, size };
+  return { rdb, keys, expires: countVolatileKeys(counts), size };
 }
 
 /** A plain RDB, or one that was packed as backups are: their names tell how. */

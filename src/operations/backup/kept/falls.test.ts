@@ -66,6 +66,22 @@ it("the last backup before keys went is kept, and is what was meant until they a
   expect([await kept(), await fuller(), known()?.id]).toEqual([["dump-2"], null, "dump-5"]);
 });
 
+it.each([
+  [
+    "does not pin a backup whose hashes have expired with their last field",
+    Date.parse("2026-01-01T00:01:30Z"),
+    [],
+  ],
+  ["pins a backup whose hashes are gone although they had a field without a TTL", -1, ["dump-1"]],
+])("%s", async (_, lastExpiresAt, pinned) => {
+  const fieldTtls = { digest: "x", lastExpiresAt };
+  const samples = [{ db: 0, key: "a", type: "hash", digest: "x", expiresAt: -1, fieldTtls }];
+  const counts = { keys: { db0: 1000 }, hashesWithFieldTtls: { db0: 1000 } };
+  await made(1, 1000, { expected: { ...backupManifest("dump-1").expected, ...counts, samples } });
+  await made(2, 0);
+  expect(await kept()).toEqual(pinned);
+});
+
 it("one that nobody could load is kept, and the last good one before it, too", async () => {
   await made(1, 1000);
   await made(2, 1000, { verified: null });

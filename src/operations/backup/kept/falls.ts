@@ -3,16 +3,34 @@ import type { KeysKept } from "../../../cluster/upkeep-seen.ts";
 import { explain } from "../../../errors.ts";
 import type { Context } from "../../context.ts";
 import type { Verb } from "../../verb.ts";
-import { isBad, isGood, totalOf, manifestText, type BackupManifest } from "../manifest.ts";
+import {
+  countVolatileKeys,
+  isBad,
+  isGood,
+  totalOf,
+  manifestText,
+  type BackupManifest,
+  type SampledKey,
+} from "../manifest.ts";
 import type { BackupStore } from "../store/store.ts";
 import { catalogOf, chosenToChange, keptOf, type Shelf } from "./catalog.ts";
 import { ownerOf } from "./owner.ts";
 import { KEYS } from "../../../runtimes/notes.ts";
 
 function keysOf({ id, time, expected }: BackupManifest, place: string): KeysKept {
-  const { keys, expires, samples } = expected;
-  const ends = samples.flatMap(({ expiresAt }) => (expiresAt > 0 ? [expiresAt] : []));
-  return { id, place, time: Date.parse(time), keys, expires, ends, fell: null };
+  const { keys, samples } = expected;
+  const ends = samples.flatMap((sample) => findExpiryTime(sample) ?? []);
+  return { id, place, time: Date.parse(time), keys, expires: countVolatileKeys(expected), ends, fell: null };
+}
+
+/**
+ * Returns when a key disappears (wall clock ms), or null if it has neither a key TTL nor field TTLs. A hash that keeps a
+ * field without a TTL counts as volatile in INFO, so it gets a time that never comes.
+ */
+function findExpiryTime({ expiresAt, fieldTtls }: SampledKey): number | null {
+  if (expiresAt <= 0 && fieldTtls === undefined) return null;
+  const times = [expiresAt, fieldTtls?.lastExpiresAt ?? -1].filter((time) => time > 0);
+  return Math.min(...times, Number.MAX_SAFE_INTEGER);
 }
 
 /** The fall in keys from an earlier backup to a later one; null when it is about as many keys, or more. */

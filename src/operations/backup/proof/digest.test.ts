@@ -1,13 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { parseKeyDigest } from "./digest.ts";
+import { parseKeyDigest, readSample } from "./digest.ts";
 
 describe("parseKeyDigest", () => {
   it("returns the digest and TTL of a type that the script can read", () => {
-    expect(parseKeyDigest(["list", "ab", 5])).toEqual({
+    expect(parseKeyDigest(["list", "ab", 5, 0])).toEqual({
       status: "known",
       type: "list",
       digest: "ab",
       ttlMs: 5,
+      hasExpiredFields: false,
     });
   });
 
@@ -21,5 +22,17 @@ describe("parseKeyDigest", () => {
 
   it("reports an error reply as unknown, not as absent", () => {
     expect(parseKeyDigest(new Error("NOPERM"))).toEqual({ status: "unknown", type: null });
+  });
+});
+
+describe("readSample", () => {
+  it("records the field TTLs of a hash", () => {
+    const sample = readSample(0, "k", ["hash", "ab", -1, 0, "cd", 900], 100);
+    expect(sample).toMatchObject({ expiresAt: -1, fieldTtls: { digest: "cd", lastExpiresAt: 900 } });
+  });
+
+  it("takes no sample of an unknown type or of a hash with expired fields", () => {
+    expect(readSample(0, "k", ["array", null, -1], 0)).toBeNull();
+    expect(readSample(0, "k", ["hash", "ab", -1, 1], 0)).toBeNull();
   });
 });

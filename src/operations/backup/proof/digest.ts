@@ -9,6 +9,8 @@ const LONGEST_NAME = 1_024;
 /**
  * Type, digest and lifetime of a key. DUMP would not do: the same set is written in another order by a server that hashes
  * otherwise, and in another encoding by one that is set up otherwise. Elements without an order are summed up by XOR.
+ *
+ * Manifests store these digests, so the digest of a value must not change. The arguments are the `DigestOptions`.
  */
 const DIGEST = `
 local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
@@ -25,19 +27,38 @@ local function flat(value)
   return '(' .. table.concat(parts) .. ')'
 end
 local function ordered(list) for i, each in ipairs(list) do add(i .. ':' .. flat(each)) end end
+local function finish()
+  local hex = ''
+  for i = 1, 4 do hex, sum[i] = hex .. bit.tohex(sum[i]), 0 end
+  return hex
+end
+local fields, hasExpiredFields = {}, 0
 if kind == 'string' then add(redis.call('GET', key))
 elseif kind == 'list' then ordered(redis.call('LRANGE', key, 0, -1))
 elseif kind == 'set' then for _, each in ipairs(redis.call('SMEMBERS', key)) do add(each) end
-elseif kind == 'zset' then ordered(redis.call('ZRANGE', key, 0, -1, 'WITHSCORES'))
+elseif kind == 'zset' then
+  local members = redis.call('ZRANGE', key, 0, -1, 'WITHSCORES')
+  if ARGV[2] == '1' then
+    for i = 2, #members, 2 do members[i] = string.format('%.17g', tonumber(members[i])) end
+  end
+  ordered(members)
 elseif kind == 'stream' then ordered(redis.call('XRANGE', key, '-', '+'))
 elseif kind == 'hash' then
-  local pairs_ = redis.call('HGETALL', key)
-  for i = 1, #pairs_, 2 do add(#pairs_[i] .. ':' .. pairs_[i] .. pairs_[i + 1]) end
+  fields = redis.call('HGETALL', key)
+  for i = 1, #fields, 2 do add(#fields[i] .. ':' .. fields[i] .. fields[i + 1]) end
+  if redis.call('HLEN', key) * 2 ~= #fields then hasExpiredFields = 1 end
 elseif kind ~= 'none' then return {kind, false, redis.call('PTTL', key)}
 end
-local hex = ''
-for i = 1, 4 do hex = hex .. bit.tohex(sum[i]) end
-return {kind, hex, redis.call('PTTL', key)}
+local reply = {kind, finish(), redis.call('PTTL', key), hasExpiredFields}
+if ARGV[1] ~= '1' then return reply end
+local latest, hasPersistentField = -1, false
+for i = 1, #fields, 2 do
+  local at = redis.call('HPEXPIRETIME', key, 'FIELDS', 1, fields[i])[1]
+  if at < 0 then hasPersistentField = true else add(string.format('%.0f:', at) .. fields[i]) end
+  latest = math.max(latest, at)
+end
+if latest >= 0 then reply[5], reply[6] = finish(), hasPersistentField and -1 or latest end
+return reply
 `;
 
 /** Whether the script computes a digest for this reply of `TYPE`. */
@@ -50,29 +71,56 @@ export type KeyDigest =
   | { status: "absent" }
   /** The script cannot read this type (an array, a vector set, a module type), or it failed (`type` is null). */
   | { status: "unknown"; type: string | null }
-  /** `ttlMs` is -1 for a key without a TTL. */
-  | { status: "known"; type: string; digest: string; ttlMs: number };
+  | {
+      status: "known";
+      type: string;
+      digest: string;
+      /** -1 for a key without a TTL. */
+      ttlMs: number;
+      /** The hash holds expired fields. `HLEN` counts them, but no command reads them, so `digest` omits them. */
+      hasExpiredFields: boolean;
+      /** Only with the option `fieldTtls`, and only for a hash in which a field has a TTL. */
+      fieldTtls?: NonNullable<SampledKey["fieldTtls"]>;
+    };
+
+interface DigestOptions {
+  /** Also reads the TTLs of hash fields. The server must support `HPEXPIRETIME` (Redis 7.4, Valkey 9.0). */
+  fieldTtls?: boolean;
+  /** Formats sorted set scores as Redis does before 7.2: `0.10000000000000001` instead of `0.1`. */
+  longScores?: boolean;
+}
 
 /** Returns the command whose reply `parseKeyDigest` and `readSample` read. It may be part of a transaction. */
-export function sampleCommand(key: string | Buffer): [string, ...RedisArgument[]] {
-  return ["EVAL", DIGEST, "1", key];
+export function sampleCommand(
+  key: string | Buffer,
+  { fieldTtls = false, longScores = false }: DigestOptions = {},
+): [string, ...RedisArgument[]] {
+  return ["EVAL", DIGEST, "1", key, Number(fieldTtls), Number(longScores)];
 }
 
 /** Parses the reply of `sampleCommand`. An error reply is `unknown`. */
 export function parseKeyDigest(reply: unknown): KeyDigest {
-  const [type, digest, ttlMs]: unknown[] = Array.isArray(reply) ? reply : [];
+  const [type, digest, ttlMs, expired, ttlDigest, lastExpiresAt]: unknown[] = Array.isArray(reply)
+    ? reply
+    : [];
   if (typeof type !== "string") return { status: "unknown", type: null };
   if (type === "none") return { status: "absent" };
   if (typeof digest !== "string" || typeof ttlMs !== "number") return { status: "unknown", type };
-  return { status: "known", type, digest, ttlMs };
+  const known = { status: "known", type, digest, ttlMs, hasExpiredFields: expired === 1 } as const;
+  if (typeof ttlDigest !== "string" || typeof lastExpiresAt !== "number") return known;
+  return { ...known, fieldTtls: { digest: ttlDigest, lastExpiresAt } };
 }
 
-/** Returns the sample for a manifest, or null if the key is absent or has no digest. `now` is the server's time in ms. */
+/**
+ * Returns the sample for a manifest, or null if the key is absent or its whole value cannot be read.
+ *
+ * @param now the server's time in ms
+ */
 export function readSample(db: number, key: string, reply: unknown, now: number): SampledKey | null {
   const found = parseKeyDigest(reply);
-  if (found.status !== "known") return null;
-  const { type, digest, ttlMs } = found;
-  return { db, key, type, digest, expiresAt: ttlMs < 0 ? -1 : now + ttlMs };
+  if (found.status !== "known" || found.hasExpiredFields) return null;
+  const { type, digest, ttlMs, fieldTtls } = found;
+  return { db, key, type, digest, expiresAt: ttlMs < 0 ? -1 : now + ttlMs, ...(fieldTtls && { fieldTtls }) };
 }
 
 /** Up to `count` keys of a database by chance, none of them large. The connection is left in that database. */

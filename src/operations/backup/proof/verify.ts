@@ -1,19 +1,20 @@
 import { createHash } from "node:crypto";
 import prettyBytes from "pretty-bytes";
+import { explain } from "../../../errors.ts";
 import { askInfo, type RedisConnection } from "../../../redis/client.ts";
 import { memoryInfo } from "../../../redis/info.ts";
 import { freeWords } from "../../../runtimes/free-memory.ts";
 import { freeMemory } from "../../inspect/memory-headroom.ts";
 import type { Context } from "../../context.ts";
-import { hasDigest, readSample, sampleCommand } from "./digest.ts";
-import type { Expected, SampledKey, Verification } from "../manifest.ts";
+import { hasDigest, parseKeyDigest, sampleCommand, type KeyDigest } from "./digest.ts";
+import { totalOf, type Expected, type KeyCounts, type SampledKey, type Verification } from "../manifest.ts";
 import { NoMemory, NotLoaded, withScratch, type ScratchUse } from "./scratch-server.ts";
 import { offsetOf, countsOf } from "../snapshot.ts";
 
 /** A server before Redis 7 tells lifetimes as what is left of them: ms. */
 const LIFETIME_SLACK_MS = 1_000;
-/** Stands for the value of an unknown type in the digest of all keys. Existing manifests rely on this constant. */
-const NO_DIGEST = "0".repeat(32);
+/** Digests of all keys without this prefix included keys with a TTL, so they changed over time and cannot be compared. */
+const FULL_DIGEST_PREFIX = "v2:";
 
 export interface VerifyRequest {
   expected: Expected;
@@ -29,6 +30,8 @@ export interface Verified {
   offset: number | null;
   /** The memory taken by a server that has loaded the RDB: bytes; 0 when none could. */
   memoryBytes: number;
+  /** The keys in the RDB; null if the server could not load it. */
+  counts: KeyCounts | null;
 }
 
 /** Loads an RDB and compares it with what its source held. Throws when no server can be had for it, or no memory. */
@@ -39,12 +42,13 @@ export async function verifyRdb(ctx: Context, use: ScratchUse, request: VerifyRe
   const found = await withScratch(ctx, use, (redis) => compare(ctx, redis, request)).catch(
     (error: unknown) => {
       if (use.signal.aborted || !(error instanceof NotLoaded)) throw error;
-      return { problems: [error.message], keys: {}, samples: 0, digest: null, offset: null, memoryBytes: 0 };
+      const nothing = { keys: {}, samples: 0, digest: null, offset: null, memoryBytes: 0, counts: null };
+      return { problems: [error.message], ...nothing };
     },
   );
-  const { offset, memoryBytes, ...told } = found;
+  const { offset, memoryBytes, counts, ...result } = found;
   const ms = Math.round(ctx.clock.monotonic() - begun);
-  return { verified: { ok: told.problems.length === 0, at, ...told, ms }, offset, memoryBytes };
+  return { verified: { ok: result.problems.length === 0, at, ...result, ms }, offset, memoryBytes, counts };
 }
 
 /** Where memory runs out somebody is killed, and that may be the master. */
@@ -60,7 +64,8 @@ async function compare(
   { expected, full }: VerifyRequest,
 ): Promise<Pick<Verification, "problems" | "keys" | "samples" | "digest"> & Omit<Verified, "verified">> {
   const info = await askInfo(redis);
-  const { keys, expires } = countsOf(info);
+  const counts = countsOf(info);
+  const { keys, expires } = counts;
   const problems = [
     ...differences("keys", expected.keys, keys),
     ...differences("keys with a lifetime", expected.expires, expires),
@@ -70,12 +75,23 @@ async function compare(
   const alive = expected.samples.filter(
     ({ type, expiresAt }) => hasDigest(type) && (expiresAt === -1 || expiresAt > now + 60_000),
   );
-  for (const each of alive) problems.push(...(await compareSample(redis, each)));
-  const digest = full === null ? null : await digestOfAll(redis, Object.keys(keys));
-  if (full?.digest != null && digest !== full.digest)
+  let samples = 0;
+  for (const each of alive) {
+    const mismatches = await compareSample(redis, each);
+    if (mismatches === null) continue;
+    samples += 1;
+    problems.push(...mismatches);
+  }
+  const digest = full === null ? null : await digestOfAll(redis, counts);
+  if (digest !== null && isComparableDigest(full?.digest) && digest !== full.digest)
     problems.push("the digest over all keys is another one");
   const memoryBytes = memoryInfo(info).usedBytes ?? 0;
-  return { problems, keys, samples: alive.length, digest, offset: offsetOf(info), memoryBytes };
+  return { problems, keys, samples, digest, offset: offsetOf(info), memoryBytes, counts };
+}
+
+/** Whether a stored digest of all keys can be compared with one that this version computes. */
+export function isComparableDigest(digest: string | null | undefined): digest is string {
+  return digest?.startsWith(FULL_DIGEST_PREFIX) === true;
 }
 
 function differences(what: string, wanted: Record<string, number>, found: Record<string, number>): string[] {
@@ -85,43 +101,65 @@ function differences(what: string, wanted: Record<string, number>, found: Record
     .map((db) => `${db}: ${found[db] ?? 0} ${what}, and the source had ${wanted[db] ?? 0}`);
 }
 
-async function compareSample(redis: RedisConnection, wanted: SampledKey): Promise<string[]> {
+/** Returns the mismatches, or null if the key cannot be compared because hash fields have expired since the backup. */
+async function compareSample(redis: RedisConnection, wanted: SampledKey): Promise<string[] | null> {
   await redis.call("SELECT", wanted.db);
-  const [reply, time] = await redis.callAll([sampleCommand(wanted.key), ["TIME"]]);
+  const command = sampleCommand(wanted.key, { fieldTtls: wanted.fieldTtls !== undefined });
+  const [reply, time] = await redis.callAll([command, ["TIME"]]);
   const [seconds, micros] = time as [string, string];
-  const found = readSample(wanted.db, wanted.key, reply, Number(seconds) * 1000 + Number(micros) / 1000);
+  const found = parseKeyDigest(reply);
   const name = `key ${JSON.stringify(wanted.key)} of db${wanted.db}`;
-  if (found === null) return [`${name} is missing`];
-  if (found.type !== wanted.type) return [`${name} is a ${found.type}, and was a ${wanted.type}`];
-  if (found.digest !== wanted.digest) return [`${name} has another value`];
+  if (found.status === "absent") return [`${name} is missing`];
+  if (found.type !== null && found.type !== wanted.type)
+    return [`${name} is a ${found.type}, and was a ${wanted.type}`];
+  if (found.status === "unknown") return [`${name} could not be read: ${explain(reply)}`];
+  if (found.hasExpiredFields) return null;
+  if (found.digest !== wanted.digest && !(await hasSameLongScores(redis, wanted)))
+    return [`${name} has another value`];
+  if (found.fieldTtls?.digest !== wanted.fieldTtls?.digest) return [`${name} has different field TTLs`];
+  const expiresAt = Number(seconds) * 1000 + Number(micros) / 1000 + found.ttlMs;
   const same =
-    found.expiresAt === wanted.expiresAt ||
-    (found.expiresAt !== -1 &&
-      wanted.expiresAt !== -1 &&
-      Math.abs(found.expiresAt - wanted.expiresAt) < LIFETIME_SLACK_MS);
+    found.ttlMs < 0 ? wanted.expiresAt === -1 : Math.abs(expiresAt - wanted.expiresAt) < LIFETIME_SLACK_MS;
   return same ? [] : [`${name} has another lifetime`];
 }
 
+/** Whether a sorted set matches a sample from Redis before 7.2, which formats scores differently. */
+async function hasSameLongScores(
+  redis: RedisConnection,
+  { key, type, digest }: SampledKey,
+): Promise<boolean> {
+  if (type !== "zset") return false;
+  const found = parseKeyDigest(await redis.call(...sampleCommand(key, { longScores: true })));
+  return found.status === "known" && found.digest === digest;
+}
+
 /** XOR over all keys: no order is needed, and no memory. */
-async function digestOfAll(redis: RedisConnection, databases: readonly string[]): Promise<string> {
+async function digestOfAll(redis: RedisConnection, counts: KeyCounts): Promise<string> {
+  const options = { fieldTtls: totalOf(counts.hashesWithFieldTtls) > 0, longScores: true };
   const sum = Buffer.alloc(16);
-  for (const db of databases) {
+  for (const db of Object.keys(counts.keys)) {
     await redis.call("SELECT", db.slice(2));
     let cursor = "0";
     do {
       const [next, keys] = (await redis.call("SCAN", cursor, "COUNT", 500)) as [string, string[]];
       const replies = await redis.callAll(
-        keys.map((key) => sampleCommand(key)),
+        keys.map((key) => sampleCommand(key, options)),
         60_000,
       );
       keys.forEach((key, i) => {
-        const [type, digest] = (Array.isArray(replies[i]) ? replies[i] : []) as [string?, string?];
-        mix(sum, `${db}|${key}|${type}|${digest ?? NO_DIGEST}`);
+        if (replies[i] instanceof Error) throw replies[i];
+        const found = parseKeyDigest(replies[i]);
+        if (isStable(found)) mix(sum, `${db}|${key}|${found.type}|${found.digest}`);
       });
       cursor = next;
     } while (cursor !== "0");
   }
-  return sum.toString("hex");
+  return FULL_DIGEST_PREFIX + sum.toString("hex");
+}
+
+/** Whether a key has a digest that is the same at any later time. The server hides expired keys and fields. */
+function isStable(key: KeyDigest): key is Extract<KeyDigest, { status: "known" }> {
+  return key.status === "known" && key.ttlMs < 0 && !key.hasExpiredFields && key.fieldTtls === undefined;
 }
 
 function mix(sum: Buffer, text: string): void {

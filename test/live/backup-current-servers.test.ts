@@ -1,0 +1,184 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { until } from "../../src/clock.ts";
+import { spansOf } from "../../src/operations/backup/archive/chain.ts";
+import { chainsOf } from "../../src/operations/backup/archive/chain-store.ts";
+import { ownerOf } from "../../src/operations/backup/kept/owner.ts";
+import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
+import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
+import { readAllTypes, writeAllTypes, type Client } from "../kit/all-types.ts";
+import { vedetteInline } from "../kit/cli.ts";
+import { CURRENT_SERVERS, REDIS_8 } from "../kit/current-servers.ts";
+import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
+import { sharedCluster } from "../kit/shared-cluster.ts";
+
+const TOPOLOGY = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL}security: { auth: acl }\n`;
+/** Long enough for a backup to begin before it ends, also on a busy machine: ms. */
+const TTL_MS = 8_000;
+
+async function run(cluster: LiveCluster, ...args: string[]): Promise<string> {
+  const { code, out, err } = await vedetteInline(cluster.dir, ...args);
+  expect(code, `${args.join(" ")}\n${out}${err}`).toBe(0);
+  return out;
+}
+
+async function waitUntilAfter(time: number): Promise<void> {
+  expect(await until(async () => Date.now() > time, { deadlineMs: 30_000 })).toBe(true);
+}
+
+for (const server of CURRENT_SERVERS)
+  describe.skipIf(server.isSkipped)(`backups on ${server.name}`, () => {
+    const shared = sharedCluster(() =>
+      LiveCluster.started(`${TOPOLOGY}${server.yaml}backup: { pointInTime: true, archiveEvery: 1h }\n`),
+    );
+    let cluster: LiveCluster;
+    let master: Client;
+    let storeDir: string;
+    let storeCount = 0;
+
+    const clientOf = (node: string): Client => ({
+      call: (command, ...args) => cluster.call(node, command, ...args.map(String)),
+    });
+    const runOnStore = (...args: string[]) => run(cluster, ...args, "--to", storeDir);
+    /** The key that this writes is behind all earlier writes in the replication stream. */
+    const replicate = () => cluster.write("replicated", "1");
+
+    beforeEach(async () => {
+      cluster = shared();
+      await cluster.settled();
+      master = clientOf(await cluster.master());
+      await master.call("FLUSHALL");
+      storeDir = join(cluster.dir, `store-${storeCount++}`);
+    });
+
+    async function backUp(...args: string[]): Promise<BackupManifest> {
+      await replicate();
+      return JSON.parse(await runOnStore("backup", "--json", ...args)) as BackupManifest;
+    }
+
+    async function restore(...args: string[]): Promise<void> {
+      await runOnStore("restore", ...args, "--yes");
+      await run(cluster, "restore", "--commit", "--yes");
+      await cluster.runtime.stopSteward(5_000);
+      await cluster.settled();
+    }
+
+    async function expectOnEveryNode(contents: Record<string, unknown>): Promise<void> {
+      for (const node of cluster.redis()) expect(await readAllTypes(clientOf(node)), node).toEqual(contents);
+    }
+
+    /** Writes hashes with a field that expires at `time`, in both encodings, and 30 hashes that expire entirely. */
+    async function writeExpiringFields(time: number): Promise<void> {
+      const script = `
+        local function write(key, value, persistent)
+          redis.call('HSET', key, 'volatile', value)
+          if persistent then redis.call('HSET', key, 'persistent', value) end
+          redis.call('HPEXPIREAT', key, ARGV[1], 'FIELDS', 1, 'volatile')
+        end
+        write('small', 'x', true)
+        write('large', string.rep('x', 200), true)
+        for i = 1, 30 do write('session:' .. i, 'x', false) end`;
+      await master.call("EVAL", script, 0, time);
+    }
+
+    it("restores every data type, and counts only the types with a digest as compared", async () => {
+      const keys = await writeAllTypes(master);
+      const unknown = server === REDIS_8 ? ["types:array", "types:vectorset"] : [];
+      expect(keys).toEqual(expect.arrayContaining(["types:hash-field-ttl", ...unknown]));
+      const contents = await readAllTypes(master);
+      const { expected, verified } = await backUp("--full");
+      const sampled = expected.samples.map(({ key }) => key);
+      expect(sampled.filter((key) => unknown.includes(key))).toEqual([]);
+      expect(verified).toMatchObject({ ok: true, samples: sampled.length });
+      await runOnStore("backup", "verify", "latest", "--full");
+      await writeAllTypes(master, "two");
+      await restore("latest");
+      await expectOnEveryNode(contents);
+    });
+
+    it("recovers every data type to a point in time", async () => {
+      await writeAllTypes(master, "in the base");
+      await replicate();
+      await runOnStore("backup", "archive");
+      await writeAllTypes(master, "in the increment");
+      await writeExpiringFields(Date.now() + 2_500);
+      const contents = await readAllTypes(master);
+      await replicate();
+      const time = Math.ceil(Date.now() / 1000) * 1000;
+      await waitUntilAfter(time + 1_000);
+      await writeAllTypes(master, "too late");
+      await replicate();
+      const isArchived = async () => {
+        await runOnStore("backup", "archive");
+        const { own } = await chainsOf(new DirectoryStore(storeDir), await ownerOf(cluster.ctx));
+        return spansOf(own).some(({ until: end }) => end > time + 1_000);
+      };
+      expect(await until(isArchived, { deadlineMs: 30_000, everyMs: 500 })).toBe(true);
+      await restore("--to-time", new Date(time).toISOString());
+      await expectOnEveryNode(contents);
+      expect(await master.call("HKEYS", "small")).toEqual(["persistent"]);
+    });
+
+    it("verifies and restores a backup after its hash fields and keys have expired", async () => {
+      const time = Date.now() + TTL_MS;
+      await writeExpiringFields(time);
+      await master.call("SET", "string", "x", "PXAT", time);
+      const first = await backUp("--full");
+      expect(first.expected.keys).toEqual({ db0: 34 });
+      await waitUntilAfter(time);
+      await runOnStore("restore", "latest", "--dry-run");
+      await runOnStore("backup", "verify", "latest", "--full");
+
+      await until(async () => (await master.call("DBSIZE")) === 3, { deadlineMs: 30_000 });
+      await backUp();
+      const shown = JSON.parse(await runOnStore("backup", "show", first.id, "--json")) as BackupManifest;
+      expect(shown.fall, "expiry is not a drop in the key count").toBeNull();
+
+      await master.call("FLUSHALL");
+      await restore(first.id, "--keep-expired");
+      expect(await master.call("HKEYS", "small")).toEqual(["persistent"]);
+      expect(await master.call("HKEYS", "large")).toEqual(["persistent"]);
+      expect(await master.call("GET", "string")).toBe("x");
+    });
+
+    it("creates good backups from a replica and from the master while fields expire steadily", async () => {
+      const script = `
+        for key = 1, 10 do for field = 1, 300 do
+          redis.call('HSET', 'steady:' .. key, field, 'x')
+          redis.call('HPEXPIRE', 'steady:' .. key, field * 200 + key * 20, 'FIELDS', 1, field)
+        end end`;
+      await master.call("EVAL", script, 0);
+      for (const node of cluster.redis())
+        expect((await backUp("--from", node)).verified).toMatchObject({ ok: true });
+    });
+
+    it("reports a field TTL that differs from the source's", async () => {
+      await writeExpiringFields(Date.now() + 3_600_000);
+      const manifest = await backUp();
+      for (const { fieldTtls } of manifest.expected.samples) if (fieldTtls) fieldTtls.digest = "other";
+      writeFileSync(join(storeDir, `${manifest.id}.json`), JSON.stringify(manifest));
+      const { code, out } = await vedetteInline(
+        cluster.dir,
+        "backup",
+        "verify",
+        manifest.id,
+        "--to",
+        storeDir,
+      );
+      expect([code, out]).toEqual([1, expect.stringContaining("NOT GOOD")]);
+      expect(readFileSync(join(storeDir, `${manifest.id}.json`), "utf8")).toContain("different field TTLs");
+    });
+
+    it("restores a backup that the Redis on the PATH has created", async () => {
+      const old = await LiveCluster.started(TOPOLOGY);
+      onTestFinished(() => old.destroy());
+      const oldMaster = await old.master();
+      // Redis 7.0 prints this score as 0.10000000000000001, and later versions print 0.1.
+      await old.call(oldMaster, "ZADD", "scores", "0.1", "member");
+      await old.write("replicated", "1");
+      const { id } = JSON.parse(await run(old, "backup", "--json", "--to", storeDir)) as BackupManifest;
+      await restore(id);
+      expect(await master.call("ZSCORE", "scores", "member")).toBe("0.1");
+    });
+  });
