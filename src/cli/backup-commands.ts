@@ -88,6 +88,8 @@ export const BACKUPS = inGroup("Data", [
       ["--node <node>", "the node that gets the data and is master then"],
       ["--parallel <n>", "how many replicas copy the data at a time; all of them unless given"],
       ["--keep-expired", "keys that have run out since the backup come back, without a lifetime"],
+      ["--force", "restore a backup that fails verification, if its checksum matches"],
+      ["--ignore-capacity", "restore even if the estimated memory or disk space is not free"],
       ["--into <file>", "into another cluster, named by its file"],
       ["--look", "redis-cli on a server that has loaded it; no cluster is touched"],
       TO,

@@ -94,6 +94,7 @@ export interface Options {
   node?: string;
   parallel?: string;
   keepExpired?: boolean;
+  ignoreCapacity?: boolean;
   into?: string;
   /** Of `lost-writes`. */
   values?: boolean;

@@ -38,6 +38,8 @@ const RestoreRecordShape = z.object({
   parallel: z.number().nullable(),
   /** Keys that had run out came back without a lifetime. */
   keepExpired: z.boolean().default(false),
+  /** The operator has overridden a failed verification, so `--resume` does the same. */
+  force: z.boolean().optional(),
 });
 
 export type RestoreRecord = z.infer<typeof RestoreRecordShape>;

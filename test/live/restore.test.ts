@@ -17,7 +17,7 @@ import { until } from "../../src/clock.ts";
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
 import { withScratch } from "../../src/operations/backup/proof/scratch-server.ts";
 import { handOver } from "../../src/operations/one-by-one.ts";
-import { restoreVerb } from "../../src/operations/restore/restore.ts";
+import { planRestore, restoreVerb } from "../../src/operations/restore/restore.ts";
 import { rollBackVerb } from "../../src/operations/restore/undo.ts";
 import type { RestoreRecord } from "../../src/runtimes/restore-record.ts";
 import { vedette, vedetteInline, vedetteRunning } from "../kit/cli.ts";
@@ -180,6 +180,7 @@ describe("a restore", () => {
       keys: {},
       expires: {},
       size,
+      ignoredProblems: null,
     };
     const source = { ...data, serverVersion: null, expired: 0 };
     const request = { source, node: null, parallel: null, keepExpired: false };
@@ -192,6 +193,51 @@ describe("a restore", () => {
     expect(noted).toMatchObject({ master: plan.record.master, previous: await cluster.master() });
     expect(noted?.previous).not.toBe(plan.record.previous);
     expect(noted?.epoch).toBeGreaterThan(plan.record.epoch);
+  });
+
+  it("refuses a backup with a failed sample, and restores it with --force only if its checksum matches", async () => {
+    const store = join(cluster.dir, "failed-sample");
+    cpSync(cluster.topology.backupDir, store, { recursive: true });
+    const path = join(store, `${id}.json`);
+    const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest;
+    for (const sample of manifest.expected.samples.slice(0, 1)) sample.digest = "other";
+    const args = ["restore", id, "--to", store, "--yes"];
+
+    writeFileSync(path, JSON.stringify({ ...manifest, sha256: "other" }));
+    expect(await run(...args, "--force")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("is not what was stored"),
+    });
+    writeFileSync(path, JSON.stringify(manifest));
+    expect(await run(...args)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining(`vedette restore ${id} --force`),
+    });
+    expect(await keys()).toEqual(later);
+
+    const { err } = await done(...args, "--force");
+    expect(err).toMatch(/has another value \(ignored[^]*NOT passed verification/);
+    expect(await cluster.runtime.store.read(RESTORE)).toMatchObject({ force: true });
+    expect(await keys()).toEqual(kept);
+    await done("restore", "--commit", "--yes");
+  });
+
+  it("refuses data that exceeds the free disk space unless the capacity check is overridden", async () => {
+    const plan = (ignoreCapacity: boolean, databases = 1) => {
+      const size = { memoryBytes: 1, rdbBytes: 2 ** 50, databases };
+      const data = { what: "/large.rdb", place: null, rdb: "/large.rdb", keys: {}, expires: {}, size };
+      const source = { ...data, ignoredProblems: null, serverVersion: null, expired: 0 };
+      return planRestore(cluster.ctx, source, {
+        node: null,
+        parallel: null,
+        keepExpired: false,
+        ignoreCapacity,
+      });
+    };
+    await expect(plan(false)).rejects.toMatchObject({ next: expect.stringContaining("--ignore-capacity") });
+    await plan(true);
+    expect(cluster.notes.at(-1)).toMatch(/^warning: the disk of/);
+    await expect(plan(true, 99)).rejects.toThrow("keys in db98");
   });
 
   it("looks into a backup or somebody's append-only directory without touching the cluster", async () => {

@@ -69,7 +69,12 @@ export async function run(invocation: Invocation): Promise<number> {
   const asked = { io, ctx, what, options, signal: interruptible(io, `restoring ${what}`) };
   if (options.look === true) return withSource(asked, (source) => lookAt(asked, source, rest));
   await assertNoRestore(ctx, `restoring ${what}`);
-  const request = { node: options.node ?? null, parallel, keepExpired: options.keepExpired === true };
+  const request = {
+    node: options.node ?? null,
+    parallel,
+    keepExpired: options.keepExpired === true,
+    ignoreCapacity: options.ignoreCapacity === true,
+  };
   const withSteps = options.dryRun === true || options.yes !== true;
   return withSource(asked, (source) => {
     const plan = (proposed: RestorePlan, colours: Colours) =>
@@ -127,9 +132,19 @@ async function withSource(asked: Asked, use: (source: RestoreSource) => Promise<
       if (options.json !== true) line.show({ phase: "fetching", done, total, unit: "bytes" });
     };
     const keepExpired = options.keepExpired === true;
-    const from = { store, owner, what: chosen, identities, keepExpired, cwd: process.cwd() };
+    const from = {
+      store,
+      owner,
+      what: chosen,
+      identities,
+      keepExpired,
+      force: options.force === true,
+      cwd: process.cwd(),
+    };
     const source = await bringHere({ ctx, ...from, dir, doing, signal, onBytes });
     line.end();
+    for (const problem of source.ignoredProblems ?? [])
+      io.note(`warning: ${problem} (ignored because of --force)`);
     signal.throwIfAborted();
     return use(source);
   };
@@ -167,7 +182,13 @@ async function resume(invocation: Invocation, ctx: Context): Promise<number> {
   const goOn = (source: RestoreSource | null) =>
     carryOut(invocation, ctx, resumeRestoreVerb, { record, source }, screens);
   if (!needsSource(record)) return goOn(null);
-  const from = { ...options, keepExpired, ...(place !== null && options.to === undefined && { to: place }) };
+  const force = options.force === true || record.force === true;
+  const from = {
+    ...options,
+    keepExpired,
+    force,
+    ...(place !== null && options.to === undefined && { to: place }),
+  };
   return withSource({ io, ctx, what, options: from, signal }, goOn);
 }
 

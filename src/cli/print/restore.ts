@@ -9,14 +9,14 @@ import type { Colours } from "./colours.ts";
 /** The data that a restore takes away, the data that it brings, and, where somebody is to decide by it, each step. */
 export function printRestorePlan(
   cluster: string,
-  { what, keys, size, expired }: RestoreSource,
+  { what, keys, size, expired, ignoredProblems }: RestoreSource,
   { record, steps }: RestorePlan,
   { colours, withSteps }: { colours: Colours; withSteps: boolean },
 ): string {
   const all = showKeys(keys);
   const gone = `${expired} of ${all} ${expired === 1 ? "has" : "have"} run out since`;
   const lines = [
-    `${colours.bold(what)}: ${all}, ${showBytes(size.memoryBytes)} in memory; it was loaded and is good.`,
+    `${colours.bold(what)}: ${all}, ${showBytes(size.memoryBytes)} in memory; ${describeVerification(ignoredProblems, colours)}.`,
     ...(expired === 0
       ? []
       : record.keepExpired
@@ -31,6 +31,13 @@ export function printRestorePlan(
     "",
   ];
   return lines.join("\n") + (withSteps ? printSteps(`restore ${what}`, steps, colours) : "");
+}
+
+function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"], colours: Colours): string {
+  if (ignoredProblems === null) return "it loads, but its contents were not compared with the source";
+  return ignoredProblems.length === 0
+    ? "it was loaded and is good"
+    : colours.red("it has NOT passed verification");
 }
 
 function howMany(parallel: number | null): string {

@@ -62,6 +62,7 @@ export class Disaster {
         what: id,
         identities: readIdentities(ctx.topology),
         keepExpired: false,
+        force: false,
         dir,
         cwd: ctx.topology.baseDir,
         doing,

@@ -29,11 +29,15 @@ export interface Machine {
 /** Why a data set would not fit: into the databases, `maxmemory`, the machine's memory, or the disks. One sentence each. */
 export function capacityProblems(nodes: readonly RedisNode[], machine: Machine, size: DataSize): string[] {
   return [
-    ...tooFewDatabases(nodes, size),
-    ...tooSmall(nodes, size),
+    ...limitProblems(nodes, size),
     ...tooLittleMemory(nodes, machine, size),
     ...fullDisks(machine, size),
   ];
+}
+
+/** Returns the subset of `capacityProblems` that configured limits cause: `databases` and `maxmemory`. */
+export function limitProblems(nodes: readonly RedisNode[], size: DataSize): string[] {
+  return [...tooFewDatabases(nodes, size), ...tooSmall(nodes, size)];
 }
 
 /** A server ends at the first key of a database that it does not have. */

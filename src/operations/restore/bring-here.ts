@@ -4,7 +4,7 @@ import { fromPath, loadedFrom, SAVE_MS } from "./from-path.ts";
 import type { BroughtData, RestoreSource, SourceRequest } from "./source.ts";
 import { VedetteError, explain } from "../../errors.ts";
 import { findBackup } from "../backup/kept/catalog.ts";
-import { countVolatileKeys, type BackupManifest } from "../backup/manifest.ts";
+import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backup/manifest.ts";
 import { fetchRdb } from "../backup/proof/fetch-rdb.ts";
 import { NoMemory, withScratch } from "../backup/proof/scratch-server.ts";
 import { verifyRdb, assertMemory } from "../backup/proof/verify.ts";
@@ -60,35 +60,51 @@ async function fromBackup(request: SourceRequest): Promise<BroughtData> {
   const rdb = join(dir, "dump.rdb");
   const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
   await fetchRdb({ store, manifest, identities, doing, signal, onBytes }, rdb);
-  const memoryBytes = await memoryOf(request, manifest, rdb);
-  const { expected } = manifest;
+  const { counts, memoryBytes, problems } = await verifyForRestore(request, manifest, rdb);
   return {
     what: manifest.id,
     place: store.place,
     rdb,
-    keys: expected.keys,
-    expires: countVolatileKeys(expected),
-    size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: databasesFor(expected.keys) },
+    keys: counts.keys,
+    expires: countVolatileKeys(counts),
+    size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: databasesFor(counts.keys) },
+    ignoredProblems: problems,
   };
 }
 
-/** The memory that a server takes once it has loaded the backup: bytes. Throws for a backup that is not good. */
-async function memoryOf(
-  { ctx, doing, signal }: SourceRequest,
+/**
+ * Verifies an RDB whose checksums match its manifest.
+ *
+ * @returns its keys, the memory that it needs (bytes), and the problems that `force` has overridden
+ * @throws if no server can load it, and without `force` also if it differs from its source or cannot be verified
+ */
+async function verifyForRestore(
+  { ctx, doing, signal, force }: SourceRequest,
   { id, expected, databases, memoryBytes, verified: before }: BackupManifest,
   rdb: string,
-): Promise<number> {
+): Promise<{ counts: KeyCounts; memoryBytes: number; problems: string[] }> {
   const use = { rdb, databases, doing: `${doing}: loading it`, signal };
+  const override = `the file's checksum matches, so vedette restore ${id} --force restores it anyway`;
   try {
-    const { verified, memoryBytes: found } = await verifyRdb(ctx, use, { expected, memoryBytes, full: null });
-    if (verified.ok) return found;
-    throw new VedetteError(`${doing}: ${id} is not good: ${verified.problems.join("; ")}`, {
-      next: "take another one: vedette backup list",
+    const { verified, counts, ...found } = await verifyRdb(ctx, use, { expected, memoryBytes, full: null });
+    const { ok, problems } = verified;
+    if (counts !== null && (ok || force)) return { counts, memoryBytes: found.memoryBytes, problems };
+    throw new VedetteError(`${doing}: ${id} is not good: ${problems.join("; ")}`, {
+      next: `choose another backup (vedette backup list)${counts === null ? "" : `; or, ${override}`}`,
     });
   } catch (error) {
-    if (!(error instanceof NoMemory) || before?.ok !== true) throw error;
-    ctx.report(`${error.message}; it was proved at ${before.at}, and is not loaded again before`);
-    return memoryBytes;
+    if (!(error instanceof NoMemory)) throw error;
+    if (before?.ok === true) {
+      ctx.report(`${error.message}; it was proved at ${before.at}, and is not loaded again before`);
+      return { counts: expected, memoryBytes, problems: [] };
+    }
+    if (!force)
+      throw new VedetteError(`${doing}: ${id} cannot be verified`, {
+        cause: error,
+        next: `${error.next}; or, ${override}`,
+      });
+    const problems = [...(before?.problems ?? []), "there is not enough memory to verify it"];
+    return { counts: expected, memoryBytes, problems };
   }
 }
 

@@ -2,14 +2,19 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { untouched } from "../../errors.ts";
 import { freeMemory } from "../inspect/memory-headroom.ts";
 import type { Context } from "../context.ts";
-import { capacityProblems, type DataSize } from "../plans/capacity-problems.ts";
+import { capacityProblems, limitProblems, type DataSize } from "../plans/capacity-problems.ts";
 
-/** Refuses what would not fit: into the databases, `maxmemory`, this machine's memory, or the disks. */
+/**
+ * Refuses what would not fit: into the databases, `maxmemory`, this machine's memory, or the disks.
+ *
+ * @param override for a command with `--ignore-capacity`. That flag applies only to memory and disk space, which are estimates.
+ */
 export async function assertFits(
-  { topology, runtime }: Context,
+  { topology, runtime, report }: Context,
   snapshot: Snapshot,
   size: DataSize,
   doing: string,
+  override?: { ignoreCapacity: boolean },
 ): Promise<void> {
   const { nodes } = topology.redis;
   const rooms = await Promise.all(
@@ -25,8 +30,14 @@ export async function assertFits(
   };
   const problems = capacityProblems(nodes, machine, size);
   if (problems.length === 0) return;
+  const canOverride = override !== undefined && limitProblems(nodes, size).length === 0;
+  if (canOverride && override.ignoreCapacity) {
+    report(`warning: ${problems.join("; ")} (ignored because of --ignore-capacity)`);
+    return;
+  }
+  const hint = canOverride ? ". The need is an estimate: --ignore-capacity restores anyway" : "";
   throw untouched(
     `${doing}: ${problems.join("; ")}`,
-    "make room, or change what vedette.yaml allows (databases, maxmemory); then type it again",
+    `make room, or change what vedette.yaml allows (databases, maxmemory); then type it again${hint}`,
   );
 }

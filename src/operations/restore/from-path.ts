@@ -47,7 +47,7 @@ export async function loadedFrom(
   const { keys } = counts;
   const memoryBytes = memoryInfo(info).usedBytes ?? 0;
   const size = { memoryBytes, rdbBytes: (await stat(rdb)).size, databases: databasesFor(keys) };
-  return { rdb, keys, expires: countVolatileKeys(counts), size };
+  return { rdb, keys, expires: countVolatileKeys(counts), size, ignoredProblems: null };
 }
 
 /** A plain RDB, or one that was packed as backups are: their names tell how. */

@@ -26,11 +26,14 @@ export async function latestBackup(shelf: Shelf): Promise<Latest> {
   const newest = chosenFrom(shelf, catalog, "latest", "restoring latest");
   const shut = unread.find(({ id }) => id > newest.id);
   const ahead = backups.find((each) => isAhead(owner, each));
+  const skipped = backups.find((each) => each.time > newest.time && !isGood(each) && !isAhead(owner, each));
   const fuller = fullerThan(newest, [...backups, ...others.filter(isOfSame(newest))]);
   const kept = backups.find((each) => each.time < newest.time && isBeforeFall(each));
   const known = newestKnown(owner, newest, backups);
   const notes = [
     shut && `${shut.id} is newer than ${newest.id}, and cannot be read: ${shut.why}`,
+    skipped &&
+      `${skipped.id} is newer than ${newest.id}, but has not passed verification; vedette restore ${skipped.id} verifies it again`,
     ahead &&
       `${ahead.id} says that it was made at ${ahead.time}, which is later than now: it is not the latest`,
     fuller === null &&

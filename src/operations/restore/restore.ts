@@ -54,6 +54,8 @@ export interface RestoreRequest {
   parallel: number | null;
   /** The source was made so; it is noted for whoever has to make it again. */
   keepExpired: boolean;
+  /** Turns the refusal for too little free memory or disk space into a warning. */
+  ignoreCapacity?: boolean;
 }
 
 export interface RestorePlan {
@@ -89,14 +91,14 @@ export const resumeRestoreVerb: Verb<Omit<RestoreJob, "signal">, object, Restore
 export async function planRestore(
   ctx: Context,
   source: RestoreSource,
-  { node: asked, parallel, keepExpired }: RestoreRequest,
+  { node: asked, parallel, keepExpired, ignoreCapacity = false }: RestoreRequest,
 ): Promise<RestorePlan> {
   const doing = `restoring ${source.what}`;
   await assertNoRestore(ctx, doing);
   if (asked !== null) assertRedis(ctx, asked, doing);
   await assertRehearsed(ctx);
   const [snapshot, records] = [await look(ctx), await ctx.runtime.records()];
-  await assertFits(ctx, snapshot, source.size, doing);
+  await assertFits(ctx, snapshot, source.size, doing, { ignoreCapacity });
   const node = restoreTarget(ctx.topology, snapshot, records, asked);
   const record: RestoreRecord = {
     schema: 1,
@@ -111,6 +113,7 @@ export async function planRestore(
     expires: source.expires,
     parallel,
     keepExpired,
+    force: (source.ignoredProblems ?? []).length > 0,
   };
   const droppedNodes = await ctx.runtime.droppedNodes();
   const steps = [

@@ -14,6 +14,8 @@ export interface BroughtData {
   /** Of them, those that go by themselves: they may be gone by the time somebody counts. */
   expires: Record<string, number>;
   size: DataSize;
+  /** The failed or skipped checks that `force` has overridden; null for a file or an archive, which has no expected contents. */
+  ignoredProblems: string[] | null;
 }
 
 export interface RestoreSource extends BroughtData {
@@ -29,5 +31,7 @@ export interface SourceRequest extends Bringing, Shelf {
   what: string;
   /** Keys that have run out since come back without a lifetime. */
   keepExpired: boolean;
+  /** Accepts a backup whose checksums match even if its verification fails or there is no memory to run it. */
+  force: boolean;
   cwd: string;
 }
