@@ -29,7 +29,11 @@ export const BACKUPS = inGroup("Data", [
   {
     usage: "backup list",
     summary: "every backup: size, age, whether it is good",
-    options: [TO, JSON_OPTION],
+    options: [
+      ["--skip-hidden", "do not search a versioned bucket for backups behind delete markers"],
+      TO,
+      JSON_OPTION,
+    ],
     load: async () => (await import("./commands/kept-backups.ts")).list,
   },
   {

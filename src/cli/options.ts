@@ -95,6 +95,8 @@ export interface Options {
   parallel?: string;
   keepExpired?: boolean;
   ignoreCapacity?: boolean;
+  /** Of `backup list`. */
+  skipHidden?: boolean;
   into?: string;
   /** Of `lost-writes`. */
   values?: boolean;

@@ -117,7 +117,9 @@ const Listed = z.object({
  * whole steward.
  */
 async function newestInBucket(topology: Topology): Promise<NewestBackup | null> {
-  const { backups } = Listed.parse(JSON.parse(await askVedette(topology, "backup", "list", "--json")));
+  const { backups } = Listed.parse(
+    JSON.parse(await askVedette(topology, "backup", "list", "--skip-hidden", "--json")),
+  );
   const newest = backups.find(
     ({ time, verified }) => verified !== false && !isFromFuture(Date.parse(time), Date.now()),
   );

@@ -63,7 +63,7 @@ export class Beside {
       slow: await slowCommands(ctx),
     }));
     this.backups = paced(10 * MINUTE_MS, async () =>
-      keptIn(await ask("backup", "list", "--json"), clock.now()),
+      keptIn(await ask("backup", "list", "--skip-hidden", "--json"), clock.now()),
     );
   }
 

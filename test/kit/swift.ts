@@ -6,6 +6,7 @@ import {
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
   NoSuchBucket,
+  PutBucketVersioningCommand,
   S3Client,
   type MultipartUpload,
 } from "@aws-sdk/client-s3";
@@ -32,6 +33,7 @@ export interface Swift {
   accessKey: string;
   secretKey: string;
   createBucket(name: string): Promise<void>;
+  enableVersioning(name: string): Promise<void>;
   /** With all that is in it, also of uploads on their way. */
   deleteBucket(name: string): Promise<void>;
   /** Keys of uploads that are not complete. */
@@ -200,6 +202,10 @@ function withBuckets(endpoint: string, stop: () => Promise<void>): Swift {
     secretKey,
     async createBucket(name) {
       await client.send(new CreateBucketCommand({ Bucket: name }));
+    },
+    async enableVersioning(name) {
+      const VersioningConfiguration = { Status: "Enabled" } as const;
+      await client.send(new PutBucketVersioningCommand({ Bucket: name, VersioningConfiguration }));
     },
     async deleteBucket(name) {
       try {

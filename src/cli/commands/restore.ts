@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { UsageError } from "../../errors.ts";
 import { moment } from "../../operations/backup/archive/chain.ts";
-import type { Shelf } from "../../operations/backup/kept/catalog.ts";
+import { includeHiddenBackup, type Shelf } from "../../operations/backup/kept/catalog.ts";
 import { readIdentities } from "../../operations/backup/packing/packing.ts";
 import { withScratch } from "../../operations/backup/proof/scratch-server.ts";
 import { withWorkDir } from "../../runtimes/work-dir.ts";
@@ -155,7 +155,9 @@ async function withSource(asked: Asked, use: (source: RestoreSource) => Promise<
 
 /** The id that `latest` stands for. @param looks nothing is replaced: the newest will do, and the others are told of */
 async function latest(io: Io, shelf: Shelf, yes: boolean, looks: boolean): Promise<string> {
-  const { id, notes, doubts, choices } = await latestBackup(shelf);
+  const { id, notes, doubts, choices } = await latestBackup(
+    await includeHiddenBackup(shelf, "latest", (warning) => io.note(warning)),
+  );
   for (const note of notes) io.note(note);
   if (doubts === "") return id;
   if (looks) {

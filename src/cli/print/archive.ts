@@ -11,9 +11,9 @@ export function printArchived({ chain, node, from, until, added, bytes }: Archiv
 }
 
 /** Under `vedette backup list`; empty without an archive. */
-export function printArchive(chains: readonly Chain[]): string {
+export function printArchive(chains: readonly Chain[], where = "in the archive"): string {
   if (chains.length === 0) return "";
   const spans = spansOf(chains).map(({ from, until }) => `  ${moment(from)} to ${moment(until)}`);
   const bytes = chains.reduce((sum, chain) => sum + bytesOf(chain), 0);
-  return ["", `restore --to-time reaches (${showBytes(bytes)} in the archive):`, ...spans].join("\n");
+  return ["", `restore --to-time reaches (${showBytes(bytes)} ${where}):`, ...spans].join("\n");
 }

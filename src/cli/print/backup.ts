@@ -54,9 +54,13 @@ export function printBackups(
   now: number,
   colours: Colours,
   unread: readonly Unread[] = [],
+  hidden: ReadonlySet<string> = new Set(),
 ): string {
   if (backups.length + unread.length === 0) return `no backups in ${place}: vedette backup makes one`;
-  const rows = backups.map((backup) => [...cells(backup, now), state(backup, colours)]);
+  const rows = backups.map((backup) => [
+    ...cells(backup, now),
+    state(backup, colours) + (hidden.has(backup.id) ? `, ${colours.yellow("hidden")}` : ""),
+  ]);
   const columns = [...COLUMNS, "STATE"];
   return table(columns, [...rows, ...unreadRows(unread, columns.length, colours)]).join("\n");
 }
@@ -141,6 +145,16 @@ export function printRetention(
   ]);
   const columns = [...COLUMNS.slice(0, 3), "STAYS AS"];
   return table(columns, [...rows, ...unreadRows(unread, columns.length, colours)]).join("\n");
+}
+
+/** Returns the lines that follow the result of a deletion in a versioned bucket; empty if no backup was hidden. */
+export function printHidden(hidden: readonly BackupManifest[]): string {
+  if (hidden.length === 0) return "";
+  return [
+    "",
+    `hidden, not deleted: ${hidden.map(({ id }) => id).join(", ")}`,
+    "The bucket has versioning, so it only added delete markers. To free the space, add a lifecycle rule that expires noncurrent versions.",
+  ].join("\n");
 }
 
 /** The backups that other clusters have left in the same place, under `vedette backup list`; empty without any. */

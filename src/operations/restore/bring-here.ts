@@ -3,15 +3,16 @@ import { appendFile, rename, stat } from "node:fs/promises";
 import { fromPath, loadedFrom, SAVE_MS } from "./from-path.ts";
 import type { BroughtData, RestoreSource, SourceRequest } from "./source.ts";
 import { VedetteError, explain } from "../../errors.ts";
-import { findBackup } from "../backup/kept/catalog.ts";
+import { findBackup, includeHiddenBackup } from "../backup/kept/catalog.ts";
 import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backup/manifest.ts";
 import { fetchRdb } from "../backup/proof/fetch-rdb.ts";
 import { NoMemory, withScratch } from "../backup/proof/scratch-server.ts";
 import { verifyRdb, assertMemory } from "../backup/proof/verify.ts";
+import { tryIncludeHidden, type BackupStore } from "../backup/store/store.ts";
 import { databasesFor } from "../plans/load-settings.ts";
 import { installedServer } from "../inspect/installed.ts";
 import { chainsOf, keptOf, type Chains } from "../backup/archive/chain-store.ts";
-import { chainsFor, moment, spansOf, type Chain } from "../backup/archive/chain.ts";
+import { chainsFor, filesOf, moment, spansOf, type Chain } from "../backup/archive/chain.ts";
 import { leftBy, meant, whereOf } from "../backup/kept/owner.ts";
 import { rebuild } from "../backup/archive/rebuild.ts";
 import { endIn, expiredIn } from "../backup/proof/check-rdb.ts";
@@ -55,8 +56,9 @@ function timeOf(what: string): number | null {
  * is where there is no memory for it beside the cluster, which ends before it is loaded.
  */
 async function fromBackup(request: SourceRequest): Promise<BroughtData> {
-  const { store, what, identities, dir, doing, signal } = request;
-  const manifest = await findBackup(request, what, doing);
+  const { ctx, owner, what, identities, dir, doing, signal } = request;
+  const { store } = await includeHiddenBackup(request, what, ctx.report);
+  const manifest = await findBackup({ store, owner }, what, doing);
   const rdb = join(dir, "dump.rdb");
   const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
   await fetchRdb({ store, manifest, identities, doing, signal, onBytes }, rdb);
@@ -110,13 +112,24 @@ async function verifyForRestore(
 
 /** The data that the cluster held at a moment (wall clock ms), from the archive of append-only files. */
 async function fromArchive(request: SourceRequest, time: number): Promise<BroughtData> {
-  const { store, owner, doing } = request;
+  const { owner, doing } = request;
+  const store = await includeHiddenChains(request, time);
   const found = await chainsOf(store, owner);
   const chains = meant(owner, found.own, found.others);
   const reaching = chainsFor(chains, time);
   if (reaching.length === 0) throw outOfReach(doing, store.place, chains, found);
-  const path = await firstWhole(request, reaching, time);
+  const path = await firstWhole({ ...request, store }, reaching, time);
   return { ...(await loadedFrom(request, path)), what: request.what, place: store.place };
+}
+
+/** An archive can have millions of object versions, so this lists them only if the visible files do not reach `time`. */
+async function includeHiddenChains({ ctx, store, owner }: SourceRequest, time: number): Promise<BackupStore> {
+  if (store.includeHidden === undefined) return store;
+  const { own, others } = await chainsOf(store, owner);
+  const visible = new Set((await store.list()).map(({ name }) => name));
+  const isComplete = (chain: Chain) => filesOf(chain).every((file) => visible.has(file));
+  if (chainsFor(meant(owner, own, others), time).some(isComplete)) return store;
+  return tryIncludeHidden(store, "chain-", ctx.report);
 }
 
 /** A chain that is damaged, or that somebody else has put there, hides none that reaches the same time. */

@@ -22,8 +22,13 @@ interface Latest {
 export async function latestBackup(shelf: Shelf): Promise<Latest> {
   const { store, owner } = shelf;
   const catalog = await catalogOf(store, owner);
-  const { backups, others, unread } = catalog;
+  const { others, unread, hidden } = catalog;
   const newest = chosenFrom(shelf, catalog, "latest", "restoring latest");
+  // Pruned and deleted backups stay hidden in a versioned bucket. They are no alternative to a visible one.
+  const backups = catalog.backups.filter(({ id }) => hidden.has(newest.id) || !hidden.has(id));
+  const newerHidden = catalog.backups.find(
+    (each) => hidden.has(each.id) && each.time > newest.time && isGood(each) && !isAhead(owner, each),
+  );
   const shut = unread.find(({ id }) => id > newest.id);
   const ahead = backups.find((each) => isAhead(owner, each));
   const skipped = backups.find((each) => each.time > newest.time && !isGood(each) && !isAhead(owner, each));
@@ -31,6 +36,7 @@ export async function latestBackup(shelf: Shelf): Promise<Latest> {
   const kept = backups.find((each) => each.time < newest.time && isBeforeFall(each));
   const known = newestKnown(owner, newest, backups);
   const notes = [
+    hidden.has(newest.id) && `no good backup is visible; ${newest.id} is read from behind a delete marker`,
     shut && `${shut.id} is newer than ${newest.id}, and cannot be read: ${shut.why}`,
     skipped &&
       `${skipped.id} is newer than ${newest.id}, but has not passed verification; vedette restore ${skipped.id} verifies it again`,
@@ -41,6 +47,7 @@ export async function latestBackup(shelf: Shelf): Promise<Latest> {
       `${kept.id}, from before most keys went at ${kept.fall?.time ?? ""}, is kept, too`,
   ];
   const doubts = [
+    newerHidden && `${newerHidden.id} is newer than ${newest.id}, but a delete marker hides it`,
     known && `this cluster's history does not know ${newest.id}; it knows ${known.id}`,
     fuller &&
       `${newest.id}, the newest good one, has ${showKeys(newest.expected.keys)}; ${fuller.id}, from before keys went, has ${showKeys(fuller.expected.keys)}`,
@@ -48,8 +55,10 @@ export async function latestBackup(shelf: Shelf): Promise<Latest> {
   return {
     id: newest.id,
     notes: notes.filter((each) => typeof each === "string"),
-    doubts: doubts.filter((each) => each !== null).join("; "),
-    choices: [...new Set([fuller ?? newest, known ?? newest, newest].map(({ id }) => id))],
+    doubts: doubts.filter((each) => typeof each === "string").join("; "),
+    choices: [
+      ...new Set([fuller ?? newest, known ?? newest, newest, newerHidden ?? newest].map(({ id }) => id)),
+    ],
   };
 }
 

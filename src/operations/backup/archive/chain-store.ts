@@ -12,13 +12,23 @@ export interface Chains {
   others: Chain[];
   /** Whose they are nobody knows. */
   unread: Unread[];
+  /** IDs of the chains with a file behind a delete marker. Empty unless the store is from `includeHidden`. */
+  hidden: Set<string>;
 }
 
 export async function chainsOf(store: BackupStore, owner: Owner): Promise<Chains> {
   const kind = { name: "chain", mostBytes: CHAIN_BYTES, parse: parseChain };
-  const { found, unread } = await readManifests(store, await store.list(), kind);
+  const files = await store.list();
+  const { found, unread } = await readManifests(store, files, kind);
+  const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
+  const hidden = found.filter((chain) => filesOf(chain).some((file) => hiddenFiles.has(file)));
   const own = new Set(found.filter((chain) => isOwn(owner, keptOf(chain))));
-  return { own: [...own], others: found.filter((chain) => !own.has(chain)), unread };
+  return {
+    own: [...own],
+    others: found.filter((chain) => !own.has(chain)),
+    unread,
+    hidden: new Set(hidden.map(({ id }) => id)),
+  };
 }
 
 export function keptOf(chain: Chain): Kept {

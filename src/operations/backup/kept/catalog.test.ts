@@ -12,7 +12,8 @@ import { NO_SECRETS } from "../../../runtimes/secrets.ts";
 import { context } from "../../context.ts";
 import type { BackupManifest } from "../manifest.ts";
 import { DirectoryStore } from "../store/directory-store.ts";
-import { catalogOf, findBackup, keptOf, refuseOthers } from "./catalog.ts";
+import { latestBackup } from "../../restore/latest.ts";
+import { catalogOf, findBackup, includeHiddenBackup, keptOf, refuseOthers } from "./catalog.ts";
 import { isOwn, leftBy, meant, ownerOf, type Owner } from "./owner.ts";
 import { memoryStore } from "../../../../test/kit/memory-store.ts";
 
@@ -59,6 +60,7 @@ describe("the backups of a store", () => {
       others: [other],
       unread: [{ id: "dump-8", why: "its manifest is damaged" }],
       strays: ["dump-9.rdb", "dump-copy.json"],
+      hidden: new Set(),
     });
     expect((await findBackup({ store, owner: owner() }, "latest", "x")).id).toBe("dump-1");
     await store.replace("dump-1.rdb", "cut");
@@ -72,6 +74,32 @@ describe("the backups of a store", () => {
       others: [],
       unread: [],
       strays: [],
+      hidden: new Set(),
+    });
+  });
+
+  it("are still found when the store refuses to list hidden versions", async () => {
+    await keep(ours("dump-1"));
+    const denying = Object.assign(Object.create(store) as DirectoryStore, {
+      includeHidden: () => Promise.reject(new VedetteError("listing object versions: AccessDenied")),
+    });
+    const warnings: string[] = [];
+    const shelf = await includeHiddenBackup({ store: denying, owner: owner() }, "latest", (line) =>
+      warnings.push(line),
+    );
+    expect((await findBackup(shelf, "latest", "restoring")).id).toBe("dump-1");
+    expect(warnings).toEqual([expect.stringContaining("s3:ListBucketVersions")]);
+  });
+
+  it("that failed verification are named when latest skips them", async () => {
+    const { verified } = ours("dump-2");
+    await keep(
+      ours("dump-1"),
+      ours("dump-2", { time: "2026-01-02T04:00:00.000Z", verified: verified && { ...verified, ok: false } }),
+    );
+    expect(await latestBackup({ store, owner: owner() })).toMatchObject({
+      id: "dump-1",
+      notes: [expect.stringContaining("vedette restore dump-2 verifies it again")],
     });
   });
 

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../../errors.ts";
 import { isGood, parseManifest, type BackupManifest } from "../manifest.ts";
-import { MANIFEST_BYTES, type BackupStore } from "../store/store.ts";
+import { MANIFEST_BYTES, tryIncludeHidden, type BackupStore } from "../store/store.ts";
 import { isFromFuture } from "./future.ts";
 import { readManifests, type Unread } from "./manifests.ts";
 import { isOwn, leftBy, meant, nameOfOrigin, whereOf, type Kept, type Owner } from "./owner.ts";
@@ -14,6 +14,8 @@ export interface Catalog {
   unread: Unread[];
   /** Names of files that belong to no backup, such as data whose manifest is gone. */
   strays: string[];
+  /** IDs of the backups whose manifest or data is behind a delete marker. Empty unless the store is from `includeHidden`. */
+  hidden: Set<string>;
 }
 
 /** A store, and the cluster that looks into it. */
@@ -34,14 +36,22 @@ export async function catalogOf(store: BackupStore, owner: Owner): Promise<Catal
   });
   const used = new Set(found.flatMap(({ id, file }) => [`${id}.json`, file]));
   const isUsed = (name: string) => used.has(name) || unread.some(({ id }) => name.startsWith(`${id}.`));
-  const strays = files.map(({ name }) => name).filter((name) => name.startsWith("dump-") && !isUsed(name));
+  const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
+  const hidden = new Set(
+    whole
+      .filter(({ id, file }) => hiddenFiles.has(`${id}.json`) || hiddenFiles.has(file))
+      .map(({ id }) => id),
+  );
+  const strays = files
+    .map(({ name }) => name)
+    .filter((name) => name.startsWith("dump-") && !hiddenFiles.has(name) && !isUsed(name));
   const ahead = new Set(whole.filter((each) => isAhead(owner, each)));
   const newestFirst = whole.toSorted(
     (a, b) =>
       Number(ahead.has(a)) - Number(ahead.has(b)) || b.time.localeCompare(a.time) || b.id.localeCompare(a.id),
   );
   const own = new Set(newestFirst.filter((each) => isOwn(owner, keptOf(each))));
-  return { backups: [...own], others: newestFirst.filter((each) => !own.has(each)), unread, strays };
+  return { backups: [...own], others: newestFirst.filter((each) => !own.has(each)), unread, strays, hidden };
 }
 
 /** It says that it was made later than the owner looks: none such is ever the newest. */
@@ -62,6 +72,15 @@ export function keptOf({ id, cluster, origin, time, bytes }: BackupManifest): Ke
   return { id, cluster, origin, time: Date.parse(time), bytes };
 }
 
+/** Returns the shelf with the hidden files that the backup `id` (or `latest`) may need. */
+export async function includeHiddenBackup(
+  { store, owner }: Shelf,
+  id: string,
+  report: (warning: string) => void,
+): Promise<Shelf> {
+  return { store: await tryIncludeHidden(store, id === "latest" ? "dump-" : `${id}.`, report), owner };
+}
+
 /** One backup of a store, as `chosenFrom` names them. */
 export async function findBackup(shelf: Shelf, id: string, doing: string): Promise<BackupManifest> {
   return chosenFrom(shelf, await catalogOf(shelf.store, shelf.owner), id, doing);
@@ -69,13 +88,15 @@ export async function findBackup(shelf: Shelf, id: string, doing: string): Promi
 
 /**
  * One backup by its id, whoever made it; by `latest` the owner's newest good one; or a refusal that says what there is.
+ * `latest` is a hidden backup only if no good one is visible.
  */
 export function chosenFrom(shelf: Shelf, catalog: Catalog, id: string, doing: string): BackupManifest {
   const { store, owner } = shelf;
-  const { backups, others, unread } = catalog;
+  const { backups, others, unread, hidden } = catalog;
+  const good = meant(owner, backups, others).filter((each) => isGood(each) && !isAhead(owner, each));
   const found =
     id === "latest"
-      ? meant(owner, backups, others).find((each) => isGood(each) && !isAhead(owner, each))
+      ? (good.find((each) => !hidden.has(each.id)) ?? good[0])
       : [...backups, ...others].find((each) => each.id === id);
   if (found !== undefined) return found;
   const shut = unread.find((each) => each.id === id);

@@ -3,7 +3,7 @@ import { tellHistory, type Context } from "../../context.ts";
 import type { Verb } from "../../verb.ts";
 import { backupsJson, isGood, manifestText, type BackupManifest } from "../manifest.ts";
 import { isSilent } from "../store/s3/failures.ts";
-import type { BackupStore } from "../store/store.ts";
+import type { BackupStore, DeleteOutcome } from "../store/store.ts";
 import { catalogOf, chosenToChange, type Shelf } from "./catalog.ts";
 import { missNoMore } from "./falls.ts";
 
@@ -26,11 +26,14 @@ export const deleteVerb: Verb<DeleteRequest, { going: BackupManifest[] }, Deleti
     const done = await deleteBackups(ctx, store, going);
     await missNoMore(
       ctx,
-      done.deleted.map(({ id }) => id),
+      [...done.deleted, ...done.hidden].map(({ id }) => id),
     );
     return { ...done, place: store.place };
   },
-  answer: ({ deleted, place }) => backupsJson(deleted, place),
+  answer: ({ deleted, hidden, place }) => ({
+    ...backupsJson(deleted, place),
+    hidden: backupsJson(hidden, place).backups,
+  }),
 };
 
 /** Throws when `going` has the last good backup of `all`. */
@@ -60,6 +63,8 @@ export async function refuseLastGoodNow(
 
 export interface Deletion {
   deleted: BackupManifest[];
+  /** Those for which a versioned bucket has only added delete markers. Their data is still stored. */
+  hidden: BackupManifest[];
   /** Those that are there still; whole, as far as the store allows it. */
   failed: { id: string; error: unknown }[];
 }
@@ -70,29 +75,30 @@ export async function deleteBackups(
   store: BackupStore,
   backups: readonly BackupManifest[],
 ): Promise<Deletion> {
-  const done: Deletion = { deleted: [], failed: [] };
+  const done: Deletion = { deleted: [], hidden: [], failed: [] };
   for (const backup of backups) {
     const { id } = backup;
+    let outcome: DeleteOutcome;
     try {
-      await deleteOne(store, backup);
+      outcome = await deleteOne(store, backup);
     } catch (error) {
       if (error instanceof VedetteError && isSilent(error.cause)) throw error;
       done.failed.push({ id, error });
       continue;
     }
-    done.deleted.push(backup);
-    const cause = `backup ${id} deleted from ${store.place}`;
+    done[outcome].push(backup);
+    const cause = `backup ${id} ${outcome === "hidden" ? "hidden by a delete marker in" : "deleted from"} ${store.place}`;
     await tellHistory(ctx, { kind: "operation", cause, by: "vedette backup" });
   }
   return done;
 }
 
 /** The data last: data without a manifest is no backup, and a manifest without data would promise one. */
-async function deleteOne(store: BackupStore, backup: BackupManifest): Promise<void> {
+async function deleteOne(store: BackupStore, backup: BackupManifest): Promise<DeleteOutcome> {
   const manifest = `${backup.id}.json`;
   await store.delete(manifest);
   try {
-    await store.delete(backup.file);
+    return await store.delete(backup.file);
   } catch (error) {
     // The data is there still, and nobody would know of it.
     await store.replace(manifest, manifestText(backup));
@@ -101,13 +107,13 @@ async function deleteOne(store: BackupStore, backup: BackupManifest): Promise<vo
 }
 
 /** Throws for what could not be deleted, with what became of the others. */
-export function assertDeleted({ deleted, failed }: Deletion): void {
+export function assertDeleted({ deleted, hidden, failed }: Deletion): void {
   const [first] = failed;
   if (first === undefined) return;
   const why = failed.map(({ id, error }) => `${id}: ${explain(error)}`).join("; ");
   const next = first.error instanceof VedetteError ? first.error.next : null;
   throw new VedetteError(
-    `deleting backups: ${failed.length} of ${deleted.length + failed.length} could not be deleted: ${why}`,
+    `deleting backups: ${failed.length} of ${deleted.length + hidden.length + failed.length} could not be deleted: ${why}`,
     { cause: first.error, next },
   );
 }

@@ -37,7 +37,12 @@ export const pruneVerb: Verb<
     await refuseLastGoodNow(ctx, shelf, going);
     return { ...(await deleteBackups(ctx, shelf.store, going)), judged };
   },
-  answer: ({ judged }) => retentionJson(judged, goingOf(judged).length > 0),
+  answer: ({ judged, deleted, hidden, failed }) => ({
+    ...retentionJson(judged, goingOf(judged).length > 0),
+    deleted: deleted.map(({ id }) => id),
+    hidden: hidden.map(({ id }) => id),
+    failed: failed.map(({ id }) => id),
+  }),
 };
 
 export function retentionJson(judged: readonly Judged[], applied: boolean) {

@@ -10,6 +10,7 @@ import {
   isFileName,
   MANIFEST_BYTES,
   type BackupStore,
+  type DeleteOutcome,
   type StoredFile,
   type Storing,
 } from "./store.ts";
@@ -92,9 +93,10 @@ export class DirectoryStore implements BackupStore {
     });
   }
 
-  async delete(name: string): Promise<void> {
+  async delete(name: string): Promise<DeleteOutcome> {
     const path = this.path("deleting", name);
     await this.attempt(`deleting ${name} of`, () => rm(path, { force: true }));
+    return "deleted";
   }
 
   /** Nobody has written to it for a day: whoever began it is gone. */

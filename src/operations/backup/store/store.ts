@@ -1,6 +1,7 @@
 import type { Readable } from "node:stream";
-import { VedetteError } from "../../../errors.ts";
+import { explain, VedetteError } from "../../../errors.ts";
 import { NotOurs } from "../../../runtimes/text-within.ts";
+import { isSilent } from "./s3/failures.ts";
 
 /**
  * The largest manifest of a backup that is read: bytes. Ours have some 100 kB at most. Whoever may write to a store may put a file of
@@ -22,7 +23,12 @@ export async function isTaken(store: BackupStore, name: string): Promise<boolean
 export interface StoredFile {
   name: string;
   bytes: number;
+  /** A delete marker hides it. Only a store from `includeHidden` lists such files. */
+  isHidden?: true;
 }
+
+/** `hidden`: a versioned bucket has added a delete marker, and keeps the earlier versions. */
+export type DeleteOutcome = "deleted" | "hidden";
 
 /** Whose a file is while it is half written, and what ends the writing. */
 export type Storing = { cluster: string; signal: AbortSignal };
@@ -52,7 +58,32 @@ export interface BackupStore {
   /** Writes a small file, in one piece, in place of what may be there. */
   replace(name: string, text: string): Promise<void>;
   /** Fine when it is gone already. */
-  delete(name: string): Promise<void>;
+  delete(name: string): Promise<DeleteOutcome>;
+  /**
+   * Returns a view that also lists and reads the newest version of each file behind a delete marker, for names that start with
+   * `prefix`. Absent in a store without versions.
+   */
+  includeHidden?(prefix: string): Promise<BackupStore>;
+}
+
+/**
+ * Returns `store.includeHidden(prefix)` where that is possible. A failure is reported and returns `store` itself, because it must
+ * not block access to the visible backups.
+ */
+export async function tryIncludeHidden(
+  store: BackupStore,
+  prefix: string,
+  report: (warning: string) => void,
+): Promise<BackupStore> {
+  try {
+    return (await store.includeHidden?.(prefix)) ?? store;
+  } catch (error) {
+    if (!(error instanceof VedetteError) || isSilent(error.cause)) throw error;
+    report(
+      `warning: cannot check for backups behind delete markers, which needs s3:ListBucketVersions: ${explain(error)}`,
+    );
+    return store;
+  }
 }
 
 /** As all that we store is called. Nothing else gets out of a directory, into a folder, or to a file that is hidden there. */

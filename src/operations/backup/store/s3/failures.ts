@@ -127,7 +127,10 @@ function ofServer({ name, words, status }: Said, { bucket, endpoint }: S3Setting
       next: "the bucket has moved it to an archive class: have it restored there (aws s3api restore-object), then try again",
     };
   if (name !== "AccessDenied") return { why };
-  return { why, next: `the credentials are known there, and need ${PERMISSIONS} in ${bucket}` };
+  return {
+    why,
+    next: `the credentials are known there, and need ${PERMISSIONS} in ${bucket}; reading a hidden backup also needs s3:GetObjectVersion`,
+  };
 }
 
 function ofNetwork(error: unknown, { code, status }: Said, { endpoint }: S3Settings): Verdict | null {

@@ -17,12 +17,14 @@ import {
   isFileName,
   MANIFEST_BYTES,
   type BackupStore,
+  type DeleteOutcome,
   type StoredFile,
   type Storing,
 } from "../store.ts";
 import { checksumOf, type Bucket } from "./bucket.ts";
 import { isMissing, isUnknownToServer } from "./failures.ts";
 import { abandon, begin, upload } from "./upload.ts";
+import { listHiddenVersions, type HiddenVersion } from "./versions.ts";
 import { DAY_MS } from "../../../../topology/units.ts";
 
 /**
@@ -40,6 +42,7 @@ export class S3Store implements BackupStore {
     private readonly bucket: Bucket,
     private readonly partBytes: number,
     private readonly clock: Clock,
+    private readonly hidden: ReadonlyMap<string, HiddenVersion> = new Map(),
   ) {}
 
   get place(): string {
@@ -71,14 +74,24 @@ export class S3Store implements BackupStore {
       for (const { Key = "", Size = 0 } of page.Contents ?? []) {
         // Consoles make an object of the folder itself.
         const name = Key.slice(this.bucket.prefix.length);
-        if (isFileName(name)) found.push({ name, bytes: Size });
+        if (isFileName(name) && !this.hidden.has(name)) found.push({ name, bytes: Size });
       }
     }
+    for (const [name, { bytes }] of this.hidden) found.push({ name, bytes, isHidden: true });
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
+  async includeHidden(prefix: string): Promise<BackupStore> {
+    return new S3Store(
+      this.bucket,
+      this.partBytes,
+      this.clock,
+      await listHiddenVersions(this.bucket, prefix),
+    );
+  }
+
   read(name: string, mostBytes = MANIFEST_BYTES): Promise<string | null> {
-    const object = this.object("reading", name);
+    const object = this.versionToRead(name);
     return this.bucket.askOrNull(`reading ${name}`, isMissing, async (client, how) => {
       const { Body } = await client.send(new GetObjectCommand(object), how);
       return Body instanceof Readable ? textWithin(Body, mostBytes) : "";
@@ -87,7 +100,7 @@ export class S3Store implements BackupStore {
 
   async open(name: string): Promise<Readable> {
     const doing = `reading ${name}`;
-    const object = this.object("reading", name);
+    const object = this.versionToRead(name);
     const { Body } = await this.bucket.send(doing, async (client) => {
       try {
         return await client.send(new GetObjectCommand(object));
@@ -112,11 +125,16 @@ export class S3Store implements BackupStore {
     await this.bucket.ask(`storing ${name}`, (client, how) => client.send(new PutObjectCommand(input), how));
   }
 
-  async delete(name: string): Promise<void> {
+  async delete(name: string): Promise<DeleteOutcome> {
     const object = this.object("deleting", name);
-    await this.bucket.ask(`deleting ${name}`, (client, how) =>
+    const { DeleteMarker } = await this.bucket.ask(`deleting ${name}`, (client, how) =>
       client.send(new DeleteObjectCommand(object), how),
     );
+    return DeleteMarker === true ? "hidden" : "deleted";
+  }
+
+  private versionToRead(name: string): { Bucket: string; Key: string; VersionId: string | undefined } {
+    return { ...this.object("reading", name), VersionId: this.hidden.get(name)?.versionId };
   }
 
   private object(doing: string, name: string): { Bucket: string; Key: string } {
