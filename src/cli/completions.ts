@@ -1,7 +1,7 @@
 import { RootCommand, type Command } from "@bomb.sh/tab";
 import { SCENARIOS } from "../operations/drill/scenarios.ts";
 import { CLIENTS } from "../render/clients/catalog.ts";
-import { loadTopology } from "../topology/load.ts";
+import { loadUntrustedTopology } from "../topology/load.ts";
 import { RUNTIMES } from "../topology/settings.ts";
 import type { CommandSpec, Invocation } from "./command.ts";
 import { COMMANDS } from "./commands.ts";
@@ -115,7 +115,7 @@ function offer(values: readonly string[]): Offer {
  */
 export function whatIsKnown(words: readonly string[]): Known {
   const files = namesIn(".").filter((name) => /\.ya?ml$/.test(name));
-  const topology = orNull(() => loadTopology(fileIn(words), process.cwd()).topology);
+  const topology = orNull(() => loadUntrustedTopology(fileIn(words), process.cwd()).topology);
   if (topology === null) return { redis: [], sentinels: [], files };
   const { redis, sentinel } = topology;
   return { redis: redis.nodes.map(({ id }) => id), sentinels: sentinel.nodes.map(({ id }) => id), files };

@@ -1,7 +1,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
-import { constants, setPriority, userInfo } from "node:os";
+import { constants, setPriority, userInfo, type UserInfo } from "node:os";
 import picocolors from "picocolors";
-import { errorCode, UsageError, VedetteError } from "../errors.ts";
+import { errorCode, orNull, UsageError, VedetteError } from "../errors.ts";
 import type { Question } from "../operations/verb.ts";
 import { coloursFor, type Colours } from "./print/colours.ts";
 
@@ -22,9 +22,15 @@ export interface Io {
    * serve clients.
    */
   lowerPriority(): void;
-  /** Has this process go on as this user, and as nobody else any more. Returns his name. */
-  becomeUser(uid: number, gid: number): string;
+  /** Permanently drops root's uid, groups and environment for those of this user. Returns the user's name. */
+  becomeUser(uid: number): string;
 }
+
+/** The variables that remain after root drops privileges. Any other variable may hold one of root's secrets. */
+const PRESERVED_VARIABLES = /^(?:PATH|LANG|LC_\w+|TZ|TERM|COLORTERM|NO_COLOR|FORCE_COLOR|VEDETTE_VIA)$/;
+
+/** The group `nogroup`, for a uid without an account. */
+const NO_GROUP = 65_534;
 
 export function processIo(): Io {
   return {
@@ -38,21 +44,25 @@ export function processIo(): Io {
   };
 }
 
-function becomeUser(uid: number, gid: number): string {
-  try {
-    (process as { initgroups?: (user: number, group: number) => void }).initgroups?.(uid, gid); // @types/node lacks it
-  } catch {
-    process.setgroups?.([gid]); // no account stands for him
-  }
+function becomeUser(uid: number): string {
+  const account = findAccount(uid);
+  const gid = account?.gid ?? NO_GROUP;
+  if (account === null) process.setgroups?.([gid]);
+  else (process as { initgroups?: (user: number, group: number) => void }).initgroups?.(uid, gid); // @types/node lacks it
   process.setgid?.(gid);
   process.setuid?.(uid);
-  try {
-    const { username, homedir } = userInfo();
-    Object.assign(process.env, { USER: username, LOGNAME: username, HOME: homedir });
-    return username;
-  } catch {
-    return `user ${uid}`;
-  }
+  for (const name of Object.keys(process.env)) if (!PRESERVED_VARIABLES.test(name)) delete process.env[name];
+  if (account === null) return `user ${uid}`;
+  Object.assign(process.env, { USER: account.username, LOGNAME: account.username, HOME: account.homedir });
+  return account.username;
+}
+
+/** Returns the account of a uid, or null if it has none. Needs root: Node.js can only look up the effective user. */
+function findAccount(uid: number): UserInfo<string> | null {
+  process.seteuid?.(uid);
+  const account = orNull(() => userInfo());
+  process.seteuid?.(0);
+  return account;
 }
 
 function lowerPriority(): void {

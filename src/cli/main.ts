@@ -1,5 +1,6 @@
 import { CommanderError } from "commander";
 import { errorCode, explain, UsageError, VedetteError } from "../errors.ts";
+import { OwnerSwitchRequired } from "../topology/ownership.ts";
 import { RunsElsewhere, type Invocation, type Run } from "./command.ts";
 import type { Io } from "./io.ts";
 import { leaving } from "./print/colours.ts";
@@ -13,7 +14,7 @@ export async function main(argv: readonly string[], terminal: Io): Promise<numbe
   let code = 0;
   try {
     const perform = async (run: Run, invocation: Invocation) => {
-      code = await hereOrThere(run, invocation, argv);
+      code = await runAsOwner(run, invocation, argv);
     };
     const program = buildProgram(io, rest, perform, args.includes("--all"));
     if (args.length === 0) {
@@ -25,6 +26,19 @@ export async function main(argv: readonly string[], terminal: Io): Promise<numbe
   } catch (error) {
     const said = error instanceof CommanderError ? await usageError(error, args) : error;
     return fail(io, said, argv.includes("--debug"));
+  }
+}
+
+/** Runs a command. If root opens another user's cluster, drops privileges and runs the command again, which reloads all files as that user. */
+async function runAsOwner(run: Run, invocation: Invocation, typed: readonly string[]): Promise<number> {
+  try {
+    return await hereOrThere(run, invocation, typed);
+  } catch (error) {
+    if (!(error instanceof OwnerSwitchRequired)) throw error;
+    const { io, options } = invocation;
+    const name = io.becomeUser(error.uid);
+    if (options.json !== true) io.note(`acting as ${name}, who owns this cluster`);
+    return hereOrThere(run, invocation, typed);
   }
 }
 

@@ -8,18 +8,11 @@ import type { ControlPlane } from "../runtimes/state/control-plane.ts";
 import type { StewardSource } from "../runtimes/state/steward-place.ts";
 import { statePaths } from "../runtimes/state/paths.ts";
 import { readMarker } from "../runtimes/state/state-dir.ts";
-import { loadTopology } from "../topology/load.ts";
+import { IN_POD, loadTopology } from "../topology/load.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../topology/model.ts";
 import { RUNTIMES } from "../topology/settings.ts";
 
 export type OwnRuntime = Runtime & ControlPlane & StewardSource;
-
-/** Set in the steward's pod, to its namespace. */
-const IN_POD = "VEDETTE_NAMESPACE";
-
-export function isInPod(): boolean {
-  return process.env[IN_POD] !== undefined;
-}
 
 /** The runtime of a topology, with its hand on the state directory. */
 export function openRuntime(

@@ -1,4 +1,3 @@
-import { statSync } from "node:fs";
 import { asItRuns, context, type Context } from "../operations/context.ts";
 import { VedetteError } from "../errors.ts";
 import type { Secrets } from "../runtimes/secrets.ts";
@@ -6,10 +5,10 @@ import { makeSecrets, readSecrets, secretsAtHand } from "../runtimes/state/secre
 import { statePaths } from "../runtimes/state/paths.ts";
 import { assertOwnState } from "../runtimes/state/state-dir.ts";
 import { HALF_WAY } from "../topology/apply-way.ts";
-import { loadTopology } from "../topology/load.ts";
+import { isInPod, loadTopology } from "../topology/load.ts";
 import type { ResolvedTopology, Topology } from "../topology/model.ts";
 import type { Io } from "./io.ts";
-import { chooseRuntime, isInPod, openRuntime, runtimeNamed, type OwnRuntime } from "./open-runtime.ts";
+import { chooseRuntime, openRuntime, runtimeNamed, type OwnRuntime } from "./open-runtime.ts";
 import type { Options } from "./options.ts";
 import { RunsElsewhere } from "./command.ts";
 
@@ -40,7 +39,6 @@ export function openAnyway(
   unread: (line: string) => void = (line) => io.note(line),
 ): OwnContext {
   const topology = choose(options, note);
-  actAsOwner(io, options, topology);
   return contextOf(io, options, topology, secretsAtHand(topology, unread));
 }
 
@@ -88,7 +86,6 @@ export async function openToStart(
   note: (line: string) => void = () => {},
 ): Promise<OwnContext> {
   const topology = choose(options, note);
-  actAsOwner(io, options, topology);
   assertOwnState(topology, statePaths(topology));
   await makeSecrets(topology, Date.now(), (line) => io.note(line));
   return contextOf(io, options, topology);
@@ -100,19 +97,10 @@ function choose(options: Options, note: (line: string) => void): Topology {
   return topology;
 }
 
-/** One `sudo vedette` would leave files of root's, and the owner of the cluster could not use his own any more. */
-function actAsOwner(io: Io, { json }: Options, { stateDir }: Topology): void {
-  const { uid = 0, gid = 0 } = statSync(stateDir, { throwIfNoEntry: false }) ?? {};
-  if (uid === 0 || process.getuid?.() !== 0) return;
-  const name = io.becomeUser(uid, gid);
-  if (json !== true) io.note(`acting as ${name}, whose cluster this is`);
-}
-
 export type OwnContext = Context & { runtime: OwnRuntime };
 
 /** Of a topology that is no file's yet, or is given. */
 export function contextOf(io: Io, options: Options, topology: Topology, given?: Secrets): OwnContext {
-  actAsOwner(io, options, topology);
   const secrets = given ?? readSecrets(topology);
   const report = options.json === true ? () => {} : (line: string) => io.note(`  ${line}`);
   const runtime = openRuntime(topology, secrets, report);

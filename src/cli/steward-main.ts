@@ -23,7 +23,7 @@ import { StrangersKeeper } from "../steward/strangers.ts";
 import { StuckNodes } from "../steward/stuck-nodes.ts";
 import { WritesWatch } from "../steward/writes-watch.ts";
 import { networkView } from "../topology/container-view.ts";
-import { loadTopology } from "../topology/load.ts";
+import { loadUntrustedTopology } from "../topology/load.ts";
 import { chooseRuntime, openRuntime } from "./open-runtime.ts";
 import { harmless } from "./print/text.ts";
 import { StewardArchive } from "./steward-archive.ts";
@@ -169,7 +169,8 @@ function openManaged(file: string | null, wanted: string | undefined, log: (line
 
 /** Compose mounts the secrets; the files that the topology names are elsewhere. */
 function openWatching(file: string | null) {
-  const topology = networkView(loadTopology(file, process.cwd(), "docker").topology);
+  // The bind-mounted file keeps its owner on the host. This mode executes nothing that the file names.
+  const topology = networkView(loadUntrustedTopology(file, process.cwd(), "docker").topology);
   const secrets = { ...mountedSecrets(process.env), owners: serverOwners(topology) };
   return { topology, secrets, runtime: new WatchingRuntime(topology, secrets) };
 }

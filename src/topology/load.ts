@@ -1,8 +1,10 @@
-import { existsSync, readFileSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, lstatSync, openSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
-import { errorCode, UsageError } from "../errors.ts";
+import { errorCode, orNull, UsageError } from "../errors.ts";
 import { parseTopologyText } from "./document.ts";
-import type { ResolvedTopology, RuntimeKind } from "./model.ts";
+import type { ReadFile } from "./included.ts";
+import type { ResolvedTopology, RuntimeKind, Topology } from "./model.ts";
+import { assertTrustedOwners, type OwnedPath } from "./ownership.ts";
 import { Problems, TopologyError } from "./problems.ts";
 import { resolveTopology, type CheckedTopology } from "./resolve.ts";
 import { checkShape } from "./schema.ts";
@@ -11,11 +13,15 @@ const DEFAULT_FILE = "vedette.yaml";
 /** The name that others give such a file; the defaults in its place would be another cluster than the one that was meant. */
 const OTHER_NAME = "vedette.yml";
 
+/** The environment variable that holds the namespace in the supervisor's pod. */
+export const IN_POD = "VEDETTE_NAMESPACE";
+
 /**
  * Loads the topology file at `file`, or `vedette.yaml` (`vedette.yml`) in `cwd`, or the built-in defaults if there is none.
  *
  * @param runtime wins over the file's
- * @throws TopologyError (a UsageError) with every problem of the file; UsageError when it cannot be read
+ * @throws TopologyError (a UsageError) with every problem of the file; UsageError when it cannot be read, or when another user
+ *   controls it or the state directory (see `assertTrustedOwners`)
  */
 export function loadTopology(file: string | null, cwd: string, runtime?: RuntimeKind): ResolvedTopology {
   return sound(checkTopology(file, cwd, runtime));
@@ -23,11 +29,88 @@ export function loadTopology(file: string | null, cwd: string, runtime?: Runtime
 
 /** As `loadTopology`, for those who want to look further in spite of problems. */
 export function checkTopology(file: string | null, cwd: string, runtime?: RuntimeKind): CheckedTopology {
+  const { checked, opened } = readTopologyFiles(file, cwd, runtime);
+  const self = process.geteuid?.();
+  // A pod has only one user, and the owners on its volumes depend on the storage driver.
+  if (checked.resolved !== null && self !== undefined && !isInPod())
+    assertTrustedFiles(self, checked.resolved.topology, opened);
+  return checked;
+}
+
+/**
+ * Loads a topology like `loadTopology`, without checking who owns it. Use it only if the caller executes nothing that the topology or its
+ * state directory names, or inside a container that has a single user.
+ */
+export function loadUntrustedTopology(
+  file: string | null,
+  cwd: string,
+  runtime?: RuntimeKind,
+): ResolvedTopology {
+  return sound(readTopologyFiles(file, cwd, runtime).checked);
+}
+
+/** Returns whether this process runs in the supervisor's pod. */
+export function isInPod(): boolean {
+  return process.env[IN_POD] !== undefined;
+}
+
+/** A file that was read, with the owner and mode of the open descriptor: the path may point to another file by the time of the check. */
+interface OpenedFile extends OwnedPath {
+  mode: number;
+}
+
+function readTopologyFiles(
+  file: string | null,
+  cwd: string,
+  runtime?: RuntimeKind,
+): { checked: CheckedTopology; opened: OpenedFile[] } {
   const absolute = path.resolve(cwd, file ?? defaultFile(cwd));
-  const text = readTopology(absolute, file !== null);
-  if (text !== null) return checkText(text, absolute, displayName(absolute, cwd), runtime);
-  const sources = { baseDir: path.resolve(cwd), problems: new Problems(DEFAULT_FILE), read: readFile };
-  return resolveTopology({}, null, sources, runtime, process.env);
+  const opened: OpenedFile[] = [];
+  const read = (name: string) => {
+    const fd = openSync(name, "r");
+    try {
+      const stat = fstatSync(fd);
+      const role = name === absolute ? "topology" : "other";
+      // Devices such as /dev/null are world-writable, but do not return what others write.
+      if (!stat.isCharacterDevice()) opened.push({ path: name, uid: stat.uid, mode: stat.mode, role });
+      return readFileSync(fd, "utf8");
+    } finally {
+      closeSync(fd);
+    }
+  };
+  const text = readTopology(absolute, file !== null, read);
+  if (text !== null)
+    return { checked: checkText(text, absolute, displayName(absolute, cwd), read, runtime), opened };
+  const sources = { baseDir: path.resolve(cwd), problems: new Problems(DEFAULT_FILE), read };
+  return { checked: resolveTopology({}, null, sources, runtime, process.env), opened };
+}
+
+function assertTrustedFiles(self: number, topology: Topology, opened: readonly OpenedFile[]): void {
+  const writable = opened.find(({ mode }) => (mode & 0o002) !== 0);
+  if (writable !== undefined)
+    throw new UsageError(
+      `reading ${writable.path}: it is world-writable, so any user could run commands as you`,
+      {
+        next: `review the contents, then run: chmod o-w ${writable.path}`,
+      },
+    );
+  assertTrustedOwners(self, [
+    ...opened,
+    ...opened.flatMap((each) => findOwners(each.path, each.role)),
+    // Relative paths in the topology start from this directory.
+    ...findOwners(topology.baseDir, "topology"),
+    ...findOwners(topology.stateDir, "state"),
+    ...findOwners(path.dirname(topology.stateDir), "other"),
+  ]);
+}
+
+/** Returns the owner of a path and, for a symbolic link, also of its target; nothing if the path is missing or inaccessible. */
+function findOwners(name: string, role: OwnedPath["role"]): OwnedPath[] {
+  const [link, target] = [orNull(() => lstatSync(name)), orNull(() => statSync(name))];
+  return [
+    ...(link?.isSymbolicLink() === true && link.uid !== 0 ? [{ path: name, uid: link.uid, role }] : []),
+    ...(target === null ? [] : [{ path: name, uid: target.uid, role }]),
+  ];
 }
 
 /** Loads a topology from text, as if it stood in the file at `absolute`. Reads nothing but files that it includes. */
@@ -37,7 +120,7 @@ export function parseTopology(
   display: string,
   runtime?: RuntimeKind,
 ): ResolvedTopology {
-  return sound(checkText(text, absolute, display, runtime));
+  return sound(checkText(text, absolute, display, readFile, runtime));
 }
 
 function defaultFile(cwd: string): string {
@@ -49,11 +132,17 @@ function defaultFile(cwd: string): string {
   return other === true ? OTHER_NAME : DEFAULT_FILE;
 }
 
-function checkText(text: string, absolute: string, display: string, runtime?: RuntimeKind): CheckedTopology {
+function checkText(
+  text: string,
+  absolute: string,
+  display: string,
+  read: ReadFile,
+  runtime?: RuntimeKind,
+): CheckedTopology {
   const { value, sound: readable, problems } = parseTopologyText(text, display);
   if (!readable) return { resolved: null, errors: problems.errors };
   const raw = checkShape(value, problems);
-  const sources = { baseDir: path.dirname(absolute), problems, read: readFile };
+  const sources = { baseDir: path.dirname(absolute), problems, read };
   return resolveTopology(raw, absolute, sources, runtime, process.env);
 }
 
@@ -66,9 +155,9 @@ function readFile(file: string): string {
   return readFileSync(file, "utf8");
 }
 
-function readTopology(file: string, required: boolean): string | null {
+function readTopology(file: string, required: boolean, read: ReadFile): string | null {
   try {
-    return readFileSync(file, "utf8");
+    return read(file);
   } catch (cause) {
     if (errorCode(cause) === "ENOENT" && !required) return null;
     const next = errorCode(cause) === "ENOENT" ? "Write a commented one with: vedette init" : undefined;

@@ -15,20 +15,24 @@ import {
 import { renderService, serviceName } from "../../render/systemd-unit.ts";
 import { findBinaries, findBinary, withPrograms } from "../../runtimes/state/binaries.ts";
 import { packageFile } from "../../runtimes/state/package-root.ts";
+import { loadUntrustedTopology } from "../../topology/load.ts";
+import { OwnerSwitchRequired } from "../../topology/ownership.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
 import type { Io } from "../io.ts";
+import { runtimeNamed } from "../open-runtime.ts";
 import { openTopology } from "../open.ts";
+import type { Options } from "../options.ts";
 
 export async function run({ io, options }: Invocation): Promise<number> {
-  const { topology } = openTopology(options);
+  const { topology, owner } = openForService(options);
   const user = options.user === true;
   const unit = serviceName(topology);
   const text = renderService(topology, {
     node: process.execPath,
     vedette: packageFile("dist/vedette.js"),
     path: [...new Set(programsOf(topology).map((program) => dirname(program)))],
-    user: user ? null : ownerOf(topology),
+    user: user ? null : ownerOf(topology, owner),
   });
   if (options.out !== undefined) {
     io.out(
@@ -47,6 +51,21 @@ export async function run({ io, options }: Invocation): Promise<number> {
   io.out(`wrote ${file} and enabled it: the cluster comes back after a reboot`);
   io.out(`Nothing was started. ${startAdvice(place, unit)}`);
   return 0;
+}
+
+/**
+ * Opens the topology, and returns its owner if root opened another user's cluster. Installing a system unit needs root and executes
+ * nothing that the topology names, so this command keeps its privileges. The unit then runs as that owner.
+ */
+function openForService(options: Options): { topology: Topology; owner?: number } {
+  try {
+    return { topology: openTopology(options).topology };
+  } catch (error) {
+    if (!(error instanceof OwnerSwitchRequired) || options.user === true) throw error;
+    const runtime = options.runtime === undefined ? undefined : runtimeNamed(options.runtime);
+    const { topology } = loadUntrustedTopology(options.file ?? null, process.cwd(), runtime);
+    return { topology, owner: error.uid };
+  }
 }
 
 /** The programs that `up` calls: systemd's own PATH is short. */
@@ -91,14 +110,14 @@ function isRoot(): boolean {
  * The unit runs as whoever owns the cluster's state, not as root because it was installed with sudo: that would
  * leave files that their owner can no longer use.
  */
-function ownerOf({ stateDir }: Topology): string {
-  const owner = statSync(stateDir, { throwIfNoEntry: false })?.uid;
+function ownerOf({ stateDir }: Topology, clusterOwner: number | undefined): string {
+  const owner = clusterOwner ?? statSync(stateDir, { throwIfNoEntry: false })?.uid;
   if (owner === undefined) return process.env["SUDO_USER"] || userInfo().username;
   if (owner === process.getuid?.()) return userInfo().username;
   try {
     return execFileSync("id", ["-un", String(owner)], { encoding: "utf8" }).trim();
   } catch (cause) {
-    throw new UsageError(`writing the systemd unit: nobody has the uid ${owner}, which owns ${stateDir}`, {
+    throw new UsageError(`writing the systemd unit: nobody has the uid ${owner}, which owns this cluster`, {
       cause,
     });
   }

@@ -15,7 +15,7 @@ import { tlsFacts, factsInside, shellLines, RESTART_GRACE, programName } from ".
 import { VedetteError } from "../../errors.ts";
 import { containerView, TLS_INSIDE } from "../../topology/container-view.ts";
 import { objectName } from "../../topology/kubernetes.ts";
-import { loadTopology } from "../../topology/load.ts";
+import { loadUntrustedTopology } from "../../topology/load.ts";
 import { allNodes, findNode, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { isIp } from "../../topology/names.ts";
 import { makeDir, readText, replaceFile, updateFile } from "../state/files.ts";
@@ -37,7 +37,7 @@ export function preparePod(pod: string): void {
   makeDir(POD_STATE);
   const file = join(POD_STATE, TOPOLOGY_FILE);
   replaceFile(file, readText(join(POD_PARTS, TOPOLOGY_FILE)) ?? "");
-  const { topology } = loadTopology(file, POD_STATE, "kubernetes");
+  const { topology } = loadUntrustedTopology(file, POD_STATE, "kubernetes");
   installPasswords(topology);
   const node = allNodes(topology).find(({ id }) => objectName(topology.name, id) === pod);
   if (node !== undefined) return prepareNode(topology, node);

@@ -1,0 +1,143 @@
+import { spawnSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  lchownSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { openCluster } from "../../src/library/open-cluster.ts";
+import { packageBelow } from "../kit/cli.ts";
+import { freePorts } from "../kit/live-cluster.ts";
+
+const [ROOT, OWNER, OTHER] = [0, 65_534, 65_533];
+
+// Only root can create files of other users.
+describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordCommand", () => {
+  let base: string;
+  let program: string;
+  let dir: string;
+  let file: string;
+  let evidence: string;
+
+  beforeAll(() => {
+    base = mkdtempSync(join(tmpdir(), "vedette-ownership-"));
+    chmodSync(base, 0o755);
+    program = packageBelow(base);
+  });
+  afterAll(() => rmSync(base, { recursive: true, force: true }));
+
+  beforeEach(async () => {
+    dir = mkdtempSync(join(base, "project-"));
+    chmodSync(dir, 0o755);
+    mkdirSync(join(dir, "out"));
+    chmodSync(join(dir, "out"), 0o777);
+    [file, evidence] = [join(dir, "vedette.yaml"), join(dir, "out", "evidence")];
+    const port = await freePorts(2);
+    const command = `echo $(id -u) $(id -G) $ROOT_SECRET >>${evidence}; echo password`;
+    const lines = [
+      "name: owned",
+      `redis: { port: ${port}, replicas: 0 }`,
+      `sentinel: { port: ${port + 1}, count: 1 }`,
+      "monitoring: off",
+      "console: off",
+      `security: { auth: password, passwordCommand: "${command}" }`,
+    ];
+    writeFileSync(file, `${lines.join("\n")}\n`, { mode: 0o644 });
+  });
+
+  const runAs = (uid: number, ...args: string[]) =>
+    spawnSync(process.execPath, [program, ...args], {
+      cwd: dir,
+      uid,
+      gid: uid,
+      encoding: "utf8",
+      env: { PATH: process.env["PATH"], ...(uid === ROOT && { ROOT_SECRET: "leaked" }) },
+    });
+  /** The distinct "uid groups secret" lines that the passwordCommand has recorded. */
+  const executions = () =>
+    existsSync(evidence) ? [...new Set(readFileSync(evidence, "utf8").trim().split("\n"))] : [];
+  const AS_OWNER = [`${OWNER} ${OWNER}`];
+
+  it.each(["validate", "status", "up --dry-run"])(
+    "runs it with the owner's uid, groups and environment when root runs `%s`",
+    (command) => {
+      // The file's group must not become the group of the process.
+      for (const path of [dir, file]) chownSync(path, OWNER, ROOT);
+      expect(runAs(ROOT, ...command.split(" ")).stderr).toContain("acting as nobody");
+      expect(executions()).toEqual(AS_OWNER);
+    },
+  );
+
+  it("drops privileges if only the directory belongs to another user", () => {
+    chownSync(dir, OWNER, OWNER);
+    runAs(ROOT, "status");
+    expect(executions()).toEqual(AS_OWNER);
+  });
+
+  it("drops privileges for another user's symbolic link to a root-owned file", () => {
+    const link = join(dir, "out", "link.yaml");
+    symlinkSync(file, link);
+    lchownSync(link, OWNER, OWNER);
+    runAs(ROOT, "-f", link, "status");
+    expect(executions()).toEqual(AS_OWNER);
+  });
+
+  it("runs it for an unprivileged user if root owns the file", () => {
+    runAs(OWNER, "status");
+    expect(executions()).toEqual(AS_OWNER);
+  });
+
+  it("is refused for another unprivileged user", () => {
+    chownSync(file, OWNER, OWNER);
+    const { status, stderr } = runAs(OTHER, "status");
+    expect(executions()).toEqual([]);
+    expect([status, stderr]).toEqual([2, expect.stringContaining(`belongs to uid ${OWNER}`)]);
+  });
+
+  it("is refused if the state directory belongs to a third user", () => {
+    chownSync(file, OWNER, OWNER);
+    mkdirSync(join(dir, ".vedette", "owned"), { recursive: true });
+    chownSync(join(dir, ".vedette", "owned"), OTHER, OTHER);
+    expect(runAs(ROOT, "status").status).toBe(2);
+    expect(executions()).toEqual([]);
+  });
+
+  it("is refused if it includes another user's file", () => {
+    writeFileSync(join(dir, "extra.conf"), "maxmemory 64mb\n");
+    chownSync(join(dir, "extra.conf"), OWNER, OWNER);
+    writeFileSync(
+      file,
+      readFileSync(file, "utf8").replace("replicas: 0", "$&, config: { include: extra.conf }"),
+    );
+    expect(() => openCluster(file)).toThrow(/extra\.conf belongs to uid 65534/);
+    expect(executions()).toEqual([]);
+  });
+
+  it("is refused if it is world-writable", () => {
+    chmodSync(file, 0o666);
+    expect(() => openCluster(file)).toThrow(/world-writable/);
+    expect(executions()).toEqual([]);
+  });
+
+  it("is refused by the library if another user owns it", () => {
+    chownSync(file, OWNER, OWNER);
+    expect(() => openCluster(file)).toThrow(/could run commands as root/);
+    expect(executions()).toEqual([]);
+  });
+
+  it("gets a systemd unit that runs as its owner when root installs the service", () => {
+    chownSync(file, OWNER, OWNER);
+    expect(runAs(ROOT, "service", "install", "--out", dir).status).toBe(0);
+    expect(readFileSync(join(dir, "vedette-owned.service"), "utf8")).toContain("\nUser=nobody\n");
+    expect(executions()).toEqual([]);
+  });
+});
