@@ -40,11 +40,11 @@ say() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$
 # A Sentinel that hangs must not hold us back for longer than this many seconds.
 if limit=$(command -v timeout); then limit="$limit 2"; else limit=''; fi
 
-# The port of a node that is down is free for everybody on its machine, and who takes it would be told our password. With TLS his
-# certificate tells; else, at an address of this machine, we ask only where a server of root, of our own user or of the owner of our
-# directory listens: nobody else can have the port then.
+# Any local user can listen on the port of a stopped node and would receive the password. At a local address, connect only if the listener
+# belongs to root, to this user or to the owner of the node directory. TLS does not replace this check: redis-cli accepts every
+# certificate that the CA has issued.
 kernel=${KERNEL_NET:-/proc/net}
-if [ -s "$secret_file" ] && [ -z "${TLS_CA:-}" ] && [ -r "$kernel/tcp" ]; then
+if [ -s "$secret_file" ] && [ -r "$kernel/tcp" ]; then
   # shellcheck disable=SC2012 # stat differs between platforms
   owners=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
@@ -78,7 +78,16 @@ is_ours() {
     localhost) set -- 127.0.0.1 "$2" ;;
     ::1) any=:: ;; # which leaves IPv4 alone, as Redis listens
     127.*) ;;
-    *) case $here in *" $1 "*) ;; *) return 0 ;; esac ;;
+    *)
+      case $here in
+        *" $1 "*) ;;
+        *)
+          # A host name, an IPv6 address or a remote address. If all nodes share this host, compare the port alone.
+          [ -n "${SINGLE_HOST:-}" ] || return 0
+          case $listening in *":$2 "*) return 0 ;; *) return 1 ;; esac
+          ;;
+      esac
+      ;;
   esac
   case $listening in *" $1:$2 "* | *" $any:$2 "*) ;; *) return 1 ;; esac
 }

@@ -38,7 +38,8 @@ while [ $# -gt 0 ]; do
   case $1 in
     -h) host=$2; shift 2 ;;
     -p) port=$2; shift 2 ;;
-    --no-auth-warning) shift ;;
+    --no-auth-warning | --tls) shift ;;
+    --cacert | --cert | --key) shift 2 ;;
     *) break ;;
   esac
 done
@@ -294,7 +295,12 @@ describe("what a node starts as", () => {
     },
   );
 
-  it("says no password where another user has taken the port of a Sentinel", async () => {
+  it.each([
+    ["without TLS", "127.0.0.1", {}],
+    ["with TLS", "127.0.0.1", { TLS_CA: "ca", TLS_CERT: "cert", TLS_KEY: "key" }],
+    ["at a host name", "redis.example.com", {}],
+  ])("sends no password to another user's listener on a Sentinel's port, %s", async (_, host, env) => {
+    for (const sentinel of topology.sentinel.nodes) sentinel.host = host;
     const [first, ...others] = topology.sentinel.nodes.map(({ port }) => port);
     const named = { names: topology.redis.nodes[0].port };
     sentinels(named, named, named);
@@ -302,7 +308,7 @@ describe("what a node starts as", () => {
     const own = process.getuid?.() ?? 0;
     listening(own + 1, [first ?? 0, ...others]);
     const heard = () => existsSync(join(fake, "heard"));
-    launch("redis-slave-1", { KERNEL_NET: fake });
+    launch("redis-slave-1", { KERNEL_NET: fake, ...env });
     expect(await outcome("redis-slave-1")).toMatch(/^waits: only 0 of 3 Sentinels answer/);
     expect(heard()).toBe(false);
     listening(own, others);

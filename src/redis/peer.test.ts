@@ -3,8 +3,10 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { endianness, tmpdir } from "node:os";
 import { join } from "node:path";
+import { createServer as createTlsServer } from "node:tls";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
 import { FakeRedis } from "../../test/kit/fake-redis.ts";
+import { issue, makeAuthority } from "../certificates/authority.ts";
 import { connect } from "./client.ts";
 import { readTable, userBehind, userAt, type End } from "./peer.ts";
 import { readHistory } from "./replication-stream.ts";
@@ -36,6 +38,31 @@ it.skipIf(!existsSync("/proc/net/tcp"))("says a password to servers of its own u
   one.close();
   another.close();
 });
+
+it.skipIf(!existsSync("/proc/net/tcp"))(
+  "sends no password to another user's TLS listener that has a valid certificate",
+  async () => {
+    const validity = { from: Date.now() - 60_000, until: Date.now() + 3_600_000 };
+    const authority = await makeAuthority({ name: "company", ...validity });
+    const certificate = await issue(authority, { name: "other", hosts: ["127.0.0.1"], ...validity });
+    let received = "";
+    const listener = createTlsServer(certificate, (socket) => {
+      socket.on("error", () => {});
+      socket.on("data", (data: Buffer) => {
+        received += data.toString();
+        socket.write("+OK\r\n");
+      });
+    }).listen(0, "127.0.0.1");
+    onTestFinished(() => void listener.close());
+    await once(listener, "listening");
+    const overTls = { port: (listener.address() as AddressInfo).port, tls: { ca: authority.cert } };
+
+    await expect(connect({ ...way([uid + 1]), ...overTls })).rejects.toMatchObject({ kind: "stranger" });
+    expect(received).toBe("");
+    (await connect({ ...way([uid]), ...overTls })).close();
+    expect(received).toContain("secret");
+  },
+);
 
 it.skipIf(!existsSync("/proc/net/tcp"))(
   "finds the user of a server that takes IPv4 as IPv6, too",

@@ -1,13 +1,12 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { once } from "node:events";
 import { connect, Socket } from "node:net";
-import { TLSSocket } from "node:tls";
 import { endianness } from "node:os";
 import { RedisError } from "./redis-error.ts";
 
 /**
- * Before a password goes out: is the server at the other end of this very connection one of ours? The port of a node that is down is
- * free for everybody on its machine. With TLS its certificate tells; of other machines, and where there is no /proc, nobody can.
+ * Checks that the other end of a connection belongs to one of `owners`, before a password is sent. Any local user can listen on the port of
+ * a stopped node, and may also hold a certificate from a shared CA. Remote peers and systems without /proc cannot be checked.
  *
  * @throws RedisError of the kind `stranger`
  */
@@ -16,7 +15,7 @@ export async function assertOurs(
   { host, port, owners }: { host: string; port: number; owners?: readonly number[] },
 ): Promise<void> {
   if (owners === undefined) return;
-  if (!(stream instanceof Socket) || stream instanceof TLSSocket) return;
+  if (!(stream instanceof Socket)) return;
   const uid = await userOf(stream);
   if (uid === null || owners.includes(uid)) return;
   const why = `a server of another user (uid ${uid}) listens there, and was told no password`;

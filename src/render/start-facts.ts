@@ -1,5 +1,12 @@
 import { START_FENCE } from "../topology/durability.ts";
-import { majority, settingOf, type ClusterNode, type RedisNode, type Topology } from "../topology/model.ts";
+import {
+  isBridged,
+  majority,
+  settingOf,
+  type ClusterNode,
+  type RedisNode,
+  type Topology,
+} from "../topology/model.ts";
 import type { TlsFiles } from "../topology/security.ts";
 import { shellQuote } from "./shell-word.ts";
 import { INSIDE_NODE } from "../topology/container-view.ts";
@@ -62,7 +69,8 @@ export function programName(engine: Engine, program: string): string {
 
 /** Where the others are and with what they let a node in: of containers, whose environment stays as it was when they were made. */
 export function renderPlaces(topology: Topology, login: Record<string, string>): string {
-  return shellLines({ ...placesOf(topology), ...login });
+  const hostNetwork = !isBridged(topology) && { SINGLE_HOST: "yes" };
+  return shellLines({ ...placesOf(topology), ...hostNetwork, ...login });
 }
 
 /** Facts as a file that a shell sources. */

@@ -76,5 +76,5 @@ export function startEnv(
     force: paths.force(node.id),
   });
   const adopted = guest !== null && { GUEST: `${guest.host} ${guest.port}` };
-  return shellLines({ ...facts, ...(tls !== null && tlsFacts(tls)), ...adopted });
+  return shellLines({ ...facts, SINGLE_HOST: "yes", ...(tls !== null && tlsFacts(tls)), ...adopted });
 }
