@@ -418,7 +418,8 @@ hand_over() {
 
 # hold LINE: keeps it from starting as master, for whoever is about to move the master; refused while it hands over by itself.
 hold() {
-  printf '%s\n' "$1" >"$HOLD_FILE" || exit 1
+  # Atomically: the start script reads an empty file as no hold.
+  { printf '%s\n' "$1" >"$HOLD_FILE.$$" && mv -f "$HOLD_FILE.$$" "$HOLD_FILE"; } || exit 1
   [ -e "$leaving" ] || return 0
   rm -f "$HOLD_FILE"
   echo 'its pod ends, and hands the master over by itself' >&2

@@ -735,6 +735,71 @@ describe("--force-master", () => {
   });
 });
 
+describe("records after a power cut", () => {
+  it.each(["", "\0\0\0\0", "3 mas", "x master \n"])(
+    "does not start as master with the start record %j",
+    async (record) => {
+      sentinels(SELF, SELF, SELF);
+      keep("redis-master", "started", record);
+      expect(await start("redis-master")).toMatch(/^waits: its start record .* is empty or damaged/);
+    },
+  );
+
+  it("follows only its previous master with an empty start record", async () => {
+    sentinels(SELF, SELF, SELF);
+    conf("redis-slave-1", null); // it was promoted, and the Sentinels have lost that
+    for (const id of ["redis-slave-1", "redis-slave-2"]) keep(id, "started", "");
+    expect(await start("redis-slave-1")).toMatch(/^waits: its start record/);
+    expect(await start("redis-slave-2")).toBe(REPLICA);
+  });
+
+  it("writes a valid start record when it is forced to start with an empty one", async () => {
+    keep("redis-master", "started", "");
+    writeFileSync(paths.force("redis-master"), "");
+    await start("redis-master");
+    expect(readFileSync(join(paths.redis("redis-master"), "started"), "utf8")).toBe("0 forced \n");
+  });
+
+  it("exits if the configuration is empty", async () => {
+    sentinels(SELF, SELF, SELF);
+    keep("redis-master", "redis.conf", "");
+    const child = launch("redis-master");
+    await until(async () => child.exitCode ?? startedWith() ?? reason("redis-master"), {
+      deadlineMs: 10_000,
+    });
+    expect([child.exitCode, starts()]).toEqual([1, []]);
+  });
+
+  it("syncs each record before its rename, and the directories before the server starts", async () => {
+    // Records only paths that exist, so a temporary file that was already renamed is missing from the list.
+    stub("sync", '#!/bin/sh\nfor path; do [ ! -e "$path" ] || echo "$path" >>"$FAKE/synced"; done\n');
+    writeFileSync(join(fake, "synced"), "");
+    sentinels(SELF, SELF, SELF);
+    expect(await start("redis-master")).toBe(FENCED);
+    const [home, { dataDir }] = [paths.redis("redis-master"), node("redis-master")];
+    const records = [
+      `${home}/redis.conf`,
+      `${home}/started`,
+      `${home}/sentinels`,
+      `${dataDir}/vedette-data-id`,
+    ];
+    expect(readFileSync(join(fake, "synced"), "utf8").split("\n")).toEqual(
+      expect.arrayContaining([
+        ...records.map((file) => `${file}.tmp.${children[0]?.pid}`),
+        home,
+        dataDir,
+        paths.run,
+      ]),
+    );
+  });
+
+  it("waits if the records cannot be synced", async () => {
+    stub("sync", "#!/bin/sh\nexit 1\n");
+    sentinels(SELF, SELF, SELF);
+    expect(await start("redis-master")).toMatch(/^waits: cannot write its records/);
+  });
+});
+
 describe("in a container", () => {
   const outcome = (id: string) =>
     until(async () => startedWith() ?? reason(id), { deadlineMs: 10_000, everyMs: 10 });

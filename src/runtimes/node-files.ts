@@ -10,6 +10,7 @@ import {
   type Topology,
 } from "../topology/model.ts";
 import {
+  formatEpochRecord,
   redisRecord,
   sentinelRecord,
   unknownRedis,
@@ -153,9 +154,9 @@ export class NodeFiles {
     if (installed !== null) await write(disk, { [renderedName(node)]: applyChanges(installed, changes) });
   }
 
-  /** Empties what the node remembers of its last start. */
+  /** Resets the records of the last start. Files in a volume cannot be deleted, and an empty start record would count as damaged. */
   async forget(disk: NodeDisk): Promise<void> {
-    await write(disk, { started: "", sentinels: "" });
+    await write(disk, { started: formatEpochRecord(0), sentinels: "" });
   }
 
   private template(node: ClusterNode): string {
@@ -180,7 +181,7 @@ function copyIn(node: ClusterNode, files: Files): WorkingCopy {
 }
 
 function memoryIn(node: ClusterNode, files: Files): Memory {
-  return { conf: text(files.get(confName(node))), started: text(files.get("started")) };
+  return { conf: text(files.get(confName(node))), started: files.get("started") ?? null };
 }
 
 export function confName(node: ClusterNode): string {

@@ -32,7 +32,7 @@ it("a Sentinel finds its nodes where they are now, under the epoch that it had",
 it.each([
   ["was started so", "3 replica 127.0.0.1 6379\n", 3],
   ["was redirected since", "3 replica 127.0.0.1 6382\n", 4],
-  ["was never started", "", 0],
+  ["has an empty start record", "", null],
 ])(
   "a replica that %s follows the same node, and has lived through no other epoch for it",
   (_, started, epoch) => {

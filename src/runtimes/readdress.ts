@@ -1,6 +1,6 @@
 import type { Address } from "../cluster/snapshot.ts";
 import { allNodes, findNode, type NodeId, type Topology } from "../topology/model.ts";
-import { followed, livedEpoch } from "./records.ts";
+import { followed, formatEpochRecord, livedEpoch } from "./records.ts";
 
 /** A node and the address at which the others know it. */
 export interface Placed extends Address {
@@ -84,7 +84,8 @@ function withPlaceNow(topology: Topology, line: string, known: readonly Placed[]
 
 /** The same beside the configuration of before and beside the new one: the two cannot be replaced in one moment. */
 export function startedAnywhere(conf: string, started: string): string {
-  return started.trim() === "" ? started : `${livedEpoch(started, followed(conf))} forced \n`;
+  const epoch = livedEpoch(started, followed(conf));
+  return epoch === null ? started : formatEpochRecord(epoch);
 }
 
 function placesIn(conf: string): Placed[] {

@@ -26,8 +26,8 @@ export interface RedisRecord {
   format: DataFormat | null;
   /** The name of the data set in the node's directory: another one after a wipe. Null before its first start. */
   dataId: string | null;
-  /** The lowest config epoch that this node has certainly lived through. */
-  epoch: number;
+  /** The lowest config epoch that this node has certainly lived through; null if its start record is empty or damaged. */
+  epoch: number | null;
 }
 
 export interface SentinelRecord {
@@ -82,7 +82,7 @@ export function redisRecord(
     hasData: dataFiles(node).some((name) => places.size(`${node.dataDir}/${name}`) > 0),
     unread: conf === null || next === null ? null : unreadData(conf, next, places),
     format: conf === null ? null : dataFormat(conf, places),
-    dataId: dataId?.trim() ?? null,
+    dataId: dataId?.trim() || null,
     epoch: livedEpoch(started, follows),
   };
 }
@@ -118,10 +118,18 @@ export function unknownSentinel(node: NodeId): SentinelRecord {
   return { node, known: false, master: null, epoch: 0 };
 }
 
-/** The same rule as `lived_epoch` of assets/node-start.sh, which writes `started`: "EPOCH ROLE [HOST PORT]". */
-export function livedEpoch(started: string | null, follows: Address | null): number {
-  const [epoch, role, host, port] = (started ?? "").trim().split(" ");
-  if (epoch === undefined || epoch === "") return 0;
+const START_RECORD = /^(0|[1-9]\d*) (master|forced|replica)(?: (\S+) (\d+))? *\n/;
+
+/** Formats a start record that holds an epoch and no role, so that it is valid with any configuration. */
+export function formatEpochRecord(epoch: number): string {
+  return `${epoch} forced \n`;
+}
+
+/** The same rule as `lived_epoch` of assets/node-start.sh, which writes `started`: "EPOCH ROLE [HOST PORT]". Null if the record is damaged. */
+export function livedEpoch(started: string | null, follows: Address | null): number | null {
+  if (started === null) return 0;
+  const [, epoch, role, host, port] = START_RECORD.exec(started) ?? [];
+  if (epoch === undefined) return null;
   if (role === "forced") return Number(epoch);
   const unchanged =
     role === "master" ? follows === null : follows?.host === host && String(follows?.port) === port;

@@ -189,3 +189,20 @@ describe("a forced master", () => {
     expect(firstMaster(topology, given, "redis-slave-3")).toEqual({ master: SLAVE_1, epoch: 1 });
   });
 });
+
+describe("with a damaged start record", () => {
+  const damaged = [{}, { epoch: null }];
+
+  it("uses the master that a majority of the Sentinels recorded", () => {
+    expect(firstMaster(topology, records(damaged), null)).toEqual({ master: MASTER, epoch: 0 });
+  });
+
+  it.each([
+    ["all", [LOST, LOST, LOST]],
+    ["most", [LOST, LOST]],
+  ])("refuses when %s Sentinels have lost their state", (_, sentinels) => {
+    expect(firstMaster(topology, records(damaged, sentinels), null)).toMatchObject({
+      reason: expect.stringContaining("the start record of redis-slave-1 is damaged"),
+    });
+  });
+});

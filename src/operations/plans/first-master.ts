@@ -56,7 +56,7 @@ function bySentinels(topology: Topology, records: Records, epoch: number): Initi
   const last = lastNamed(records);
   if (last === null) return null;
   if (last.of >= majority(topology)) return { master: last.master, epoch: last.epoch };
-  if (last.epoch < epoch) return null;
+  if (last.epoch < epoch || records.redis.some((each) => each.epoch === null)) return null;
   const saysMaster = recordAt(topology, records, last.master)?.follows === null;
   return saysMaster ? { master: last.master, epoch: last.epoch } : null;
 }
@@ -82,6 +82,10 @@ function byNodes(topology: Topology, records: Records, epoch: number): InitialMa
   const [best] = [...votes].sort((a, b) => b[1] - a[1]);
   const needed = Math.floor(topology.redis.nodes.length / 2) + 1;
   const refuse = (reason: string) => ({ reason, evidence: evidence(topology, records) });
+  const damaged = records.redis.find((each) => each.epoch === null);
+  if (damaged !== undefined) {
+    return refuse(`the Sentinels have lost their state, and the start record of ${damaged.node} is damaged`);
+  }
   if (best === undefined || best[1] < needed) {
     return refuse("the Sentinels have lost their state, and the nodes' records do not agree on a master");
   }
@@ -92,8 +96,9 @@ function byNodes(topology: Topology, records: Records, epoch: number): InitialMa
   if (!record.hasData && records.redis.some((each) => each.hasData)) {
     return refuse(`most nodes followed ${chosen}, but its data directory is empty while others hold data`);
   }
+  const chosenEpoch = record.epoch ?? 0;
   const later = records.redis.find(
-    (each) => each.epoch > record.epoch && choiceOf(topology, each) !== chosen,
+    (each) => (each.epoch ?? 0) > chosenEpoch && choiceOf(topology, each) !== chosen,
   );
   if (later !== undefined) {
     return refuse(
@@ -101,7 +106,7 @@ function byNodes(topology: Topology, records: Records, epoch: number): InitialMa
     );
   }
   const noted = records.positions?.master ?? null;
-  if (noted !== null && noted !== chosen && (records.positions?.epoch ?? 0) >= record.epoch) {
+  if (noted !== null && noted !== chosen && (records.positions?.epoch ?? 0) >= chosenEpoch) {
     return refuse(`most nodes followed ${chosen}, but the steward's last note says that ${noted} was master`);
   }
   return { master: addressOf(topology, chosen), epoch };
@@ -118,7 +123,7 @@ export function highestEpoch(records: Records): number {
   return Math.max(
     0,
     records.positions?.epoch ?? 0,
-    ...records.redis.map((each) => each.epoch),
+    ...records.redis.map((each) => each.epoch ?? 0),
     ...records.sentinels.map((each) => each.epoch),
   );
 }
@@ -136,7 +141,7 @@ function evidence(topology: Topology, records: Records): string[] {
     const position =
       at === undefined ? "" : `, last seen as ${at.role} at offset ${at.offset} with ${at.keys} keys`;
     return each.known
-      ? `${each.node}: ${role} (config epoch ${each.epoch} or later), ${data}${position}`
+      ? `${each.node}: ${role} (config epoch ${each.epoch === null ? "unknown" : `${each.epoch} or later`}), ${data}${position}`
       : `${each.node}: has no record, ${data}${position}`;
   });
   return [...sentinels, ...nodes];

@@ -189,6 +189,17 @@ describe("without an answer to who is master", () => {
     expect(steps.find((step) => step.do === "prepare")).toMatchObject({ first: { master: { port: 6380 } } });
   });
 
+  it("resets a damaged start record only when a master is forced", () => {
+    const damaged = records(topology, true);
+    damaged.redis = damaged.redis.map((each) =>
+      each.node === "redis-slave-1" ? { ...each, epoch: null } : each,
+    );
+    const resets = (force: string | null) =>
+      plan(topology, { records: damaged, force }).filter((step) => step.do === "forget");
+    expect(resets("redis-master")).toEqual([{ do: "forget", node: "redis-slave-1" }]);
+    expect(resets(null)).toEqual([]);
+  });
+
   it("keeps what all others hold before they copy a forced node, and only then", () => {
     const kept = (force: string | null) =>
       plan(topology, { records: records(topology, true), force }).filter((step) => step.do === "keep-aside");

@@ -152,13 +152,14 @@ function stillOurs(topology: Topology, first: InitialMaster, { processes, guest 
   );
 }
 
-/** Under force, nodes that remember later failovers than the Sentinels do would wait for ever. */
+/** Under force, nodes that remember later failovers than the Sentinels do, or have a damaged start record, would wait forever. */
 function overruled(facts: UpFacts): NodeId[] {
   if (facts.force === null) return [];
   const known = facts.records.sentinels.filter((each) => each.known);
-  if (known.length === 0) return [];
-  const epoch = Math.max(0, ...known.map((each) => each.epoch));
-  return facts.records.redis.filter((each) => each.epoch > epoch).map((each) => each.node);
+  const epoch = known.length === 0 ? Infinity : Math.max(0, ...known.map((each) => each.epoch));
+  return facts.records.redis
+    .filter((each) => each.epoch === null || each.epoch > epoch)
+    .map((each) => each.node);
 }
 
 function isFirstOfSentinels(topology: Topology, facts: UpFacts): boolean {

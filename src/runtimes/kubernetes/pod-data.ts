@@ -69,7 +69,7 @@ for name; do [ ! -f "$name" ] || printf '%s %s\\n' "$name" "$(base64 <"$name" | 
 const WRITE = `umask 077; mkdir -p "$1" && cd "$1" || exit 1; left=$2
 while [ "$left" -gt 0 ]; do
   left=$((left - 1))
-  read -r name content && printf %s "$content" | base64 -d >"$name.tmp.$$" && mv "$name.tmp.$$" "$name" || exit 1
+  read -r name content && printf %s "$content" | base64 -d >"$name.tmp.$$" && sync "$name.tmp.$$" && mv "$name.tmp.$$" "$name" || exit 1
 done`;
 
 /** The disk of a node in a pod whose container lives, be it that the server in it does not. */

@@ -18,7 +18,7 @@ import { objectName } from "../../topology/kubernetes.ts";
 import { loadUntrustedTopology } from "../../topology/load.ts";
 import { allNodes, findNode, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { isIp } from "../../topology/names.ts";
-import { makeDir, readText, replaceFile, updateFile } from "../state/files.ts";
+import { makeDir, readNonEmptyText, readText, replaceFile, updateFile } from "../state/files.ts";
 import { statePaths } from "../state/paths.ts";
 import { heldDir } from "../node-data.ts";
 import { sentinelRecord } from "../records.ts";
@@ -65,7 +65,10 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   makeDir(POD_NODE);
   forgetHandedOver();
   const conf = join(POD_NODE, `${node.kind}.conf`);
-  const copy = { live: followServices(topology, readText(conf)), installed: readText(`${conf}.rendered`) };
+  const copy = {
+    live: followServices(topology, readNonEmptyText(conf)),
+    installed: readNonEmptyText(`${conf}.rendered`),
+  };
   const template = workingTemplate(topology, node, renderInside(within, inside), [], secrets);
   // A Sentinel that watches a server which is being adopted is not to be overruled.
   const watches =

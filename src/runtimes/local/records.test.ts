@@ -103,6 +103,13 @@ describe("a node's record", () => {
     expect(redis()?.dataId).toBe("a-b-c");
   });
 
+  it("does not read empty files as a master at epoch 0 with a named data set", () => {
+    conf("");
+    write(join(paths.redis("redis-master"), "started"), "");
+    write(join(topology.stateDir, "data", "vedette-data-id"), "");
+    expect(redis()).toMatchObject({ known: false, epoch: null, dataId: null });
+  });
+
   it("has lived through the epoch of its start", () => {
     conf("replicaof 127.0.0.1 6380\n");
     write(join(paths.redis("redis-master"), "started"), "4 replica 127.0.0.1 6380\n");
@@ -114,7 +121,11 @@ describe("livedEpoch", () => {
   const at = { host: "h", port: 1 };
   it.each([
     [null, null, 0],
-    ["", null, 0],
+    ["", null, null],
+    ["\0\0\0\0", null, null],
+    ["3 mas", null, null],
+    ["3 replica h 1", at, null], // truncated
+    ["x master \n", null, null],
     ["3 master \n", null, 3],
     ["3 master \n", at, 4], // demoted
     ["3 replica h 1\n", at, 3],
@@ -122,7 +133,7 @@ describe("livedEpoch", () => {
     ["3 replica h 1\n", null, 4], // promoted
     ["3 forced \n", null, 3],
     ["3 forced \n", at, 3], // demoted, but by Sentinels that never meant it to be master
-  ])("of %j following %o is %i", (started, follows, epoch) => {
+  ])("of %j following %o is %j", (started, follows, epoch) => {
     expect(livedEpoch(started, follows)).toBe(epoch);
   });
 });

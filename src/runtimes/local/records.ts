@@ -43,7 +43,7 @@ export function readRecords(topology: Topology, paths: StatePaths, placed: reado
 
 /** The names of the data sets that Redis nodes hold. */
 export function readDataSets(topology: Topology): Record<NodeId, string | null> {
-  return Object.fromEntries(topology.redis.nodes.map((node) => [node.id, dataIdOf(node)?.trim() ?? null]));
+  return Object.fromEntries(topology.redis.nodes.map((node) => [node.id, dataIdOf(node)?.trim() || null]));
 }
 
 function dataIdOf({ dataDir }: RedisNode): string | null {

@@ -6,7 +6,7 @@ import { renderSentinelConf } from "../../render/sentinel-conf.ts";
 import type { ClusterNode, Topology } from "../../topology/model.ts";
 import { readdressed, startedAnywhere, withPlaces, type Memory, type Placed } from "../readdress.ts";
 import type { InitialMaster } from "../node-host.ts";
-import { makeDir, readText, replaceFile } from "../state/files.ts";
+import { makeDir, readNonEmptyText, readText, replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { asOfNow, type ForNow } from "../for-now.ts";
 import {
@@ -69,7 +69,7 @@ export class LocalCopy {
 
   /** Has that of a node that is about to start say what holds for now. */
   bringUpToNow(forNow: ForNow): void {
-    const conf = readText(this.files.live);
+    const conf = readNonEmptyText(this.files.live);
     if (conf === null) return;
     const next = asOfNow(this.topology, this.node, conf, forNow);
     if (next !== conf) replaceFile(this.files.live, next);
@@ -124,10 +124,10 @@ export class LocalCopy {
   }
 
   private read(): WorkingCopy {
-    return { live: readText(this.files.live), installed: readText(this.files.installed) };
+    return { live: readNonEmptyText(this.files.live), installed: readNonEmptyText(this.files.installed) };
   }
 
   private memory(): Memory {
-    return { conf: readText(this.files.live), started: readText(this.files.started) };
+    return { conf: readNonEmptyText(this.files.live), started: readText(this.files.started) };
   }
 }

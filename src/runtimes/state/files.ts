@@ -79,6 +79,11 @@ export function readText(path: string): string | null {
   }
 }
 
+/** Returns the file's text, or null if the file is missing or empty. A power cut can leave a file empty. */
+export function readNonEmptyText(path: string): string | null {
+  return readText(path) || null;
+}
+
 /** The file's JSON, or null if there is none or it is damaged: such files hold hints, never the only truth. */
 export function readJson(path: string): unknown {
   return jsonOrNull(readText(path));
