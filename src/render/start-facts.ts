@@ -132,6 +132,13 @@ export function reachableBind(node: ClusterNode): string {
   return first === "::" || first === "::*" ? "::1" : first;
 }
 
+/** Returns whether the content of a hold file (null if there is none) is in effect at `nowMs`. Mirrors `held` in assets/node-start.sh. */
+export function isHoldActive(line: string | null, nowMs: number): boolean {
+  const remainingMs = Number.parseInt(line ?? "", 10) * 1000 - nowMs;
+  // No hold is taken for an hour, so the clock has been set back.
+  return remainingMs > 0 && remainingMs < 3_600_000;
+}
+
 /** A hold as assets/node-start.sh reads it. */
 export function holdLine(untilMs: number, reason: string): string {
   return `${Math.ceil(untilMs / 1000)} ${reason.replace(/\s+/g, " ")}\n`;

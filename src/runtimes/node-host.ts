@@ -110,6 +110,8 @@ export interface NodeHost {
    */
   hold(node: NodeId, untilMs: number, reason: string): Promise<void>;
   releaseHold(node: NodeId): Promise<void>;
+  /** Returns whether a hold on `node` is in effect. Rejects if the hold cannot be read. */
+  isHeld(node: NodeId): Promise<boolean>;
   /**
    * With what this node could be run again as it runs now, whatever is installed since: the directory of its programs, or its image.
    * Null where nobody can tell.

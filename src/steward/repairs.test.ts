@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { cluster, seedCluster } from "../../test/kit/cluster.ts";
-import { confirmed, repairs } from "./repairs.ts";
+import { repairs, trackRepairs, type PendingRepair } from "./repairs.ts";
 
 describe("a fence that nobody lifted", () => {
   const fenced = () =>
@@ -8,7 +8,7 @@ describe("a fence that nobody lifted", () => {
 
   it("is lifted when the Sentinels confirm the master", () => {
     const { topology, snapshot } = fenced().sentinels(3);
-    expect(repairs(topology, snapshot)).toEqual([
+    expect(repairs(topology, snapshot)).toMatchObject([
       {
         node: "redis-master",
         settings: ["min-replicas-to-write", "1", "min-replicas-max-lag", "10"],
@@ -45,6 +45,11 @@ describe("a fence that nobody lifted", () => {
     ],
   ])("stays %s", (_, { topology, snapshot }) => {
     expect(repairs(topology, snapshot)).toEqual([]);
+  });
+
+  it("stays while the node has a restart hold", () => {
+    const { topology, snapshot } = fenced().sentinels(3);
+    expect(repairs(topology, snapshot, ["redis-master"])).toEqual([]);
   });
 
   it("is lifted although one Sentinel cannot reach it", () => {
@@ -86,11 +91,50 @@ describe("a priority that nobody gave back", () => {
   });
 });
 
-describe("confirmed", () => {
-  const [a, b] = ["a", "b"].map((node) => ({ node, settings: [], why: "x" }));
-  it("does only what two looks in a row asked for, for the same reason", () => {
-    expect(confirmed([a!], [a!, b!])).toEqual([a]);
-    expect(confirmed([a!], [])).toEqual([]);
-    expect(confirmed([{ ...a!, why: "y" }], [a!])).toEqual([]);
+describe("trackRepairs", () => {
+  type Observed = ReturnType<typeof cluster>;
+  const fenced = (runId = "first") =>
+    cluster().master("redis-master", { fenced: true, runId }).replica("redis-slave-1");
+
+  /** Observes once per second and returns the first second at which a repair is due. */
+  function firstDueSecond(observe: (second: number) => Observed): number | null {
+    let before: PendingRepair[] = [];
+    for (let second = 0; second < 60; second++) {
+      const { topology, snapshot } = observe(second);
+      const time = { startedAt: second * 1000, finishedAt: second * 1000 };
+      const { pending, due } = trackRepairs(before, repairs(topology, snapshot), time);
+      if (due.length > 0) return second;
+      before = pending;
+    }
+    return null;
+  }
+
+  it("lifts the fence after 3 s if all Sentinels answer", () => {
+    expect(firstDueSecond(() => fenced().sentinels(3))).toBe(3);
+  });
+
+  it("lifts the fence after 15 s if a Sentinel is unreachable", () => {
+    expect(firstDueSecond(() => fenced().sentinels(2).sentinelDown("c"))).toBe(15);
+  });
+
+  it.each<[string, (second: number) => Observed, number]>([
+    ["the server restarts", (second) => fenced(second < 2 ? "first" : "second").sentinels(3), 5],
+    ["the epoch changes", (second) => fenced().sentinels(3, { epoch: second < 2 ? 1 : 2 }), 5],
+    [
+      "one observation shows a failover",
+      (second) => fenced().sentinels(3, second === 2 ? { flags: ["master", "failover_in_progress"] } : {}),
+      6,
+    ],
+  ])("restarts the delay when %s", (_, observe, second) => {
+    expect(firstDueSecond(observe)).toBe(second);
+  });
+
+  it("restores a replica's priority at the second observation", () => {
+    const observe = () =>
+      cluster()
+        .master("redis-master")
+        .replica("redis-slave-1", { priority: 0 }, { configuredPriority: 50 })
+        .sentinels(3);
+    expect(firstDueSecond(observe)).toBe(1);
   });
 });

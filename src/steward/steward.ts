@@ -19,7 +19,7 @@ import { Decisions, type DecisionEvents } from "./decisions.ts";
 import { currentPause, TimingKeeper } from "./timing-keeper.ts";
 import { LostWritesKeeper } from "./lost-writes-keeper.ts";
 import { MasterWatch } from "./master-watch.ts";
-import { confirmed, repairs, type Repair } from "./repairs.ts";
+import { repairs, trackRepairs, type PendingRepair, type Repair } from "./repairs.ts";
 import type { Spread } from "./spreader.ts";
 import { Supervisor, type FailingSince } from "./supervisor.ts";
 import { onRequest, UnrecordedMoves } from "./unrecorded-moves.ts";
@@ -66,7 +66,7 @@ export class Steward {
   private readonly moves: UnrecordedMoves;
   private readonly lostWrites: LostWritesKeeper;
   private snapshot: Snapshot | null = null;
-  private lastRepairs: Repair[] = [];
+  private pendingRepairs: PendingRepair[] = [];
   private positions: Positions | null;
   private lastPass: number;
   private lastLook = -Infinity;
@@ -182,7 +182,8 @@ export class Steward {
   }
 
   private async lookAround(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
-    this.lastLook = this.ctx.clock.monotonic();
+    const startedAt = this.ctx.clock.monotonic();
+    this.lastLook = startedAt;
     const snapshot = await look(this.ctx);
     this.decisions.note(snapshot);
     await this.noticeMaster(snapshot);
@@ -193,14 +194,13 @@ export class Steward {
     this.masterWatch.note(snapshot, processes);
     this.lookEveryMs = unsettled(this.ctx.topology, snapshot).length === 0 ? CALM_LOOK_MS : LOOK_MS;
     await this.notePositions(snapshot);
-    const due = repairs(this.ctx.topology, snapshot);
+    const due = await this.findDueRepairs(snapshot, startedAt, tilted);
     // An operation sets priorities and periods of its own and takes them back.
     if (!tilted && snapshot.operation === null) await this.timing.keep(snapshot);
     if (!tilted && acting(snapshot.operation) === null && snapshot.pause === null) {
-      for (const repair of confirmed(this.lastRepairs, due)) await this.repair(repair);
+      for (const repair of due) await this.repair(repair);
       await this.helpFreshest(before, snapshot);
     }
-    this.lastRepairs = due;
     if (tilted || snapshot.operation !== null) return;
     // A switchover whose command died: what it changed must not stay.
     const told = await concludeAbandoned(this.ctx, snapshot);
@@ -220,6 +220,21 @@ export class Steward {
     const next = notePositions(this.positions, snapshot, await this.ctx.runtime.dataSets());
     if (saysMore(this.positions, next)) this.place.writePositions(next);
     this.positions = next;
+  }
+
+  private async findDueRepairs(snapshot: Snapshot, startedAt: number, tilted: boolean): Promise<Repair[]> {
+    const { topology, runtime, clock } = this.ctx;
+    const held: NodeId[] = [];
+    for (const { node, fenced } of snapshot.nodes) {
+      // The start script keeps the fence during a restart hold. An unreadable hold counts as active.
+      if (fenced && (await runtime.isHeld(node).catch(() => true))) held.push(node);
+    }
+    // The time that this process was frozen confirms nothing.
+    const before = tilted ? [] : this.pendingRepairs;
+    const observation = { startedAt, finishedAt: clock.monotonic() };
+    const { pending, due } = trackRepairs(before, repairs(topology, snapshot, held), observation);
+    this.pendingRepairs = pending;
+    return due;
   }
 
   private async repair(repair: Repair): Promise<void> {

@@ -104,7 +104,9 @@ export function hostContract(
     await host.start(master);
     const reason = async () => (await processOf(master))?.reason;
     await expect.poll(reason, { timeout: 60_000, interval: 200 }).toContain("a test says so");
+    expect(await host.isHeld(master)).toBe(true);
     await host.releaseHold(master);
+    expect(await host.isHeld(master)).toBe(false);
     await cluster.eventually("it is back", ({ nodes }) => nodes.every(({ state }) => state === "up"));
   });
 }
@@ -129,6 +131,7 @@ const HOST: Record<keyof NodeHost, true> = {
   fault: true,
   hold: true,
   releaseHold: true,
+  isHeld: true,
   ranBy: true,
 };
 

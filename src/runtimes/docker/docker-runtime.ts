@@ -13,7 +13,7 @@ import type { Placed } from "../readdress.ts";
 import type { Records } from "../records.ts";
 import type { Secrets } from "../secrets.ts";
 import type { InitialMaster, ProcessFault, StartResult, StopMode, StopResult, Usage } from "../node-host.ts";
-import { holdLine } from "../../render/start-facts.ts";
+import { holdLine, isHoldActive } from "../../render/start-facts.ts";
 import type { NewWay, OwnedResource, Program, ProgramUse, RedisProgram, Runtime } from "../runtime.ts";
 import { concernsData } from "../unread-data.ts";
 import type { WorkingCopy } from "../working-text.ts";
@@ -229,6 +229,10 @@ export class DockerRuntime extends ControlPlane implements Runtime {
 
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
     replaceShared(this.project.shared(id, "hold"), holdLine(untilMs, reason));
+  }
+
+  async isHeld(id: NodeId): Promise<boolean> {
+    return isHoldActive(readText(this.project.shared(id, "hold")), this.clock.now());
   }
 
   async releaseHold(id: NodeId): Promise<void> {

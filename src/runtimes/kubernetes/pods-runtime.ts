@@ -37,7 +37,7 @@ import { KubernetesApi } from "./api.ts";
 import { ObjectStore } from "./object-store.ts";
 import { diskOf, PodData } from "./pod-data.ts";
 import { Pods, refuses } from "./pods.ts";
-import { PID_INSIDE, holdLine } from "../../render/start-facts.ts";
+import { PID_INSIDE, holdLine, isHoldActive } from "../../render/start-facts.ts";
 
 /** The signal that a fault sends to the server's process. */
 const SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "STOP", continue: "CONT" };
@@ -136,6 +136,11 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     });
     const held = Promise.race([this.inPod(id, `${POD_SCRIPT} hold ${line}`, doing), silence]);
     await this.whereItRuns(id, held).finally(() => over.abort());
+  }
+
+  async isHeld(id: NodeId): Promise<boolean> {
+    const files = await this.diskOf(id).files(POD_NODE, ["hold"]);
+    return isHoldActive(files.get("hold") ?? null, this.clock.now());
   }
 
   async releaseHold(id: NodeId): Promise<void> {

@@ -20,14 +20,14 @@ import {
   type StopResult,
   type Usage,
 } from "../node-host.ts";
-import { holdLine } from "../../render/start-facts.ts";
+import { holdLine, isHoldActive } from "../../render/start-facts.ts";
 import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime, PlaceFacts } from "../runtime.ts";
 import { readForNow } from "../for-now.ts";
 import { concernsData } from "../unread-data.ts";
 import type { Stage } from "../stage.ts";
 import { ControlPlane } from "../state/control-plane.ts";
 import { findBinaries, withPrograms } from "../state/binaries.ts";
-import { removeTree, replaceFile } from "../state/files.ts";
+import { readText, removeTree, replaceFile } from "../state/files.ts";
 import { logFilesOf } from "../state/log-files.ts";
 import { portOwner, portSentence, takenPorts } from "../state/ports.ts";
 import { movedFrom } from "../state/state-dir.ts";
@@ -216,6 +216,10 @@ export class LocalRuntime extends ControlPlane implements Runtime {
 
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
     replaceFile(this.paths.hold(id), holdLine(untilMs, reason));
+  }
+
+  async isHeld(id: NodeId): Promise<boolean> {
+    return isHoldActive(readText(this.paths.hold(id)), this.clock.now());
   }
 
   async releaseHold(id: NodeId): Promise<void> {

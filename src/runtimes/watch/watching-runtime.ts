@@ -64,6 +64,11 @@ export class WatchingRuntime extends RemoteNodes implements Runtime {
     return [];
   }
 
+  isHeld(id: NodeId): Promise<boolean>;
+  async isHeld(): Promise<boolean> {
+    return false; // this runtime cannot take holds
+  }
+
   releaseHold(id: NodeId): Promise<void>;
   async releaseHold(): Promise<void> {}
 }
