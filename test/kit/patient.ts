@@ -7,7 +7,12 @@ import type { LiveCluster } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** The findings that the machine of the test may have, whatever the cluster does. */
-const OF_THE_HOST: ReadonlySet<string> = new Set(["OVERCOMMIT_OFF", "HUGE_PAGES", "SOMAXCONN_LOW"]);
+const OF_THE_HOST: ReadonlySet<string> = new Set([
+  "OVERCOMMIT_OFF",
+  "HUGE_PAGES",
+  "SOMAXCONN_LOW",
+  "OUTSIDE_SERVICE",
+]);
 
 /** How long a finding may take to come or go. What one test has left behind must not cost each later one as much: ms. */
 const PATIENCE_MS = { first: 30_000, later: 5_000 };

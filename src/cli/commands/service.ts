@@ -99,7 +99,7 @@ function print(io: Io, place: ServicePlace, unit: string, text: string, why: str
 function startAdvice({ user }: ServicePlace, unit: string): string {
   const start = user ? `systemctl --user start ${unit}` : `${isRoot() ? "" : "sudo "}systemctl start ${unit}`;
   const linger = user ? " To have it at boot and not at your first login: loginctl enable-linger" : "";
-  return `\`${start}\` starts the cluster, or adopts it if it runs; do it once, so that a shutdown stops it in order.${linger}`;
+  return `\`${start}\` starts the cluster. Processes that already run stay outside the unit, and a shutdown does not stop them in order: \`vedette doctor\` reports them and shows how to move them.${linger}`;
 }
 
 function isRoot(): boolean {

@@ -20,7 +20,16 @@ export interface Examination {
   proxyLeads: boolean | null;
   backups: BackupsExamined;
   /** The systemd unit that starts the cluster at boot, and its programs that are not there; null without one. */
-  service: { file: string; user: boolean; missing: string[] } | null;
+  service: {
+    file: string;
+    unit: string;
+    user: boolean;
+    missing: string[];
+    /** Running nodes and Sentinels that are not in the unit's cgroup, or whose cgroup cannot be read. */
+    nodesOutside: NodeId[];
+    /** The supervisor's pid if the same applies to it. */
+    supervisorPidOutside: number | null;
+  } | null;
   /** The server with which nodes would start now; null where that cannot be had. */
   installed: Installed | null;
 }

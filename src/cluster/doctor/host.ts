@@ -19,6 +19,7 @@ export function judgeHost(given: Case): Symptom[] {
     somaxconn(given),
     upgradeDue(given),
     brokenService(given),
+    checkServiceCgroup(given),
     ...given.nodes.flatMap((node) => [
       fileLimit(node),
       clockSkew(node),
@@ -73,6 +74,22 @@ function brokenService({ examination: { service } }: Case): Symptom | null {
     message: `${service.file} starts the cluster with ${missing}, which is not there: an upgrade may have moved it`,
     action: service.user ? "vedette service install --user" : "sudo vedette service install",
     risk: "nothing starts the cluster when this machine boots",
+  });
+}
+
+/** `systemctl start` does not move running processes into the unit; only a restart from within the unit does. */
+function checkServiceCgroup({ examination: { service } }: Case): Symptom | null {
+  if (service === null) return null;
+  const { unit, user, nodesOutside, supervisorPidOutside: pid } = service;
+  const outside = [...nodesOutside, ...(pid === null ? [] : ["the supervisor"])];
+  if (outside.length === 0) return null;
+  const systemctl = user ? "systemctl --user" : "sudo systemctl";
+  // The supervisor survives a rolling restart, and the nodes that it starts inherit its cgroup.
+  const stopSupervisor = pid === null ? "" : `kill ${pid} && `;
+  return symptom("OUTSIDE_SERVICE", "warning", null, {
+    message: `processes run outside the systemd unit ${unit}: ${outside.join(", ")}`,
+    action: `${stopSupervisor}${systemctl} start ${unit} && ${systemctl} restart ${unit} (a rolling restart)`,
+    risk: "at shutdown they all receive SIGTERM at once instead of stopping in order, which can cause a failover and lose writes",
   });
 }
 

@@ -68,7 +68,7 @@ export async function examine(
       proxyLeads: await proxyLeads(ctx, snapshot),
       backups,
       installed,
-      service: examineService(ctx.topology, root),
+      service: examineService(ctx.topology, snapshot, root),
     };
     return { snapshot, examination };
   } finally {
