@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { VedetteError } from "../../src/errors.ts";
@@ -7,6 +7,7 @@ import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { LiveCluster, LONG_DOWN_AFTER, SHORT_DOWN_AFTER, THREE_REPLICAS } from "../kit/live-cluster.ts";
 import { Prober } from "../kit/prober.ts";
 import { returnInFailover } from "../kit/return-in-failover.ts";
+import { seldom } from "../kit/seldom.ts";
 import { sharedWhole } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
 import { forcePromotion } from "../../src/operations/actions/promotion/force-promotion.ts";
@@ -320,5 +321,35 @@ describe("unreachable Sentinels", () => {
     );
     expect(await cluster.call("redis-master", "GET", "precious")).toBe("1");
     expect(await cluster.call("redis-master", "SET", "forced", "1")).toBe("OK");
+  });
+});
+
+describe("safe start after a second fault", () => {
+  afterEach(() => cluster.destroy());
+
+  seldom("the supervisor lifts the fence later than the start script if a Sentinel is frozen", async () => {
+    cluster = await LiveCluster.started("", { steward: true });
+    await cluster.runtime.fault("redis-sentinel-3", "hang");
+    await cluster.eventually("it is unreachable", ({ sentinels }) => sentinels.some(({ up }) => !up));
+    const fencedAt = performance.now();
+    // The state that remains if the start script dies before it lifts the fence.
+    await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
+    const acceptsWrites = () => cluster.call("redis-master", "SET", "key", "1").catch(() => null);
+    expect(await until(acceptsWrites, { deadlineMs: 60_000, everyMs: 200 })).toBe("OK");
+    // The script takes about 12 s in this case, including its query timeouts.
+    expect(performance.now() - fencedAt).toBeGreaterThan(12_000);
+  });
+
+  seldom("a master with an empty start record waits until it is forced", async () => {
+    cluster = await LiveCluster.started(KEEPS_EACH_WRITE);
+    await cluster.call("redis-master", "SET", "precious", "1");
+    await cluster.killAll();
+    for (const node of cluster.redis())
+      writeFileSync(join(cluster.topology.stateDir, "redis", node, "started"), "");
+    await cluster.start(...cluster.sentinels(), ...cluster.redis());
+    await cluster.eventually("it waits", ({ nodes }) => /empty or damaged/.test(nodes[0]?.reason ?? ""));
+    await cluster.up({ force: "redis-master" });
+    await cluster.settled();
+    expect(await cluster.call("redis-master", "GET", "precious")).toBe("1");
   });
 });
