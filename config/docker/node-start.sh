@@ -40,11 +40,11 @@ say() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$
 # A Sentinel that hangs must not hold us back for longer than this many seconds.
 if limit=$(command -v timeout); then limit="$limit 2"; else limit=''; fi
 
-# The port of a node that is down is free for everybody on its machine, and who takes it would be told our password. With TLS his
-# certificate tells; else, at an address of this machine, we ask only where a server of root, of our own user or of the owner of our
-# directory listens: nobody else can have the port then.
+# Any local user can listen on the port of a stopped node and would receive the password. At a local address, connect only if the listener
+# belongs to root, to this user or to the owner of the node directory. TLS does not replace this check: redis-cli accepts every
+# certificate that the CA has issued.
 kernel=${KERNEL_NET:-/proc/net}
-if [ -s "$secret_file" ] && [ -z "${TLS_CA:-}" ] && [ -r "$kernel/tcp" ]; then
+if [ -s "$secret_file" ] && [ -r "$kernel/tcp" ]; then
   # shellcheck disable=SC2012 # stat differs between platforms
   owners=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
@@ -78,7 +78,16 @@ is_ours() {
     localhost) set -- 127.0.0.1 "$2" ;;
     ::1) any=:: ;; # which leaves IPv4 alone, as Redis listens
     127.*) ;;
-    *) case $here in *" $1 "*) ;; *) return 0 ;; esac ;;
+    *)
+      case $here in
+        *" $1 "*) ;;
+        *)
+          # A host name, an IPv6 address or a remote address. If all nodes share this host, compare the port alone.
+          [ -n "${SINGLE_HOST:-}" ] || return 0
+          case $listening in *":$2 "*) return 0 ;; *) return 1 ;; esac
+          ;;
+      esac
+      ;;
   esac
   case $listening in *" $1:$2 "* | *" $any:$2 "*) ;; *) return 1 ;; esac
 }
@@ -104,16 +113,31 @@ ask_self() { ask "$LOCAL_HOST" "$PORT" "$@"; }
 # tell_self COMMAND...: one setting a command, for CONFIG SET takes several only since Redis 7.
 tell_self() { printf '%s\n' "$@" | ask_self >/dev/null; }
 
-replace() { # replace FILE < content: readers see the old file or the new one, never half of it
-  cat >"$1.tmp.$$" && mv -f "$1.tmp.$$" "$1"
+# commit FILE...: renames FILE.tmp.PID to FILE. Syncs first, or a power cut could leave an empty file under the new name.
+commit() {
+  (
+    for staged; do
+      shift
+      set -- "$@" "$staged.tmp.$$"
+    done
+    exec sync "$@"
+  ) || return 1
+  for staged; do mv -f "$staged.tmp.$$" "$staged" || return 1; done
 }
 
-# write FILE LINE...: the same for a few lines. Not every shell says that the disk was full; then the file is empty.
-write() {
-  written=$1
-  shift
-  printf '%s\n' "$@" >"$written.tmp.$$" && [ -s "$written.tmp.$$" ] && mv -f "$written.tmp.$$" "$written"
+replace() { # replace FILE < content: readers see the old file or the new one, also after a power cut
+  cat >"$1.tmp.$$" && commit "$1"
 }
+
+# stage FILE LINE...: writes FILE.tmp.PID. Some shells do not report a full disk; the file is empty then.
+stage() {
+  staged=$1
+  shift
+  printf '%s\n' "$@" >"$staged.tmp.$$" && [ -s "$staged.tmp.$$" ]
+}
+
+# write FILE LINE...: replaces a file atomically without syncing it. Only for files that may be lost in a power cut.
+write() { stage "$@" && mv -f "$1.tmp.$$" "$1"; }
 
 remove() { # remove FILE...: those that are there
   for old; do [ ! -e "$old" ] || rm -f "$old"; done
@@ -337,10 +361,15 @@ record() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # shellcheck disable=SC2086 # ids is a list of words
   [ -r "$CONF" ] &&
-    { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | replace "$CONF" &&
-    write "$node_dir/started" "$3 $1 $2" &&
-    write "$node_dir/sentinels" $ids
+    { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } >"$CONF.tmp.$$" &&
+    stage "$node_dir/started" "$3 $1 $2" &&
+    stage "$node_dir/sentinels" $ids &&
+    commit "$CONF" "$node_dir/started" "$node_dir/sentinels"
 }
+
+# sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that reappeared after a power
+# cut would apply to the next start. Errors are ignored, because some file systems cannot sync a directory.
+sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop%/*}" 2>/dev/null; }
 
 unrecorded() { wait_because "cannot write its records into $node_dir: is the disk full, or not ours to write?"; }
 
@@ -358,15 +387,17 @@ acquainted() {
 
 # The lowest config epoch that the Sentinels must have if they know at least what this node has lived through. A
 # configuration that says something else than we were started with was rewritten by a failover in between.
+# Prints nothing if the record is empty or damaged: the epoch is unknown then.
 lived_epoch() {
-  [ -s "$node_dir/started" ] || { echo 0; return; }
-  read -r at role rest <"$node_dir/started"
+  [ -e "$node_dir/started" ] || { echo 0; return; }
+  read -r at role rest <"$node_dir/started" || return # fails without the final newline
+  case $at in '' | *[!0-9]* | 0?*) return ;; esac
   now=$(recorded_master)
   case $role in
     master) [ -z "$now" ] && echo "$at" || echo $((at + 1)) ;;
     # No Sentinel decided that: if they turned us back into a replica, it shows no later epoch than theirs.
     forced) echo "$at" ;;
-    *) [ "$now" = "$rest" ] && echo "$at" || echo $((at + 1)) ;;
+    replica) [ "$now" = "$rest" ] && echo "$at" || echo $((at + 1)) ;;
   esac
 }
 
@@ -384,7 +415,7 @@ has_data() {
 name_data() {
   if ! has_data || [ ! -s "$DATA_DIR/vedette-data-id" ]; then
     read -r name 2>/dev/null </proc/sys/kernel/random/uuid || name=$(date +%s)-$$
-    write "$DATA_DIR/vedette-data-id" "$name"
+    stage "$DATA_DIR/vedette-data-id" "$name" && commit "$DATA_DIR/vedette-data-id"
   fi
 }
 
@@ -612,6 +643,7 @@ become() { # become ROLE "HOST PORT" EPOCH ARGS...: replaces this shell by the s
   record "$role" "$of" "$at" || { unrecorded; return; }
   name_data
   remove "$WAIT_FILE" "$FORCE_FILE" "$clean_stop" "$node_dir/newborn"
+  sync_directories
   identify $$
   server=$$ server_identity=$identity
   # Not a child of the server, which would leave it a zombie.
@@ -631,10 +663,11 @@ start_redis() {
     elif [ -e "$FORCE_FILE" ]; then
       ask_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(lived_epoch); fi
-      record forced '' "$epoch" || { unrecorded; continue; }
+      record forced '' "${epoch:-0}" || { unrecorded; continue; }
       say 'starts as master because it was told to (--force-master), whatever the Sentinels say'
       rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop"
       name_data
+      sync_directories
       exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     fi
     ask_sentinels
@@ -643,7 +676,9 @@ start_redis() {
       wait_because "only $answers of $SENTINEL_COUNT Sentinels answer, and $MAJORITY must name the master"
     elif [ "$votes" -lt "$MAJORITY" ] && ! last_resort; then
       wait_because "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT name $named)"
-    elif [ "$epoch" -lt "$lived" ] && [ "$named" != "$(recorded_master)" ]; then
+    elif [ -z "$lived" ] && [ "$named" != "$(recorded_master)" ]; then
+      wait_because "its start record $node_dir/started is empty or damaged, so it cannot check whether the Sentinels have lost their state; if $named has the newest data, delete that file or run vedette up --force-master with that node"
+    elif [ -n "$lived" ] && [ "$epoch" -lt "$lived" ] && [ "$named" != "$(recorded_master)" ]; then
       wait_because "the Sentinels are at config epoch $epoch, but this node has lived through epoch $lived: they lost their state, and what they say is older than this node's data"
     elif ! trusted "$named"; then
       wait_because "the Sentinels name $named as master, which is no node of this cluster: it would be told the password"
@@ -723,13 +758,13 @@ slow_down() {
       short = 1
     }
     { print }
-    END { exit !short }' "$CONF" >"$CONF.slow.$$"
+    END { exit !short }' "$CONF" >"$CONF.tmp.$$"
   case $? in
-    0) mv -f "$CONF.slow.$$" "$CONF" ;;
-    1) rm -f "$CONF.slow.$$" ;;
+    0) commit "$CONF" ;;
+    1) rm -f "$CONF.tmp.$$" ;;
     *) false ;;
   esac || {
-    rm -f "$CONF.slow.$$"
+    rm -f "$CONF.tmp.$$"
     say "cannot read or write $CONF: is the disk full, or is it not ours to write?"
     exit 1
   }
@@ -781,6 +816,11 @@ rest() {
 
 claim_pid_file
 make_working_copy
+# With an empty configuration the server would start as a master on the default port, without a password.
+if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then
+  say "$CONF is empty; run vedette up to regenerate it"
+  exit 1
+fi
 case $KIND in
   sentinel) start_sentinel ;;
   redis) start_redis ;;
