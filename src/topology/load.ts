@@ -4,7 +4,7 @@ import { errorCode, orNull, UsageError } from "../errors.ts";
 import { parseTopologyText } from "./document.ts";
 import type { ReadFile } from "./included.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "./model.ts";
-import { assertTrustedOwners, type OwnedPath } from "./ownership.ts";
+import { assertTrustedOwners, listCheckedDirectories, type OwnedPath } from "./ownership.ts";
 import { Problems, TopologyError } from "./problems.ts";
 import { resolveTopology, type CheckedTopology } from "./resolve.ts";
 import { checkShape } from "./schema.ts";
@@ -97,10 +97,7 @@ function assertTrustedFiles(self: number, topology: Topology, opened: readonly O
   assertTrustedOwners(self, [
     ...opened,
     ...opened.flatMap((each) => findOwners(each.path, each.role)),
-    // Relative paths in the topology start from this directory.
-    ...findOwners(topology.baseDir, "topology"),
-    ...findOwners(topology.stateDir, "state"),
-    ...findOwners(path.dirname(topology.stateDir), "other"),
+    ...listCheckedDirectories(topology).flatMap((each) => findOwners(each.path, each.role)),
   ]);
 }
 

@@ -1,4 +1,6 @@
+import { dirname } from "node:path";
 import { UsageError } from "../errors.ts";
+import type { Topology } from "./model.ts";
 
 const ROOT = 0;
 
@@ -11,6 +13,15 @@ export interface OwnedPath {
    * directory; these must be trusted too, but they never select the user that root switches to.
    */
   role: "topology" | "state" | "other";
+}
+
+/** Returns the directories whose owners must be trusted. Relative paths in the topology start from `baseDir`. */
+export function listCheckedDirectories({ baseDir, stateDir }: Topology): Omit<OwnedPath, "uid">[] {
+  return [
+    { path: baseDir, role: "topology" },
+    { path: stateDir, role: "state" },
+    { path: dirname(stateDir), role: "other" },
+  ];
 }
 
 /** Root opened another user's cluster. The CLI switches to `uid` and runs the command again; for all other callers this is a refusal. */
