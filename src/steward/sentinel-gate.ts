@@ -5,8 +5,8 @@ import type { Context } from "../operations/context.ts";
 import type { RedisConnection } from "../redis/client.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import { SHUT_OUT, type ShutOut } from "../runtimes/notes.ts";
-import { dial, type NodeId, type SentinelNode, type Topology } from "../topology/model.ts";
-import { votesNeeded } from "../cluster/replaceable.ts";
+import { dial, type NodeId, type SentinelNode } from "../topology/model.ts";
+import { areHeldUp } from "../cluster/replaceable.ts";
 import { Chore } from "./chore.ts";
 
 /** A Sentinel reads what we say after all that each of its clients has sent, which may take it minutes: ms. */
@@ -146,28 +146,4 @@ export class SentinelGate {
     const to = { ...dial(node), ...this.ctx.access, deadlineMs: PATIENT_MS };
     return (await this.pool.get(to)).connection;
   }
-}
-
-/**
- * Whether the Sentinels run, and too few of them can act to replace a master that is gone. One that is asked without a pause reads what
- * all its clients have sent before it looks at its nodes again (aeProcessEvents); when that takes 2 s it takes itself for one that was
- * frozen (TILT), and neither votes nor leads for as long as it goes on.
- *
- * @param forMs how long nobody has been master
- */
-export function areHeldUp(topology: Topology, now: Snapshot, forMs: number): boolean {
-  const { nodes, sentinels } = now;
-  if (hasMaster(now)) return false;
-  // A node that does not answer may be a master that is merely slow: Sentinels wait, too.
-  const isSilent = nodes.some(({ state }) => state === "unreachable" || state === "loading");
-  if (isSilent && forMs <= topology.sentinel.downAfterMs) return false;
-  // A node that waits to be started safely waits for an answer of theirs.
-  const fit = nodes.some(
-    ({ state, role, priority }) =>
-      state === "waiting" || (state === "up" && role === "replica" && priority !== 0),
-  );
-  const able = sentinels.filter(({ up, tilt }) => up && !tilt).length;
-  const busy = sentinels.filter(({ up, tilt, pid }) => (up ? tilt : pid !== null)).length;
-  const needed = votesNeeded(topology, sentinels);
-  return fit && able < needed && able + busy >= needed;
 }

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { seedCluster } from "../../test/kit/cluster.ts";
-import type { RedisSeen, SentinelSeen } from "../cluster/snapshot.ts";
-import { areHeldUp } from "./sentinel-gate.ts";
+import type { RedisSeen, SentinelSeen } from "./snapshot.ts";
+import { areHeldUp } from "./replaceable.ts";
 
 const BUSY = { up: false };
 const GONE = { up: false, pid: null };
