@@ -17,6 +17,7 @@ import { EndlessScripts } from "../steward/endless-scripts.ts";
 import { GreedySubscribers, emptyScriptCaches } from "../steward/hoarded-memory.ts";
 import { NodeGate } from "../steward/node-gate.ts";
 import { OldDoors } from "../steward/old-doors.ts";
+import { OverloadRecorder } from "../steward/overload-recorder.ts";
 import { SentinelGate } from "../steward/sentinel-gate.ts";
 import { Steward } from "../steward/steward.ts";
 import { StrangersKeeper } from "../steward/strangers.ts";
@@ -95,9 +96,10 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
           new StewardLostWrites(ctx, runtime, log),
         ];
     const strangers = new StrangersKeeper(ctx, pool);
-    const subscribers = new GreedySubscribers(ctx);
-    const endless = new EndlessScripts(ctx, pool);
-    const nodeGate = new NodeGate(ctx);
+    const overloads = new OverloadRecorder(ctx);
+    const subscribers = new GreedySubscribers(ctx, overloads);
+    const endless = new EndlessScripts(ctx, pool, overloads);
+    const nodeGate = new NodeGate(ctx, overloads);
     const stuck = new StuckNodes(ctx, async (nodes, seen) => {
       await endless.killed(nodes);
       await nodeGate.killed(nodes, seen);

@@ -9,6 +9,7 @@ export type CheckGroup =
   | "sentinels"
   | "persistence"
   | "memory"
+  | "application"
   | "versions"
   | "steward"
   | "proxy"
@@ -54,6 +55,7 @@ export const FINDINGS = {
   },
   ADOPTING: { group: "cluster", risk: "two places hold the data, and clients may still be at the old one" },
   SCRIPTS_REFUSED: { group: "cluster", risk: "your application's scripts fail" },
+  APPLICATION_OVERLOAD: { group: "application", risk: "one client can cause an outage or evict every key" },
   NODE_FULL: {
     group: "node",
     risk: "new clients are refused, and a Sentinel or a replica that must connect anew, too",
@@ -101,6 +103,7 @@ export const FINDINGS = {
     group: "node",
     risk: "from then on nobody can connect, replicas and Sentinels included",
   },
+  SENTINELS_UNRESPONSIVE: { group: "sentinels", risk: "writes fail until the Sentinels can run a failover" },
   SENTINEL_AUTH: { group: "node", risk: NO_FAILOVER },
   SENTINEL_DOWN: { group: "node", risk: "one more lost Sentinel may end failover" },
   SENTINEL_NOT_MONITORING: { group: "sentinels", risk: NO_FAILOVER },

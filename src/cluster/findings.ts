@@ -2,6 +2,7 @@ import type { Topology } from "../topology/model.ts";
 import { FINDING_CODES, worstFirst, type Finding, type FindingCode, type Severity } from "./finding.ts";
 import { judgeAccess, judgeScripts, judgeShut, judgeOldWay } from "./judge/access.ts";
 import { judgeCluster } from "./judge/advice.ts";
+import { checkApplicationLoad } from "./judge/application.ts";
 import { judgeBackups } from "./judge/backups.ts";
 import { judgeCertificates, judgeExpired } from "./judge/certificates.ts";
 import { judgeClocks, judgeTiming } from "./judge/timing.ts";
@@ -42,6 +43,7 @@ export function findings(topology: Topology, snapshot: Snapshot): Finding[] {
     ...judgeMaster(view),
     ...judgeAccess(view),
     judgeScripts(view),
+    ...checkApplicationLoad(view),
     ...judgeCertificates(view),
     ...judgeNodes(view),
     ...judgeFailing(view),

@@ -77,6 +77,15 @@ export interface ScriptsRefusedSeen {
   ended: number;
 }
 
+/** The most recent time that the supervisor detected one kind of overload and did not restrict the application. */
+export interface OverloadEvent {
+  cause: "endless-scripts" | "blocked-nodes" | "sentinel-memory";
+  /** Null when it concerns several nodes. */
+  node: NodeId | null;
+  /** Wall clock ms. */
+  at: number;
+}
+
 /** Old and new passwords are both valid: somebody began to rotate them. */
 export interface RotationSeen {
   users: string[];
@@ -146,6 +155,8 @@ export interface UpkeepSeen {
   rotation?: RotationSeen | null;
   /** Null or absent while the application may do what the topology says. */
   scriptsRefused?: ScriptsRefusedSeen | null;
+  /** Includes old events. Null or absent when none was ever recorded. */
+  overloads?: OverloadEvent[] | null;
   /** Null or absent when none is adopted. */
   guest?: GuestSeen | null;
   /** Absent: none. */

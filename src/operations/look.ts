@@ -9,6 +9,7 @@ import { explain, VedetteError } from "../errors.ts";
 import type { ConnectionPool } from "../redis/pool.ts";
 import { surveyLostWrites } from "../runtimes/lost-writes.ts";
 import {
+  APPLICATION_OVERLOAD,
   ARCHIVE,
   DISMISSED,
   GUEST,
@@ -121,6 +122,7 @@ async function factsOf(ctx: Context): Promise<RuntimeFacts> {
     restore: restoreSeen(ctx),
     rotation: rotationSeen(ctx),
     scriptsRefused: runtime.store.read(SCRIPTS_REFUSED),
+    overloads: runtime.store.read(APPLICATION_OVERLOAD),
     guest: runtime.store.read(GUEST),
     oldWay: readOldWay(runtime.store),
     dropped: surveyLostWrites(runtime.store),

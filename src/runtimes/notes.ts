@@ -2,6 +2,7 @@ import * as z from "zod";
 import type {
   Dismissed,
   KeysKept,
+  OverloadEvent,
   ScheduledSeen,
   ScriptsRefusedSeen,
   UndeliveredSeen,
@@ -60,6 +61,18 @@ export const KEPT_OUT: Note<KeptOut> = { name: "run/kept-out", shape: KeptOutSha
 export const SCRIPTS_REFUSED: Note<ScriptsRefusedSeen> = {
   name: "run/scripts-refused",
   shape: z.object({ since: z.number(), ended: z.number() }),
+};
+
+/** The latest overload of each cause and node that the supervisor reported without restricting the application. */
+export const APPLICATION_OVERLOAD: Note<OverloadEvent[]> = {
+  name: "run/overloads",
+  shape: z.array(
+    z.object({
+      cause: z.enum(["endless-scripts", "blocked-nodes", "sentinel-memory"]),
+      node: z.string().nullable(),
+      at: z.number(),
+    }),
+  ),
 };
 
 /** The access that a foreign server was given so that our nodes and Sentinels get in: to be taken back, and nothing else with it. */

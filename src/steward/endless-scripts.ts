@@ -6,6 +6,7 @@ import { NO_SCRIPTS } from "../runtimes/for-now.ts";
 import { SCRIPTS_REFUSED } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";
 import { ruleApplication } from "./configure.ts";
+import type { OverloadRecorder } from "./overload-recorder.ts";
 
 /** So many within this time, and the application loses its scripts: one by mistake, and once more when its client tries again, are fewer. */
 const MOST = 3;
@@ -27,6 +28,8 @@ interface Known {
 /**
  * Takes scripts from an application whose scripts do not end, again and again: Sentinels and the steward end each, but while all nodes are
  * in one nobody can be promoted. A person gives them back, who knows which script it was.
+ *
+ * Without `supervise.restrictApplication: on` it only records the overload.
  */
 export class EndlessScripts {
   private readonly known = new Map<NodeId, Known>();
@@ -39,6 +42,7 @@ export class EndlessScripts {
   constructor(
     private readonly ctx: Context,
     private readonly pool: ConnectionPool,
+    private readonly overloads: OverloadRecorder,
   ) {}
 
   /** Told of nodes that are about to be killed, since they compute without an end: not all of them a script. */
@@ -49,7 +53,9 @@ export class EndlessScripts {
   private async ended(count: number): Promise<void> {
     const now = this.ctx.clock.monotonic();
     this.ends = [...this.ends.filter((at) => now - at < WITHIN_MS), ...Array<number>(count).fill(now)];
-    if (this.ends.length >= MOST && !(await this.areRefused())) await this.withdraw();
+    if (count === 0 || this.ends.length < MOST) return;
+    if (!this.ctx.topology.supervise.restrictApplication) await this.overloads.record("endless-scripts");
+    else if (!(await this.areRefused())) await this.withdraw();
   }
 
   async looked({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {

@@ -1,18 +1,20 @@
+import { hasLargeScriptCache } from "../cluster/judge/application.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explain } from "../errors.ts";
 import { withNode, askNode, type Context } from "../operations/context.ts";
 import type { NodeId, SentinelNode } from "../topology/model.ts";
 import type { RedisConnection } from "../redis/client.ts";
-
-/** More than the scripts of any application have, and less than what its neighbours would miss: bytes. */
-const MOST_SCRIPT_BYTES = 64 * 1024 * 1024;
+import type { OverloadRecorder } from "./overload-recorder.ts";
 
 /**
  * Empties caches of scripts that grow without an end. A node keeps every script that anybody has sent, and nothing limits them: their
  * memory counts to `maxmemory`, so everybody's keys go for it, and when there are none left the machine's is used up. Clients send a
  * script again that a node does not know.
+ *
+ * Does nothing without `supervise.restrictApplication: on`.
  */
 export async function emptyScriptCaches(ctx: Context, { nodes }: Pick<Snapshot, "nodes">): Promise<void> {
+  if (!ctx.topology.supervise.restrictApplication) return;
   const empty = async (id: NodeId) => {
     try {
       await askNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
@@ -21,7 +23,7 @@ export async function emptyScriptCaches(ctx: Context, { nodes }: Pick<Snapshot, 
       ctx.report(`${id}: could not empty its cache of scripts: ${explain(error)}`);
     }
   };
-  const large = nodes.filter(({ scriptBytes }) => (scriptBytes ?? 0) > MOST_SCRIPT_BYTES);
+  const large = nodes.filter(hasLargeScriptCache);
   await Promise.all(large.map(({ node }) => empty(node)));
 }
 
@@ -35,12 +37,17 @@ const AGAIN_MS = 30_000;
 /**
  * Ends what the application has subscribed to at a Sentinel that has grown large. Names of channels count for no client
  * (getClientMemoryUsage), may be of some megabytes each, and no setting limits them.
+ *
+ * Without `supervise.restrictApplication: on` it only records the overload.
  */
 export class GreedySubscribers {
   /** Monotonic ms. */
   private readonly ended = new Map<NodeId, number>();
 
-  constructor(private readonly ctx: Context) {}
+  constructor(
+    private readonly ctx: Context,
+    private readonly overloads: OverloadRecorder,
+  ) {}
 
   async looked(): Promise<void> {
     const { clock, runtime, topology } = this.ctx;
@@ -48,7 +55,9 @@ export class GreedySubscribers {
     const now = clock.monotonic();
     const tend = async ({ id }: SentinelNode) => {
       const isLarge = ((await runtime.usage(id))?.memoryBytes ?? 0) > MOST_SENTINEL_BYTES;
-      if (isLarge && now - (this.ended.get(id) ?? -Infinity) > AGAIN_MS) await this.end(id, now);
+      if (!isLarge) return;
+      if (!topology.supervise.restrictApplication) await this.overloads.record("sentinel-memory", id);
+      else if (now - (this.ended.get(id) ?? -Infinity) > AGAIN_MS) await this.end(id, now);
     };
     await Promise.all(topology.sentinel.nodes.map(tend));
   }

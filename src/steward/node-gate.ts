@@ -6,6 +6,7 @@ import { KEPT_OUT } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";
 import { Chore } from "./chore.ts";
 import { ruleApplication } from "./configure.ts";
+import type { OverloadRecorder } from "./overload-recorder.ts";
 
 /** Replicas copy all data from the new master, but the application is needed: ms. */
 const WHOLE_WITHIN_MS = 15_000;
@@ -13,6 +14,8 @@ const WHOLE_WITHIN_MS = 15_000;
 /**
  * Keeps the application out of the data nodes once it has held all of them with slow commands, until there is a master again. They are killed
  * then and started anew, and the next command that waits for them would hold them before anybody can be promoted.
+ *
+ * Without `supervise.restrictApplication: on` it only records the overload. An existing block is lifted regardless of that setting.
  */
 export class NodeGate {
   /** Monotonic ms. */
@@ -21,12 +24,16 @@ export class NodeGate {
     this.ctx.report(`could not let the application in again: ${why}`),
   );
 
-  constructor(private readonly ctx: Context) {}
+  constructor(
+    private readonly ctx: Context,
+    private readonly overloads: OverloadRecorder,
+  ) {}
 
   /** Told of nodes that are about to be killed, since they compute without an end. */
   async killed(nodes: readonly NodeId[], snapshot: Snapshot): Promise<void> {
     const { clock, runtime, topology, report } = this.ctx;
     if (topology.security.auth !== "acl" || hasMaster(snapshot)) return;
+    if (!topology.supervise.restrictApplication) return this.overloads.record("blocked-nodes");
     const before = await runtime.store.read(KEPT_OUT);
     const all = [...new Set([...(before?.nodes ?? []), ...nodes])];
     await runtime.store.write(KEPT_OUT, { since: clock.now(), nodes: all });

@@ -18,6 +18,8 @@ const STOP_DEADLINE_MS = 5_000;
 /**
  * Shuts the application out of the Sentinels while they are too busy with its questions to replace a master that is gone. Until there is
  * another one they have nothing to tell it; then it is let in at once.
+ *
+ * Blocking requires `supervise.restrictApplication: on`. An existing block is lifted regardless of that setting.
  */
 export class SentinelGate {
   /** Made while all is calm: a new connection would take a busy Sentinel three rounds. */
@@ -39,12 +41,14 @@ export class SentinelGate {
     const now = clock.monotonic();
     this.masterlessSince = hasMaster(snapshot) ? null : (this.masterlessSince ?? now);
     const forMs = now - (this.masterlessSince ?? now);
-    const mayAct = acting(snapshot.operation) === null && snapshot.pause === null;
+    const { restrictApplication } = topology.supervise;
+    const mayAct = restrictApplication && acting(snapshot.operation) === null && snapshot.pause === null;
     const shutOut = await runtime.store.read(SHUT_OUT);
     if (mayAct && areHeldUp(topology, snapshot, forMs))
       return this.shutting.run(() => this.shut(snapshot, shutOut));
     if (shutOut !== null && this.isOver(snapshot, shutOut))
       return this.opening.run(() => this.letIn(shutOut));
+    if (!restrictApplication) return;
     const up = new Set(snapshot.sentinels.filter((each) => each.up).map(({ node }) => node));
     const ready = topology.sentinel.nodes.filter(({ id }) => up.has(id));
     await Promise.allSettled(ready.map((node) => this.connection(node)));

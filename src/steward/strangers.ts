@@ -13,6 +13,8 @@ const AT_ONCE = 500;
 /**
  * Ends connections that say nothing of who they are before they have all places of a node or Sentinel, and those of an application that
  * takes the last ones. Anybody can open them, and a full node refuses a replica, a Sentinel and whoever wants to mend it: so this goes over the steward's kept connections.
+ *
+ * The application's connections are closed only with `supervise.restrictApplication: on`.
  */
 export class StrangersKeeper {
   /** Nodes that are being asked: an answer may take longer than from one look to the next. */
@@ -25,9 +27,12 @@ export class StrangersKeeper {
     private readonly pool: ConnectionPool,
   ) {}
 
-  async looked({ nodes, sentinels }: Snapshot): Promise<void> {
-    if (this.ctx.topology.security.auth === "off") return;
-    const scarce = [...nodes, ...sentinels].filter((each) => areScarce(each) && !this.asked.has(each.node));
+  async looked({ nodes, sentinels, oldWay }: Snapshot): Promise<void> {
+    // With legacy access, or on a node that requires no password, an unauthenticated connection may be the application's.
+    if (this.ctx.topology.security.auth === "off" || oldWay) return;
+    const scarce = [...nodes, ...sentinels].filter(
+      (each) => !each.open && areScarce(each) && !this.asked.has(each.node),
+    );
     await Promise.all(scarce.map((each) => this.makeRoom(each.node, each)));
   }
 
@@ -62,7 +67,7 @@ export class StrangersKeeper {
     const to = { ...dial(requireNode(topology, id)), ...access, deadlineMs: ASK_DEADLINE_MS };
     const { connection } = await this.pool.get(to);
     const list = String(await connection.call("CLIENT", "LIST"));
-    const gone = toEnd(list, auth, application.name, places);
+    const gone = toEnd(list, auth, topology.supervise.restrictApplication ? application.name : null, places);
     for (let at = 0; at < gone.length; at += AT_ONCE)
       await connection.callAll(
         gone.slice(at, at + AT_ONCE).map((each) => ["CLIENT", "KILL", "ID", each] as const),
@@ -110,9 +115,9 @@ function areNearlyGone({ clients, maxClients }: Places): boolean {
  * Then, where there is no place left, clients of the application: one that opens them without end would keep Sentinels and replicas
  * from coming back. Those that have been idle for longest, who notice it least.
  *
- * @param application its user, where there are users
+ * @param application the application's user name, or null if its connections must stay open
  */
-export function toEnd(list: string, auth: Auth, application: string, places: Places): string[] {
+export function toEnd(list: string, auth: Auth, application: string | null, places: Places): string[] {
   if (auth === "off") return [];
   const patience = areNearlyGone(places) ? PATIENCE.nearlyGone : PATIENCE.scarce;
   const strangers: string[] = [];

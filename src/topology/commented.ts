@@ -127,6 +127,9 @@ supervise:
   # and tried less and less often until it has been up for the window.
   restarts: 5
   window: 60s
+  # When the application overloads the cluster, the supervisor raises a finding and an alert. With on, it may also revoke the
+  # application's scripting permission, flush scripts, close its connections and block it temporarily: docs/security.md.
+  restrictApplication: off
 
 logs:
   maxSize: 10mb

@@ -46,7 +46,7 @@ describe("defaults", () => {
       stateDir: "/nowhere/.vedette/mymaster",
       backupDir: "/nowhere/backups",
       security: { auth: "off", password: null, tls: null },
-      supervise: { restarts: 5, windowMs: 60_000 },
+      supervise: { restarts: 5, windowMs: 60_000, restrictApplication: false },
       logs: { maxBytes: 10_485_760, keep: 5 },
     });
     expect(advice).toEqual([]);

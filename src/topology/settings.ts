@@ -71,6 +71,10 @@ const KEYS = {
   supervise: section({
     restarts: whole(0, 1000, 5, "Restarts within the window before a node is told as one that keeps ending"),
     windowMs: duration("window", "60s", "The window of restarts"),
+    restrictApplication: onOff(
+      "off",
+      "Let the supervisor block, disconnect or take scripts from an application that overloads the cluster",
+    ),
   }),
   logs: section({
     maxBytes: size("maxSize", "10mb", "A log is rotated at this size"),

@@ -7,7 +7,9 @@ import { LiveCluster } from "../kit/live-cluster.ts";
 import { pester } from "../kit/pesterer.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
-const shared = sharedCluster(() => LiveCluster.started("security: { auth: acl }\n", { steward: true }));
+const shared = sharedCluster(() =>
+  LiveCluster.started("security: { auth: acl }\nsupervise: { restrictApplication: on }\n", { steward: true }),
+);
 
 /** A client's first step: it asks a Sentinel for the master. */
 async function askAsApplication(cluster: LiveCluster, node: SentinelNode): Promise<unknown> {
@@ -49,7 +51,7 @@ async function replacesMaster(cluster: LiveCluster, connections: number): Promis
   await cluster.runtime.releaseHold(old);
 }
 
-it("an application that asks Sentinels without a pause does not keep them from replacing the master", async () => {
+it("with restrictApplication, an application that asks Sentinels without a pause does not keep them from replacing the master", async () => {
   const cluster = shared();
   await replacesMaster(cluster, 50);
   expect(await until(() => isNobodyOut(cluster), { deadlineMs: 30_000 }), cluster.logs()).toBe(true);

@@ -8,10 +8,13 @@ import { pester } from "../kit/pesterer.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
 const shared = sharedCluster(() =>
-  LiveCluster.started(`${SHORT_DOWN_AFTER}security: { auth: acl }\n`, { steward: true }),
+  LiveCluster.started(
+    `${SHORT_DOWN_AFTER}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
+    { steward: true },
+  ),
 );
 
-it("an application whose slow commands hold all nodes, again and again, does not keep the cluster down", async () => {
+it("with restrictApplication, an application whose slow commands hold all nodes, again and again, does not keep the cluster down", async () => {
   const cluster = shared();
   await cluster.settled();
   const access = cluster.ctx.accessOf("application");
@@ -35,7 +38,7 @@ it("an application whose slow commands hold all nodes, again and again, does not
   expect(await until(() => writes().catch(() => null), { deadlineMs: 120_000 }), cluster.logs()).toBe("OK");
 });
 
-it("an application that sends all nodes scripts without an end, again and again, does not keep the cluster down", async () => {
+it("with restrictApplication, an application that sends all nodes scripts without an end, again and again, does not keep the cluster down", async () => {
   const cluster = shared();
   await cluster.settled();
   const attacks = cluster.topology.redis.nodes.map((node) =>

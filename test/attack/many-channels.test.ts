@@ -7,7 +7,9 @@ import { sharedCluster } from "../kit/shared-cluster.ts";
 
 /** An answer repeats the name, and may have 8 MB. */
 const NAME = "x".repeat(7 * 1024 * 1024);
-const shared = sharedCluster(() => LiveCluster.started("security: { auth: acl }\n", { steward: true }));
+const shared = sharedCluster(() =>
+  LiveCluster.started("security: { auth: acl }\nsupervise: { restrictApplication: on }\n", { steward: true }),
+);
 
 /** Waits for the answer: who has too many under way is ended for that. */
 async function subscribe(socket: Socket, channel: string): Promise<void> {
@@ -17,7 +19,7 @@ async function subscribe(socket: Socket, channel: string): Promise<void> {
   await until(isDone, { deadlineMs: 20_000, everyMs: 5 });
 }
 
-it("an application cannot fill the memory of a Sentinel's machine with names of channels", async () => {
+it("with restrictApplication, an application cannot fill the memory of a Sentinel's machine with names of channels", async () => {
   const cluster = shared();
   await cluster.settled();
   const { host, port } = dial(cluster.topology.sentinel.nodes[0]);

@@ -7,10 +7,13 @@ import { sharedCluster } from "../kit/shared-cluster.ts";
 
 const MB = 1024 * 1024;
 const shared = sharedCluster(() =>
-  LiveCluster.started("security: on\nredis: { port: BASE, replicas: 1 }\n", { steward: true }),
+  LiveCluster.started(
+    "security: on\nsupervise: { restrictApplication: on }\nredis: { port: BASE, replicas: 1 }\n",
+    { steward: true },
+  ),
 );
 
-it("an application cannot fill the memory of nodes with scripts", async () => {
+it("with restrictApplication, an application cannot fill the memory of nodes with scripts", async () => {
   const cluster = shared();
   await cluster.settled();
   for (const node of cluster.topology.redis.nodes) {

@@ -222,7 +222,7 @@ class ClusterBuilder {
         periods: { ping: 1000, info: 10_000, ask: 1000, publish: 2000, tilt: 30_000 },
       },
       security: OPEN_SECURITY,
-      supervise: { restarts: 5, windowMs: 60_000 },
+      supervise: { restarts: 5, windowMs: 60_000, restrictApplication: false },
       logs: { maxBytes: 10_000_000, keep: 5 },
       monitoring: null,
       proxy: null,

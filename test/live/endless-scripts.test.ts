@@ -10,10 +10,13 @@ import { sharedCluster } from "../kit/shared-cluster.ts";
 const SOON_BUSY = "redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n";
 
 const shared = sharedCluster(() =>
-  LiveCluster.started(`${SOON_BUSY}${SHORT_DOWN_AFTER}security: { auth: acl }\n`, { steward: true }),
+  LiveCluster.started(
+    `${SOON_BUSY}${SHORT_DOWN_AFTER}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
+    { steward: true },
+  ),
 );
 
-it("an application whose scripts never end loses them at every node, until a person gives them back", async () => {
+it("with restrictApplication, an application whose scripts never end loses them at every node, until a person gives them back", async () => {
   const cluster = shared();
   await cluster.settled();
   const { nodes } = cluster.topology.redis;

@@ -29,11 +29,13 @@ let masterId = "";
 const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
 
 /** Its tests share a cluster with this `security`, and begin when the proxy leads to the master. */
-function withProxy(security: string): void {
+function withProxy(security: string, moreYaml = ""): void {
   beforeAll(async () => {
     port = await freePorts(2);
     const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }`;
-    cluster = await LiveCluster.started(`${FEW_CLIENTS}security: ${security}\n${proxy}\n`, { steward: true });
+    cluster = await LiveCluster.started(`${FEW_CLIENTS}security: ${security}\n${proxy}\n${moreYaml}`, {
+      steward: true,
+    });
   }, 60_000);
   afterAll(async () => cluster?.destroy());
   beforeEach(async () => {
@@ -206,7 +208,7 @@ describe.skipIf(lacks("proxy"))("the proxy of a cluster with users and TLS", () 
 
 // These are not about TLS, with which each check is a handshake with every node and Sentinel: most of what they would cost.
 describe.skipIf(lacks("proxy"))("the proxy of a cluster with users", () => {
-  withProxy(IS_ALL ? TLS : "{ auth: acl }");
+  withProxy(IS_ALL ? TLS : "{ auth: acl }", "supervise: { restrictApplication: on }\n");
 
   it("leaves places to whoever runs the cluster when an application takes all of a node", async () => {
     const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];

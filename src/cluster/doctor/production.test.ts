@@ -34,3 +34,11 @@ it("takes a webhook whose address is in a file for a receiver", () => {
   const yaml = "monitoring: { alertmanager: { webhookFile: hook } }";
   expect(judged("alerts", yaml, () => ({ companions }) as Partial<Snapshot>)?.result).toBe("pass");
 });
+
+it.each([
+  ["security: on", "unseen"],
+  ["security: on\nsupervise: { restrictApplication: on }", "pass"],
+  ["supervise: { restrictApplication: on }", "fail"],
+])("rates the overload policy of %j as %s", (yaml, result) => {
+  expect(judged("application-overload", yaml, () => ({}))?.result).toBe(result);
+});

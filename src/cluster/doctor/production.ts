@@ -55,6 +55,7 @@ const ITEMS: readonly (readonly [item: string, title: string, judge: (given: Giv
   ["failover-tested", "A failover has been tried", failoverTested],
   ["runbooks", "There are runbooks for incidents", runbooks],
   ["limits", "Resources have limits", limits],
+  ["application-overload", "An overloading application is contained", checkOverloadPolicy],
   ["logs", "Logs are collected elsewhere", logs],
   ["pooling", "Clients use a connection pool", pooling],
   ["restore-tested", "A restore has been tried", restoreTested],
@@ -171,6 +172,22 @@ function limits({ topology, examination }: Given): Judged {
   return pass(
     runtime === "docker" ? "maxmemory, and the containers' memory and processors" : "maxmemory is set",
   );
+}
+
+/** Reporting without acting is a valid choice, so the default does not fail the checklist. */
+function checkOverloadPolicy({ topology: { supervise, security } }: Given): Judged {
+  if (!supervise.restrictApplication)
+    return {
+      result: "unseen",
+      seen: "the supervisor only reports it; an outage lasts until an operator stops the client",
+      how: "make sure that an operator responds to alerts, or set supervise.restrictApplication: on (docs/security.md)",
+    };
+  return security.auth === "acl"
+    ? pass("the supervisor restricts it (supervise.restrictApplication: on)")
+    : fail(
+        "supervise.restrictApplication is on, but without ACL users the supervisor can only flush scripts",
+        "security.auth: acl in vedette.yaml, then vedette up",
+      );
 }
 
 function logs({ topology }: Given): Judged {

@@ -1,0 +1,111 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import { seedCluster } from "../../test/kit/cluster.ts";
+import { FakeRedis } from "../../test/kit/fake-redis.ts";
+import { memoryStore } from "../../test/kit/memory-store.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Context } from "../operations/context.ts";
+import { OPEN } from "../redis/access.ts";
+import { ConnectionPool } from "../redis/pool.ts";
+import { APPLICATION_OVERLOAD, SHUT_OUT } from "../runtimes/notes.ts";
+import { parseTopology } from "../topology/load.ts";
+import { emptyScriptCaches, GreedySubscribers } from "./hoarded-memory.ts";
+import { OverloadRecorder } from "./overload-recorder.ts";
+import { SentinelGate } from "./sentinel-gate.ts";
+import { StrangersKeeper } from "./strangers.ts";
+
+const ENABLED = "supervise: { restrictApplication: on }";
+const { snapshot: healthy } = seedCluster();
+
+/** One fake server plays every node and Sentinel. `changes` collects the commands that affect clients. */
+async function setUp(yaml: string, clientUser = "app") {
+  const changes: string[] = [];
+  const clients = Array.from(
+    { length: 100 },
+    (_, id) => `id=${id} name= age=60 idle=${id} flags=N db=0 cmd=get user=${clientUser} redir=-1`,
+  );
+  const server = await FakeRedis.start((command, args) => {
+    const line = [command, ...args].join(" ");
+    if (/^(ACL SETUSER|CLIENT KILL|SCRIPT FLUSH)/.test(line)) changes.push(line);
+    return line === "CLIENT LIST" ? clients.splice(0).join("\n") : "OK";
+  });
+  const pool = new ConnectionPool();
+  const { topology } = parseTopology(`security: { auth: acl }\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml");
+  for (const node of [...topology.redis.nodes, ...topology.sentinel.nodes])
+    Object.assign(node, { reach: server.address });
+  const store = memoryStore();
+  const clock = { time: 1, monotonic: () => 0, now: () => clock.time, sleep: async () => {} };
+  const runtime = { store, usage: async () => ({ memoryBytes: 2 ** 30 }) };
+  const ctx = { topology, clock, access: OPEN, runtime, report: () => {} } as unknown as Context;
+  const gate = new SentinelGate(ctx);
+  onTestFinished(() => (gate.close(), pool.close(), server.stop()));
+  return { ctx, pool, gate, store, clock, changes };
+}
+
+type Fixture = Awaited<ReturnType<typeof setUp>>;
+
+function withFirstNode(change: Partial<Snapshot["nodes"][number]>): Snapshot {
+  return { ...healthy, nodes: healthy.nodes.map((node, at) => (at === 0 ? { ...node, ...change } : node)) };
+}
+
+const full = withFirstNode({ clients: 100, maxClients: 100 });
+const flooded: Snapshot = {
+  ...withFirstNode({ state: "down", role: null, pid: null }),
+  sentinels: healthy.sentinels.map((sentinel) => ({ ...sentinel, up: false })),
+};
+
+describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
+  [
+    "a large script cache",
+    "SCRIPT FLUSH ASYNC",
+    ({ ctx }) => emptyScriptCaches(ctx, withFirstNode({ scriptBytes: 2 ** 27 })),
+  ],
+  [
+    "a Sentinel that uses too much memory",
+    "CLIENT KILL TYPE pubsub USER app",
+    ({ ctx }) => new GreedySubscribers(ctx, new OverloadRecorder(ctx)).looked(),
+  ],
+  ["flooded Sentinels", "ACL SETUSER app off", ({ gate }) => gate.looked(flooded)],
+  ["a full node", "CLIENT KILL ID 99", ({ ctx, pool }) => new StrangersKeeper(ctx, pool).looked(full)],
+])("with %s", (_, command, supervise) => {
+  it("the supervisor changes nothing by default", async () => {
+    const fixture = await setUp("");
+    await supervise(fixture);
+    expect(fixture.changes).toEqual([]);
+    expect(await fixture.store.read(SHUT_OUT)).toBeNull();
+  });
+
+  it(`the supervisor sends ${command} when restrictApplication is on`, async () => {
+    const fixture = await setUp(ENABLED);
+    await supervise(fixture);
+    expect(fixture.changes).toContain(command);
+  });
+});
+
+it("lifts an existing block at the Sentinels after restrictApplication is turned off", async () => {
+  const { gate, store, changes } = await setUp("");
+  await store.write(SHUT_OUT, { since: 1, sentinels: ["redis-sentinel-1"] });
+  await gate.looked(healthy);
+  expect(changes).toEqual(["ACL SETUSER app on"]);
+});
+
+it("closes unauthenticated connections by default, except while the application may use legacy access", async () => {
+  const { ctx, pool, changes } = await setUp("", "default");
+  const keeper = new StrangersKeeper(ctx, pool);
+  await keeper.looked({ ...full, oldWay: { since: 1, last: 1, doors: [], clients: [] } });
+  expect(changes).toEqual([]);
+  await keeper.looked(full);
+  expect(changes).toHaveLength(100);
+});
+
+it("records each large Sentinel once, and updates the record while the overload continues", async () => {
+  const { ctx, store, clock } = await setUp("");
+  const subscribers = new GreedySubscribers(ctx, new OverloadRecorder(ctx));
+  const recordAt = async (time: number) => {
+    clock.time = time;
+    await subscribers.looked();
+    return (await store.read(APPLICATION_OVERLOAD))?.map(({ at }) => at);
+  };
+  expect(await recordAt(1_000)).toEqual([1_000, 1_000, 1_000]);
+  expect(await recordAt(2_000)).toEqual([1_000, 1_000, 1_000]);
+  expect(await recordAt(40_000)).toEqual([40_000, 40_000, 40_000]);
+});
