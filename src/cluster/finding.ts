@@ -97,6 +97,10 @@ export const FINDINGS = {
     risk: "acknowledged writes are gone after its next crash; a master would have the replicas drop them, too",
   },
   AOF_FAILING: { group: "persistence", risk: "the data on disk is not what clients were told is written" },
+  TRACKING_TABLE_LARGE: {
+    group: "memory",
+    risk: "keys are evicted and writes fail, even after the client disconnects",
+  },
   MEMORY_HIGH: { group: "memory", risk: "writes are refused, or keys dropped, when it is full" },
   VERSION_MIX: { group: "versions", risk: "after a failover replicas may not understand their master" },
   CERTIFICATE_EXPIRES: {

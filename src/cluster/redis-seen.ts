@@ -68,6 +68,7 @@ export function redisSeen(node: RedisNode, process: NodeProcess, heard: NodeRepl
     lastSlowId: parseSlowlog(slow)[0]?.id ?? null,
     opsPerSecond: stats.opsPerSecond,
     evictedKeys: stats.evictedKeys,
+    trackedKeys: stats.trackedKeys,
     keys: keyspaceInfo(info),
     progress: progressOf(persistenceInfo(info), replication),
     certificateUntil: heard.certificateUntil ?? null,

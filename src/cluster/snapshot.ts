@@ -148,6 +148,8 @@ export interface RedisSeen extends ServerSeen {
   lastSlowId: number | null;
   opsPerSecond: number | null;
   evictedKeys: number | null;
+  /** Key names in the table of CLIENT TRACKING; null or absent when unknown. */
+  trackedKeys?: number | null;
   /** Keys per database, `db0` → n. */
   keys: Record<string, number> | null;
   /** Null while it does nothing of the kind. */

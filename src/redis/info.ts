@@ -121,6 +121,7 @@ export function statsInfo(info: Info) {
   return {
     opsPerSecond: field.count("instantaneous_ops_per_sec"),
     evictedKeys: field.count("evicted_keys"),
+    trackedKeys: field.count("tracking_total_keys"),
   };
 }
 

@@ -35,6 +35,8 @@ const DATA = [
   "+@connection",
   "-@admin",
   "-@dangerous",
+  // The tracking table stores every key name that the client reads. It counts toward maxmemory and outlives the connection.
+  "-client|tracking",
 ];
 
 /**

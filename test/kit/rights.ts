@@ -19,7 +19,7 @@ export const RIGHTS: readonly Rights[] = [
     who: ["application"],
     commands: `acl|whoami append asking bitfield bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax
       bzpopmin client|caching client|getname client|getredir client|help client|id client|info
-      client|no-touch client|reply client|setinfo client|tracking client|trackinginfo cluster|info
+      client|no-touch client|reply client|setinfo client|trackinginfo cluster|info
       cluster|nodes cluster|shards cluster|slots command|count command|docs command|getkeys
       command|getkeysandflags command|help command|info command|list copy decr decrby del echo eval_ro
       evalsha evalsha_ro expire expireat fcall fcall_ro geoadd georadius georadiusbymember geosearchstore
@@ -115,7 +115,7 @@ export const RIGHTS: readonly Rights[] = [
     who: [],
     commands: `acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save
       acl|setuser acl|users bgrewriteaof client|list client|no-evict client|pause client|unblock
-      client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
+      client|tracking client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
       cluster|count-failure-reports cluster|countkeysinslot cluster|delslots cluster|delslotsrange
       cluster|failover cluster|flushslots cluster|forget cluster|getkeysinslot cluster|help
       cluster|keyslot cluster|links cluster|meet cluster|myid cluster|myshardid cluster|replicas

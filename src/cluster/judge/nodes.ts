@@ -17,7 +17,10 @@ const MEMORY_LIMIT = 0.9;
 /** Is each data node there, in its place, and able to keep its data? */
 export function judgeNodes(view: View): Finding[] {
   return view.snapshot.nodes.flatMap((node) => {
-    const state = node.state === "up" ? [replication(view, node), memoryHigh(view, node)] : [];
+    const state =
+      node.state === "up"
+        ? [replication(view, node), checkTrackingTable(node) ?? memoryHigh(view, node)]
+        : [];
     const persistence = [saveFailing(node), aofOff(view, node) ?? aofFailing(node)];
     return [nodeAbsence(view, node), ...state, ...persistence].filter((each) => each !== null);
   });
@@ -79,6 +82,33 @@ function notPromotable(view: View, node: RedisSeen): Finding | null {
   });
 }
 
+/**
+ * INFO reports the number of tracked key names but not their size. Redis removes a name when its key changes or is evicted, so on a
+ * full node more names than keys means that eviction cannot free the table. Replicas have their own table and may be promoted.
+ */
+function checkTrackingTable(seen: RedisSeen): Finding | null {
+  const { node, role, memoryBytes, maxMemoryBytes, trackedKeys } = seen;
+  const keyCount = countKeys(seen);
+  if (memoryBytes === null || !maxMemoryBytes || memoryBytes <= MEMORY_LIMIT * maxMemoryBytes) return null;
+  if (keyCount === null || (trackedKeys ?? 0) <= keyCount) return null;
+  const isMaster = role === "master";
+  const refusesWrites = isMaster && isOutOfMemory(seen, seen.evictionPolicy);
+  return finding("TRACKING_TABLE_LARGE", refusesWrites ? "error" : "warning", node, {
+    message: `${node} uses ${showBytes(memoryBytes)} of ${showBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and refuses writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
+    action: `stop the client that uses CLIENT TRACKING, then ${isMaster ? "vedette switchover and " : ""}vedette restart ${node}`,
+  });
+}
+
+function countKeys({ keys }: RedisSeen): number | null {
+  return keys === null ? null : Object.values(keys).reduce((sum, count) => sum + count, 0);
+}
+
+/** At `maxmemory` with nothing to evict, Redis answers OOM to every command that needs memory (processCommand). */
+function isOutOfMemory(seen: RedisSeen, policy: string | null): boolean {
+  const isFull = (seen.memoryBytes ?? 0) >= (seen.maxMemoryBytes || Infinity);
+  return isFull && (policy === "noeviction" || countKeys(seen) === 0);
+}
+
 /** Of a master only, since replicas ignore maxmemory. A full cache is how a cache works: advice. */
 function memoryHigh(view: View, seen: RedisSeen): Finding | null {
   const { node, role, memoryBytes, maxMemoryBytes } = seen;
@@ -86,13 +116,15 @@ function memoryHigh(view: View, seen: RedisSeen): Finding | null {
     return null;
   if (memoryBytes <= MEMORY_LIMIT * maxMemoryBytes) return null;
   const policy = seen.evictionPolicy ?? evictionPolicy(view, node);
-  const evicts = policy.startsWith("allkeys-");
-  // OOM for every command that needs memory, reads excepted (processCommand).
-  const refuses = policy === "noeviction" && memoryBytes >= maxMemoryBytes;
+  const refuses = isOutOfMemory(seen, policy);
+  const evicts = !refuses && policy.startsWith("allkeys-");
   const used = `${showBytes(memoryBytes)} of ${showBytes(maxMemoryBytes)} maxmemory`;
+  const tracking = seen.trackedKeys
+    ? `; this includes ${seen.trackedKeys} key names stored for CLIENT TRACKING`
+    : "";
   const severity = refuses ? "error" : evicts ? "info" : "warning";
   return finding("MEMORY_HIGH", severity, node, {
-    message: `${node} uses ${used}: ${evicts ? "it evicts keys to stay below" : refuses ? "it refuses writes (OOM)" : "at the limit it may refuse writes"}`,
+    message: `${node} uses ${used}: ${evicts ? "it evicts keys to stay below" : refuses ? "it refuses writes (OOM)" : "at the limit it may refuse writes"}${tracking}`,
     action: "raise maxmemory in vedette.yaml, then vedette up",
   });
 }

@@ -1,0 +1,30 @@
+import { expect, it } from "vitest";
+import { seedCluster } from "../../../test/kit/cluster.ts";
+import { findings } from "../findings.ts";
+import type { RedisSeen } from "../snapshot.ts";
+
+const FULL = { memoryBytes: 300e6, maxMemoryBytes: 256e6, evictionPolicy: "allkeys-lru" };
+
+/** The findings about one node: 0 is the master. */
+function checkNode(index: number, change: Partial<RedisSeen>) {
+  const { topology, snapshot } = seedCluster();
+  const { node } = Object.assign(snapshot.nodes[index]!, change);
+  return findings(topology, snapshot).filter((each) => each.node === node);
+}
+
+it("names the tracking table when it has more names than a full node has keys", () => {
+  const tracked = { ...FULL, keys: {}, trackedKeys: 300 };
+  expect(checkNode(0, tracked)).toMatchObject([{ code: "TRACKING_TABLE_LARGE", severity: "error" }]);
+  expect(checkNode(1, tracked)).toMatchObject([{ code: "TRACKING_TABLE_LARGE", severity: "warning" }]);
+  expect(checkNode(0, { ...tracked, memoryBytes: 1e6 })).toEqual([]);
+});
+
+it("only mentions tracking when a full cache has more keys than tracked names", () => {
+  expect(checkNode(0, { ...FULL, keys: { db0: 1_000 }, trackedKeys: 300 })).toMatchObject([
+    { code: "MEMORY_HIGH", severity: "info", message: expect.stringContaining("CLIENT TRACKING") },
+  ]);
+});
+
+it("reports an error when a full cache has no keys left to evict", () => {
+  expect(checkNode(0, { ...FULL, keys: {} })).toMatchObject([{ code: "MEMORY_HIGH", severity: "error" }]);
+});
