@@ -1,6 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { load, problemsOf } from "../../test/kit/topology-text.ts";
 import { limitReplies, ownLayer } from "./layers.ts";
+import { parseTopology } from "./load.ts";
+import { settingOf } from "./model.ts";
 import type { DirectiveSet } from "./profiles.ts";
 
 describe("directives", () => {
@@ -135,3 +137,17 @@ it.each<[string, DirectiveSet, string[] | undefined]>([
   ["not without maxmemory", { maxmemory: [["0"]], "maxmemory-clients": [["25%"]] }, undefined],
   ["not where clients have no limit", { maxmemory: [["1gb"]], "maxmemory-clients": [["0"]] }, undefined],
 ])("an answer is limited %s", (_, given, wanted) => expect(limits(given)).toEqual(wanted));
+
+it.each([
+  ["", "64mb"],
+  ["redis: { config: { maxmemory: 64mb } }", "16mb"],
+  ["redis: { nodes: { redis-master: { config: { maxmemory: 64mb } } } }", "16mb"],
+  ["redis: { config: { maxmemory: 2mb } }", "1mb"],
+  ["profile: write-heavy", "64mb"],
+  ["profile: write-heavy\nsize: small", "256mb"],
+  ["redis: { config: { maxmemory: 0 } }", "64mb"],
+  ["redis: { config: { maxmemory: 64mb, repl-backlog-size: 48mb } }", "48mb"],
+])("sets the replication backlog for %j to %s", (yaml, expected) => {
+  const [master] = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml").topology.redis.nodes;
+  expect(settingOf(master, "repl-backlog-size")).toBe(expected);
+});

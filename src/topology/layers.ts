@@ -10,7 +10,7 @@ import {
 } from "./profiles.ts";
 import type { Origin } from "./values-with-origin.ts";
 import type { Problems } from "./problems.ts";
-import { parseSize } from "./units.ts";
+import { formatSize, parseSize } from "./units.ts";
 import type { Settings } from "./settings.ts";
 import { archiveDirectives } from "./backup.ts";
 import { durabilityDirectives } from "./durability.ts";
@@ -95,6 +95,25 @@ export function neverPromote(layer: Layer, problems: Problems): void {
   layer.set("replica-priority", {
     lines: [["0"]],
     origin: { from: "derived", why: "a hidden node is never promoted" },
+  });
+}
+
+const BACKLOG = "repl-backlog-size";
+/** Redis' own default (bytes). */
+const MIN_BACKLOG_BYTES = 1024 * 1024;
+
+/**
+ * Caps the replication backlog of a default, size or profile at a quarter of `maxmemory`. The backlog counts toward `maxmemory`, so a
+ * fixed size leaves a small node no memory for data. A value from the topology file is not changed.
+ */
+export function limitBacklog(layer: Layer): void {
+  const readSize = (name: string) => parseSize(layer.get(name)?.lines.at(-1)?.[0] ?? "0") ?? 0;
+  const maxMemory = readSize("maxmemory");
+  const limit = Math.max(MIN_BACKLOG_BYTES, Math.floor(maxMemory / 4));
+  if (maxMemory === 0 || layer.get(BACKLOG)?.origin.from === "file" || readSize(BACKLOG) <= limit) return;
+  layer.set(BACKLOG, {
+    lines: [[formatSize(limit)]],
+    origin: { from: "derived", why: "a quarter of maxmemory" },
   });
 }
 

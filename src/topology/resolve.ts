@@ -10,6 +10,7 @@ import {
   toSentinelDirectives,
   isHidden,
   neverPromote,
+  limitBacklog,
   limitReplies,
   redisLayers,
   type Layer,
@@ -161,6 +162,7 @@ class Resolver {
       const key = `redis.nodes.${id}`;
       const node = given?.[id] ?? {};
       const layer = merge([...common, fileLayer("redis", `${key}.config`, node.config, this.#sources)]);
+      limitBacklog(layer);
       limitReplies(layer);
       const hidden = isHidden(layer);
       if (hidden) neverPromote(layer, this.#sources.problems);

@@ -40,3 +40,11 @@ seldom(
     expect(await readStatus()).not.toContain("TRACKING_TABLE_LARGE");
   },
 );
+
+seldom("a node with maxmemory 64mb stores 32 MB after its replication backlog has filled", async () => {
+  const { app } = await startSmallCluster("profile: store\n");
+  for (let count = 0; count < 256; count += 1) {
+    expect(await app.call("SET", `key:${count % 128}`, "x".repeat(MB / 4 - 64))).toBe("OK");
+    await app.call("WAIT", 1, 10_000);
+  }
+});

@@ -9,7 +9,7 @@ import { caseOf, DOCTOR_CODES, type Case, type Diagnosis, type Remedy, type Caus
 import { judgeHost } from "./host.ts";
 import { judgeCopies, linkCause, judgeReplication, lagCause } from "./replication.ts";
 import { judgeLoad } from "./load.ts";
-import { judgeMemory } from "./memory.ts";
+import { describeLargeBacklog, judgeMemory } from "./memory.ts";
 import { judgeSettings } from "./settings.ts";
 
 /**
@@ -94,6 +94,7 @@ function withCause(given: Case, finding: Finding): Diagnosis {
 function causeOf(given: Case, finding: Finding): Cause {
   const { topology, snapshot } = given;
   const { code, node } = finding;
+  if (code === "MEMORY_HIGH") return { cause: describeLargeBacklog(given, node) };
   if (code === "REPLICA_LAGS") return { cause: lagCause(given, finding) };
   if (code === "REPLICA_LINK_DOWN") return linkCause(given, finding);
   if (code === "NO_QUORUM" && node !== null) return { remedy: quorumOf(given, node) };

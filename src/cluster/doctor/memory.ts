@@ -1,7 +1,8 @@
+import type { NodeId } from "../../topology/model.ts";
 import { evictionPolicy } from "../judge/nodes.ts";
 import { within } from "./ages.ts";
 import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
-import { HOUR_MS, showBytes } from "../../topology/units.ts";
+import { formatSize, HOUR_MS, showBytes } from "../../topology/units.ts";
 
 /** Of the machine's memory, for all nodes on it together: the rest is for forks, buffers and the system. */
 const SHARE = 0.8;
@@ -86,14 +87,27 @@ function clientLimit({ maxmemory, "maxmemory-clients": clients = "0" }: Record<s
   return limit > 0 ? limit : Infinity;
 }
 
-function evicting({ nodes, view }: Case): Symptom[] {
+/** The default backlog takes at most a quarter of `maxmemory`. Above this share it is a likely reason for a full node. */
+const LARGE_BACKLOG_SHARE = 1 / 3;
+
+/** Returns the end of a message about a full node if its replication backlog takes much of `maxmemory`, otherwise "". */
+export function describeLargeBacklog({ nodes }: Case, id: NodeId | null): string {
+  const node = nodes.find((each) => each.id === id);
+  const backlog = node?.examined.figures["mem_replication_backlog"] ?? 0;
+  const maxMemory = node?.seen.maxMemoryBytes ?? 0;
+  if (maxMemory === 0 || backlog <= LARGE_BACKLOG_SHARE * maxMemory) return "";
+  return `; the replication backlog takes ${showBytes(backlog)} of that memory, so lower repl-backlog-size to ${formatSize(Math.floor(maxMemory / 4))} or less`;
+}
+
+function evicting(given: Case): Symptom[] {
+  const { nodes, view } = given;
   return nodes
     .filter(({ seen, examined: { rates } }) => seen.role === "master" && (rates?.evicted ?? 0) > 0)
     .map(({ id, seen, examined: { rates } }): Symptom => {
       const policy = evictionPolicy(view, id);
       const severity = policy.startsWith("allkeys-") ? "info" : "warning";
       return symptom("EVICTING", severity, id, {
-        message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${showBytes(seen.maxMemoryBytes ?? 0)} (${policy})`,
+        message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${showBytes(seen.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(given, id)}`,
         action:
           "raise maxmemory under redis.config in vedette.yaml, then vedette up; for data that you must keep: profile: store",
         risk: "keys vanish without an error, on all nodes",
