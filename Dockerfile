@@ -4,14 +4,14 @@
 #   docker build -t vedette-steward:local .
 #   docker compose --profile steward up -d
 
-FROM node:20-bookworm-slim AS build
+FROM node:24.22.3-bookworm-slim AS build
 WORKDIR /vedette
 COPY package.json package-lock.json ./
 RUN npm ci --include=dev --no-audit --no-fund
 COPY . .
 RUN node scripts/build.mjs --force
 
-FROM node:20-bookworm-slim
+FROM node:24.22.3-bookworm-slim
 COPY --from=build /vedette/package.json /vedette/package.json
 COPY --from=build /vedette/dist /vedette/dist
 COPY --from=build /vedette/assets /vedette/assets

@@ -5,7 +5,7 @@
 # What all containers have in common. node-start.sh asks the Sentinels who is master before it starts a Redis: a node
 # that was down while the others failed over comes back as a replica, whoever starts it.
 x-node: &node
-  image: redis:7.4.2
+  image: redis:7.4.12
   entrypoint:
     - sh
     - /vedette/node-start.sh
@@ -527,7 +527,7 @@ services:
       - redis-prometheus-data:/prometheus
 
   redis-grafana:
-    image: grafana/grafana:11.4.0
+    image: grafana/grafana:11.4.8
     container_name: redis-grafana
     user: "472:0"
     restart: unless-stopped

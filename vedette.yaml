@@ -205,13 +205,13 @@ docker:
   engine: redis
   images:
     # Of Redis nodes and Sentinels; the default follows from engine. Only a fixed tag is taken.
-    # redis: redis:7.4.2
+    # redis: redis:7.4.12
     # Of the proxy, and of what watches them: docs/monitoring.md tells what was tried.
-    # proxy: haproxy:2.8.10
+    # proxy: haproxy:2.8.31
     # exporter: oliver006/redis_exporter:v1.67.0-alpine
     # prometheus: prom/prometheus:v3.1.0
-    # alertmanager: prom/alertmanager:v0.28.0
-    # grafana: grafana/grafana:11.4.0
+    # alertmanager: prom/alertmanager:v0.28.1
+    # grafana: grafana/grafana:11.4.8
   # Limits of each Redis container. By default the memory is twice maxmemory and 128mb, for what a save copies.
   # memory: 640mb
   # cpus: 2
@@ -225,7 +225,7 @@ kubernetes:
   storage: 8Gi # of each data node
   stewardStorage: 8Gi # of Vedette's own pod, where backups are made and kept
   # With the Node.js that Vedette runs on; and one with Vedette in it, else its program comes with the cluster's objects.
-  # image: node:20.19.5-bookworm-slim
+  # image: node:24.22.3-bookworm-slim
   # vedetteImage: registry.example/vedette:1
   # Secrets of yours: the passwords, the certificate, and variables for Vedette's own pod, such as a bucket's credentials.
   # usersSecret: redis-users

@@ -1,11 +1,11 @@
 {{- define "vedette.defaults" }}
 {
   "images": {
-    "redis": "redis:7.4.2",
-    "valkey": "valkey/valkey:8.0.2",
+    "redis": "redis:7.4.12",
+    "valkey": "valkey/valkey:8.0.14",
     "exporter": "oliver006/redis_exporter:v1.67.0-alpine"
   },
-  "nodeImage": "node:20.19.5-bookworm-slim",
+  "nodeImage": "node:24.22.3-bookworm-slim",
   "storage": "8Gi",
   "stewardStorage": "8Gi",
   "redis": {

@@ -7,6 +7,7 @@ import { networkName } from "../topology/docker.ts";
 import type { Topology } from "../topology/model.ts";
 import { renderCompose, renderComposeOverride } from "./compose.ts";
 import { renderDockerBundle } from "./docker-bundle.ts";
+import { ENGINE_IMAGES } from "../topology/images.ts";
 
 interface Service {
   entrypoint?: string[];
@@ -208,7 +209,7 @@ describe("a service", () => {
 
   it("calls the programs of Valkey by their names", () => {
     const master = service(rendered("docker: { engine: valkey }"), "redis-master");
-    expect(master.image).toBe("valkey/valkey:8.0.2");
+    expect(master.image).toBe(ENGINE_IMAGES.valkey);
     expect(master.environment).toMatchObject({ REDIS_SERVER: "valkey-server", REDIS_CLI: "valkey-cli" });
   });
 

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { COMPANION_IMAGES, ENGINE_IMAGES } from "./images.ts";
 import { choice, key, optional, plain, type Key } from "./keys.ts";
 import { section, type ValuesOf } from "./sections.ts";
 import { must, size, text } from "./shapes.ts";
@@ -9,28 +10,13 @@ import { formatSize } from "./units.ts";
 const ENGINES = ["redis", "valkey"] as const;
 export type Engine = (typeof ENGINES)[number];
 
-/** Pinned: a tag that moves would change servers under a cluster at its next `up`. */
-const ENGINE_IMAGES: Record<Engine, string> = {
-  redis: "redis:7.4.2",
-  valkey: "valkey/valkey:8.0.2",
-};
-
 /** In place of an image that follows from the engine. */
 const BY_ENGINE = "";
-
-/** Pinned for the same reason: rules and dashboards were written against what these name and know. */
-export const COMPANION_IMAGES = {
-  proxy: "haproxy:2.8.10",
-  exporter: "oliver006/redis_exporter:v1.67.0-alpine",
-  prometheus: "prom/prometheus:v3.1.0",
-  alertmanager: "prom/alertmanager:v0.28.0",
-  grafana: "grafana/grafana:11.4.0",
-} as const;
 
 function image(fallback: string, of: string): Key<string> {
   const name = /^[a-z0-9][a-z0-9._/:-]*:[A-Za-z0-9_][\w.-]{0,127}(?:@sha256:[0-9a-f]{64})?$/;
   return plain(
-    () => text("the name of an image with its tag, such as redis:7.4.2", name),
+    () => text(`the name of an image with its tag, such as ${ENGINE_IMAGES.redis}`, name),
     fallback,
     `Of ${of}`,
   );

@@ -1,11 +1,9 @@
 import * as z from "zod";
+import { NODE_IMAGE } from "./images.ts";
 import { onOff, optional, plain, withoutDefault, defaulted, type Key } from "./keys.ts";
 import { section, type ValuesOf } from "./sections.ts";
 import { MAPPING, must, text } from "./shapes.ts";
 import type { ValuesWithOrigin } from "./values-with-origin.ts";
-
-/** Has the Node.js with which Vedette runs there. Pinned: a tag that moves would change it under a cluster. */
-const NODE_IMAGE = "node:20.19.5-bookworm-slim";
 
 /** The form of Kubernetes' object names, and one part of a name in DNS. */
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -14,10 +12,7 @@ const OBJECT = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
 
 const image = () =>
-  text(
-    "the name of an image with its tag, such as node:20.19.5-bookworm-slim",
-    /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/,
-  );
+  text(`the name of an image with its tag, such as ${NODE_IMAGE}`, /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/);
 
 const quantity = () => text("a size as Kubernetes has it, such as 8Gi", QUANTITY);
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { load, problemsOf } from "../../test/kit/topology-text.ts";
+import { ENGINE_IMAGES } from "./images.ts";
 
 /** Text, and how each problem of it begins. */
 const BAD: [what: string, text: string, problems: string[]][] = [
@@ -42,7 +43,7 @@ const BAD: [what: string, text: string, problems: string[]][] = [
     "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\n  images: { redis: redis }\n  cpus: 0\n  engine: keydb\n",
     [
       'vedette.yaml:3:11 docker.subnet: must be a private network from /16 to /24, such as 172.28.0.0/24 (found "172.28.0.0/25")',
-      'vedette.yaml:4:20 docker.images.redis: must be the name of an image with its tag, such as redis:7.4.2 (found "redis")',
+      `vedette.yaml:4:20 docker.images.redis: must be the name of an image with its tag, such as ${ENGINE_IMAGES.redis} (found "redis")`,
       "vedette.yaml:5:9 docker.cpus: must be a number of cores such as 0.5 or 2 (found 0)",
       'vedette.yaml:6:11 docker.engine: must be one of redis, valkey (found "keydb")',
     ],

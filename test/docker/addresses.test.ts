@@ -20,6 +20,7 @@ import { answerTo } from "../kit/secured.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
 import { ProxiedWriter, Writer } from "../kit/writer.ts";
+import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
 describe.skipIf(hindrance !== null)(`addresses of containers (${hindrance ?? "Docker"})`, () => {
   const place = dockerPlace();
@@ -37,7 +38,7 @@ describe.skipIf(hindrance !== null)(`addresses of containers (${hindrance ?? "Do
       const sentinel = cluster.topology.sentinel.nodes[0];
       const args = ["run", "--rm", "--network", networkName(cluster.topology.name), "--entrypoint", "sh"];
       args.push("-e", `S=-h ${sentinel.host} -p ${sentinel.port}`, "-e", `NAME=${cluster.topology.name}`);
-      return place.engine().docker(...args, "redis:7.4.2", "-c", script);
+      return place.engine().docker(...args, ENGINE_IMAGES.redis, "-c", script);
     };
     const FOLLOW = "set -- $(redis-cli $S sentinel get-master-addr-by-name $NAME) && redis-cli -h $1 -p $2";
     const onHost = () =>

@@ -12,6 +12,7 @@ import { packageBelow, vedette, vedetteRunning, type CliResult } from "../kit/cl
 import { dockerPlace, freeSubnet, hindrance } from "../kit/docker-place.ts";
 import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
+import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
 let dir: string;
 let port: number;
@@ -119,7 +120,7 @@ describe.skipIf(hindrance !== null)(`with an engine (${hindrance ?? "Docker"})`,
   });
 
   it("names a container that has a node's name", async () => {
-    await docker("create", "--name", `err${port}-redis-slave-2`, "redis:7.4.2", "true");
+    await docker("create", "--name", `err${port}-redis-slave-2`, ENGINE_IMAGES.redis, "true");
     const { code, err } = vedette(dir, "up");
     await docker("rm", `err${port}-redis-slave-2`);
     expect(err).toMatch(/there is a container err\d+-redis-slave-2 already, not made by Compose/);

@@ -1,6 +1,5 @@
 import { OPEN_SECURITY } from "./secrets.ts";
 import { KEEP } from "../../src/topology/backup.ts";
-import { COMPANION_IMAGES } from "../../src/topology/docker.ts";
 import type {
   Address,
   CompanionSeen,
@@ -14,6 +13,7 @@ import type {
   StewardSeen,
 } from "../../src/cluster/snapshot.ts";
 import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/topology/model.ts";
+import { COMPANION_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "../../src/topology/images.ts";
 
 /**
  * Clusters for tests, in a line: `cluster().master("redis-master").replica("redis-slave-1", { lagBytes: 5 })`.
@@ -173,7 +173,7 @@ class ClusterBuilder {
         network: "bridge",
         subnet: "172.28.0.0/24",
         engine: "redis",
-        images: { redis: "redis:7.4.2", ...COMPANION_IMAGES },
+        images: { redis: ENGINE_IMAGES.redis, ...COMPANION_IMAGES },
         memoryBytes: null,
         cpus: null,
       },
@@ -183,7 +183,7 @@ class ClusterBuilder {
         storageClass: null,
         storage: "8Gi",
         stewardStorage: "8Gi",
-        image: "node:20.19.5-bookworm-slim",
+        image: NODE_IMAGE,
         vedetteImage: null,
         usersSecret: null,
         tlsSecret: null,

@@ -11,6 +11,7 @@ import { importRedisImage } from "./docker-image.ts";
 import { practise } from "./drills.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { sharedCluster } from "./shared-cluster.ts";
+import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
 const { topology } = parseTopology("runtime: docker\n", "/vedette.yaml", "vedette.yaml");
 const here = { steward: true, smallDisk: false, throwAway: false };
@@ -36,7 +37,7 @@ export function drillsInContainers(ids: readonly ScenarioId[]): void {
       const shared = sharedCluster(async () => {
         const file = join(secrets, "password");
         writeFileSync(file, "a-password-of-its-own", { mode: 0o600 });
-        await importRedisImage(place.engine(), "valkey/valkey:8.0.2", "valkey");
+        await importRedisImage(place.engine(), ENGINE_IMAGES.valkey, "valkey");
         return dockerCluster(`security: { passwordFile: "${file}" }\n${YAML}`, ", engine: valkey");
       });
       let cluster: LiveCluster;

@@ -14,8 +14,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { COMPANION_IMAGES } from "../../src/topology/docker.ts";
 import type { DockerEngine } from "./docker-engine.ts";
+import { COMPANION_IMAGES } from "../../src/topology/images.ts";
 
 /** The contents of the official images, as far as nodes need them, made of this machine's own programs. */
 

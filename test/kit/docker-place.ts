@@ -3,6 +3,7 @@ import { afterAll, beforeAll } from "vitest";
 import { LiveCluster } from "./live-cluster.ts";
 import { DockerEngine, dockerHindrance } from "./docker-engine.ts";
 import { importRedisImage } from "./docker-image.ts";
+import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
 /** In CI a test of Docker that is skipped is one that nobody has run. */
 export const hindrance = process.env["CI"] === undefined ? dockerHindrance() : null;
@@ -17,7 +18,7 @@ export function dockerPlace(): { engine: () => DockerEngine } {
     if (missing !== null) throw new Error(`Docker cannot run here: ${missing}`);
     engine = await DockerEngine.start();
     Object.assign(process.env, engine.env);
-    await importRedisImage(engine, "redis:7.4.2");
+    await importRedisImage(engine, ENGINE_IMAGES.redis);
   });
   afterAll(async () => {
     await engine?.stop();

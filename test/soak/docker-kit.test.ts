@@ -10,8 +10,9 @@ import { engineProcesses } from "../kit/docker-orphans.ts";
 import { freeSubnet, hindrance } from "../kit/docker-place.ts";
 import { freePorts } from "../kit/live-cluster.ts";
 import { isOnly } from "../kit/soak-mode.ts";
+import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
-const IMAGE = "redis:7.4.2";
+const IMAGE = ENGINE_IMAGES.redis;
 
 describe.skipIf(isOnly || hindrance !== null)(`an engine for tests (${hindrance ?? "Docker"})`, () => {
   let engines: DockerEngine[];

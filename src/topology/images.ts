@@ -1,0 +1,24 @@
+/**
+ * The default container images. This is their only definition: the Compose file, the Helm chart and the commented topology are
+ * generated from it, and images.test.ts checks the Dockerfile.
+ *
+ * Tags are pinned, because a moving tag would replace the servers of a running cluster. Update them together with the minimum versions
+ * in cluster/doctor/versions.ts.
+ */
+
+export const ENGINE_IMAGES = {
+  redis: "redis:7.4.12",
+  valkey: "valkey/valkey:8.0.14",
+} as const;
+
+/** Alert rules and dashboards were written for these release lines. */
+export const COMPANION_IMAGES = {
+  proxy: "haproxy:2.8.31",
+  exporter: "oliver006/redis_exporter:v1.67.0-alpine",
+  prometheus: "prom/prometheus:v3.1.0",
+  alertmanager: "prom/alertmanager:v0.28.1",
+  grafana: "grafana/grafana:11.4.8",
+} as const;
+
+/** Runs Vedette in containers. On a host, Vedette also supports older versions (`engines` in package.json). */
+export const NODE_IMAGE = "node:24.22.3-bookworm-slim";
