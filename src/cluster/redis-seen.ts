@@ -121,6 +121,7 @@ function silent(node: RedisNode, process: NodeProcess, error: RedisError): Redis
 export function processSeen({ pid, gaveUp, failing, wanted }: NodeProcess, server: ServerInfo | null) {
   return {
     runId: server?.runId ?? null,
+    product: server?.product ?? null,
     version: server?.version ?? null,
     build: server?.build ?? null,
     uptimeSeconds: server?.uptimeSeconds ?? null,

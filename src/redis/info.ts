@@ -76,11 +76,15 @@ function listedReplicas(fields: ReadonlyMap<string, string>) {
   });
 }
 
+/** Valkey comes first, because it also reports a `redis_version`. */
+const PRODUCTS = ["valkey", "redis"] as const;
+
 export type ServerInfo = ReturnType<typeof serverInfo>;
 
 export function serverInfo(info: Info) {
   const field = reader(info, "server");
   return {
+    product: PRODUCTS.find((product) => field.text(`${product}_version`) !== null) ?? null,
     // Valkey reports the Redis version it is compatible with beside its own.
     version: field.text("valkey_version") ?? field.text("redis_version"),
     /** Tells two builds of one version apart, such as a distribution's repairs: `build=` of `redis-server --version`. */

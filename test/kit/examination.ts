@@ -69,6 +69,7 @@ export function examination(
     })),
     deadAddresses: [],
     installed: null,
+    serverPath: "/usr/local/bin/redis-server",
     service: null,
     proxyLeads: null,
     backups: {

@@ -12,6 +12,8 @@ const OF_THE_HOST: ReadonlySet<string> = new Set([
   "HUGE_PAGES",
   "SOMAXCONN_LOW",
   "OUTSIDE_SERVICE",
+  "VERSION_OUTDATED",
+  "VERSION_UNVERIFIED",
 ]);
 
 /** How long a finding may take to come or go. What one test has left behind must not cost each later one as much: ms. */

@@ -69,6 +69,7 @@ describe("a healthy cluster", () => {
       limits: "pass",
       pooling: "pass",
       logs: "unseen",
+      "application-overload": "unseen",
     });
     expect((await vedetteInline(cluster.dir, "doctor", "--production", "--fix")).code).toBe(2);
   });

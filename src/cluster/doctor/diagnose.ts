@@ -11,6 +11,7 @@ import { judgeCopies, linkCause, judgeReplication, lagCause } from "./replicatio
 import { judgeLoad } from "./load.ts";
 import { describeLargeBacklog, judgeMemory } from "./memory.ts";
 import { judgeSettings } from "./settings.ts";
+import { checkVersions } from "./versions.ts";
 
 /**
  * All that is wrong or worth knowing: what `findings` sees, with its causes, and what only a closer look shows. The worst first.
@@ -53,6 +54,7 @@ function closerLook(given: Case): Diagnosis[] {
     ...judgeMemory(given),
     ...judgeLoad(given),
     ...judgeHost(given),
+    ...checkVersions(given),
     ...judgeKeeping(given),
   ].map((symptom) => ({ ...symptom, evidence: symptom.evidence ?? {}, remedy: symptom.remedy ?? null }));
 }

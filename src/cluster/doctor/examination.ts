@@ -32,6 +32,8 @@ export interface Examination {
   } | null;
   /** The server with which nodes would start now; null where that cannot be had. */
   installed: Installed | null;
+  /** With the local runtime: the server binary, with symbolic links resolved. Otherwise, or when it is not found, null. */
+  serverPath: string | null;
 }
 
 /** The machine on which `doctor` runs; with containers on Linux it is theirs, too. */

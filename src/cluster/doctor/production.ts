@@ -3,6 +3,7 @@ import { waysOf } from "../../topology/monitoring.ts";
 import type { Examination } from "./examination.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { agoOf, spanOf, within } from "./ages.ts";
+import { checkVersions } from "./versions.ts";
 
 /** When what a person should try was last tried with success: wall clock ms, null for never. */
 export interface Tried {
@@ -44,12 +45,13 @@ export function productionChecklist(given: Given): ChecklistItem[] {
 }
 
 /** The checklist items that only nodes can answer. */
-const AT_NODES: ReadonlySet<string> = new Set(["limits", "pooling", "memory"]);
+const AT_NODES: ReadonlySet<string> = new Set(["limits", "pooling", "memory", "versions"]);
 const NO_ANSWER: Judged = { result: "unseen", seen: "no node answers", how: "vedette up" };
 
 const ITEMS: readonly (readonly [item: string, title: string, judge: (given: Given) => Judged])[] = [
   ["authentication", "Redis authentication is on", authentication],
   ["encryption", "TLS encrypts what is said", encryption],
+  ["versions", "Servers have known security fixes", checkSecurityFixes],
   ["alerts", "Alerts reach somebody", alerts],
   ["backups", "Backups are made by a schedule", backups],
   ["failover-tested", "A failover has been tried", failoverTested],
@@ -89,6 +91,16 @@ function encryption({ topology }: Given): Judged {
     "passwords and data are said in plain text",
     "security.tls: on in vedette.yaml, and other ports, so that the old ones lead on; then vedette up",
   );
+}
+
+function checkSecurityFixes(given: Given): Judged {
+  const found = checkVersions(given);
+  const outdated = found.find(({ code }) => code === "VERSION_OUTDATED");
+  if (outdated !== undefined) return fail(outdated.message, outdated.action);
+  const [unverified] = found;
+  return unverified === undefined
+    ? pass("every server that answers has at least the minimum version of its release line")
+    : { result: "unseen", seen: unverified.message, how: unverified.action };
 }
 
 function alerts({ topology, snapshot }: Given): Judged {

@@ -1,3 +1,4 @@
+import { realpath } from "node:fs/promises";
 import { createConnection } from "node:net";
 import { until } from "../../clock.ts";
 import type { Examination, SentinelExamined } from "../../cluster/doctor/examination.ts";
@@ -69,10 +70,20 @@ export async function examine(
       backups,
       installed,
       service: examineService(ctx.topology, snapshot, root),
+      serverPath: await findServerPath(ctx),
     };
     return { snapshot, examination };
   } finally {
     for (const each of looking) each.close();
+  }
+}
+
+async function findServerPath({ runtime }: Context): Promise<string | null> {
+  if (!runtime.runsHere) return null;
+  try {
+    return await realpath((await runtime.program("redis-server")).path);
+  } catch {
+    return null;
   }
 }
 

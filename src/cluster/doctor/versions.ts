@@ -1,0 +1,93 @@
+import type { Engine } from "../../topology/docker.ts";
+import { featureOf, isOlder, type Build } from "../build.ts";
+import { listed } from "../view.ts";
+import { symptom, type Case, type Symptom } from "./diagnosis.ts";
+
+/**
+ * The minimum version of each maintained release line: the Redis security releases of August 2026
+ * (https://github.com/redis/redis/releases) and the Valkey security releases of July 2026 (https://github.com/valkey-io/valkey/releases).
+ */
+const MINIMUM_VERSIONS: Record<Engine, readonly string[]> = {
+  redis: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.6", "8.8.2", "8.10.1"],
+  valkey: ["7.2.14", "8.0.10", "8.1.9", "9.0.5", "9.1.1"],
+};
+
+const PRODUCT_NAMES: Record<Engine, string> = { redis: "Redis", valkey: "Valkey" };
+
+/** Package managers install here. Builds from source go to /usr/local or /opt. */
+const SYSTEM_BINARY = /^(?:\/usr)?\/(?:s?bin|lib(?:64|exec)?)\//;
+
+/** An image from the makers of Redis or Valkey. The group is the release line in its tag, if there is one. */
+const OFFICIAL_IMAGE = /^(?:docker\.io\/)?(?:(?:library\/)?redis|valkey\/valkey):(\d+\.\d+)?/;
+
+type Inputs = Pick<Case, "topology" | "snapshot" | "examination">;
+
+interface Server extends Build {
+  product: Engine;
+  version: string;
+}
+
+/** Checks the versions of all nodes and Sentinels that answer. Returns at most one diagnosis per product and version. */
+export function checkVersions(inputs: Inputs): Symptom[] {
+  const groups = new Map<string, { server: Server; nodes: string[] }>();
+  for (const { node, product, version, build } of [...inputs.snapshot.nodes, ...inputs.snapshot.sentinels]) {
+    if (!product || version === null) continue;
+    const key = `${product} ${version}`;
+    groups.set(key, {
+      server: { product, version, build },
+      nodes: [...(groups.get(key)?.nodes ?? []), node],
+    });
+  }
+  return [...groups.values()].flatMap(({ server, nodes }) => checkServer(inputs, server, nodes) ?? []);
+}
+
+function checkServer(inputs: Inputs, server: Server, nodes: string[]): Symptom | null {
+  const { product, version } = server;
+  const minimums = MINIMUM_VERSIONS[product].map((each): Build => ({ version: each, build: null }));
+  const ownLine = minimums.find((each) => featureOf(each) === featureOf(server));
+  if (ownLine !== undefined && !isOlder(server, ownLine)) return null;
+  // A line that is missing from the table but older than another one is no longer maintained.
+  const target = ownLine ?? minimums.find((each) => isOlder(server, each));
+  const name = `${PRODUCT_NAMES[product]} ${version}`;
+  const unverifiable =
+    target === undefined
+      ? "its release line is newer than Vedette's table"
+      : explainUnknownOrigin(inputs, server);
+  if (unverifiable !== null)
+    return symptom("VERSION_UNVERIFIED", "info", null, {
+      message: `cannot tell whether ${name} has the known security fixes: ${unverifiable}`,
+      action: "check the vendor's security advisories, and keep the package or image updated",
+      risk: "the server may have known vulnerabilities",
+      evidence: { product, version },
+    });
+  const minimum = target?.version ?? "";
+  const reason =
+    ownLine === undefined ? "its release line is no longer maintained" : `the minimum is ${minimum}`;
+  return symptom("VERSION_OUTDATED", "warning", null, {
+    message: `${name} on ${listed(nodes)} lacks security fixes: ${reason}`,
+    action:
+      inputs.topology.runtime === "local"
+        ? `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then vedette upgrade`
+        : `vedette upgrade --to ${minimum}, or a later patch release`,
+    risk: "a client may be able to crash the server or run code on its host",
+    evidence: { product, version, minimum },
+  });
+}
+
+/** Returns why the server may contain backported fixes that its version does not show, or null for an upstream build. */
+function explainUnknownOrigin(
+  { topology, examination: { serverPath } }: Inputs,
+  server: Server,
+): string | null {
+  if (topology.runtime === "local") {
+    if (serverPath === null) return "its binary was not found";
+    return SYSTEM_BINARY.test(serverPath)
+      ? "it is a distribution build, and distributions backport fixes"
+      : null;
+  }
+  const image = topology.docker.images.redis;
+  const official = OFFICIAL_IMAGE.exec(image);
+  if (official === null) return `${image} is not an official image, and may contain backported fixes`;
+  const [, line = featureOf(server)] = official;
+  return line === featureOf(server) ? null : `it does not come from the configured image ${image}`;
+}
