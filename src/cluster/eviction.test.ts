@@ -31,3 +31,9 @@ it("nothing is deleted on the way to settings that delete nothing", () => {
   expect(ordered("maxmemory 100", "hz 20", keep)).toEqual([keep, "maxmemory 100", "hz 20"]);
   expect(ordered(drop, "maxmemory 400")).toEqual(["maxmemory 400", drop]);
 });
+
+it("shrinks the replication backlog before it lowers maxmemory", () => {
+  expect(inSafeOrder(["maxmemory 40mb", "repl-backlog-size 10mb"], (text) => text)[0]).toBe(
+    "repl-backlog-size 10mb",
+  );
+});

@@ -18,13 +18,14 @@ export function newlyEvicted(node: RedisNode, seen: MemorySeen): number {
 
 /**
  * The changes in an order in which no key is deleted on the way: a policy that deletes none before a lower `maxmemory`, any other
- * one after a higher `maxmemory`.
+ * one after a higher `maxmemory`. The replication backlog counts toward `maxmemory`, so it is resized first.
  *
  * @param textOf the name of the setting and its new value
  */
 export function inSafeOrder<T>(changes: readonly T[], textOf: (change: T) => string): T[] {
   const place = (change: T) => {
     const text = textOf(change);
+    if (text.startsWith("repl-backlog-size ")) return 0;
     return !text.startsWith("maxmemory-policy ") ? 1 : text.includes(NEVER) ? 0 : 2;
   };
   return changes.toSorted((one, other) => place(one) - place(other));
