@@ -6,7 +6,7 @@ import type { OldDoor } from "../cluster/upkeep-seen.ts";
 import { explain } from "../errors.ts";
 import { withContext } from "../redis/socket-connector.ts";
 import { translates } from "../runtimes/old-way.ts";
-import { findNode, isBridged, type Topology } from "../topology/model.ts";
+import { findNode, type Topology } from "../topology/model.ts";
 import { tlsFilesOf } from "../topology/security.ts";
 import type { Context } from "./context.ts";
 import { fileLimit } from "./examine/host.ts";
@@ -123,8 +123,7 @@ export class Doors {
       one.on("error", () => other.destroy()).once("close", () => other.destroy());
     client.setNoDelay(true).pipe(there.setNoDelay(true));
     // A Sentinel tells of addresses at which these clients are not understood.
-    if (translates(way) && node.kind === "sentinel")
-      there.pipe(new OldAddresses(topology, all, client.localAddress)).pipe(client);
+    if (translates(way) && node.kind === "sentinel") there.pipe(new OldAddresses(topology, all)).pipe(client);
     else there.pipe(client);
   }
 
@@ -162,17 +161,13 @@ export class OldAddresses extends Transform {
   private passThroughBytes = 0;
   private before = "";
   private readonly ports = new Map<string, string>();
-  private readonly hosts = new Map<string, string>();
 
-  /** @param here where the client has reached this machine: the door of a container is not at that one's own address */
-  constructor(topology: Topology, doors: readonly OldDoor[], here = "127.0.0.1") {
+  constructor(topology: Topology, doors: readonly OldDoor[]) {
     super();
     for (const { node, port } of doors.filter(translates)) {
       const now = findNode(topology, node);
       if (now === null) continue;
       this.ports.set(`${now.host} ${now.port}`, String(port));
-      if (isBridged(topology) && now.announced?.from !== "file")
-        this.hosts.set(now.host, here.replace(/^::ffff:/, ""));
     }
   }
 
@@ -205,13 +200,12 @@ export class OldAddresses extends Transform {
     // A port has a string of its own behind that of its host, or stands in a message: `+switch-master NAME HOST PORT HOST PORT`.
     const told =
       this.ports.get(`${this.before} ${text}`) ??
-      this.hosts.get(text) ??
       // Without the lookbehind, matching takes quadratic time on a long word, which a client can send with PING.
       text.replaceAll(
         /(?<!\S)(\S+)([ :])(\d+)(?!\S)/g,
         (all, host: string, between: string, port: string) => {
           const old = this.ports.get(`${host} ${port}`);
-          return old === undefined ? all : `${this.hosts.get(host) ?? host}${between}${old}`;
+          return old === undefined ? all : `${host}${between}${old}`;
         },
       );
     // Between them, in the table of an instance, is the word `port`.

@@ -2,10 +2,12 @@ import { until } from "../clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { OldWaySeen } from "../cluster/upkeep-seen.ts";
 import { UsageError } from "../errors.ts";
+import type { ConfChange } from "../render/merge-conf.ts";
 import { BETWEEN_WAYS, closed, OLD_WAY, readOldWay, wayOf } from "../runtimes/old-way.ts";
 import { ROTATION } from "../runtimes/rotation-record.ts";
-import { changesWayIn } from "../runtimes/way-in.ts";
-import type { ClusterNode, Dialled } from "../topology/model.ts";
+import { changesWayIn, type InForce } from "../runtimes/way-in.ts";
+import { APPLY_BY_RESTART, NOT_LIVE } from "../topology/apply-way.ts";
+import type { ClusterNode, Dialled, Topology } from "../topology/model.ts";
 import { usersNow } from "./actions/new-way/old-way.ts";
 import { asInForce, askNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
@@ -50,6 +52,7 @@ export async function stepsToNewWay(ctx: Context, { steward, finish = false }: W
     throw new UsageError(`${doing}, and vedette.yaml has been edited since; nothing was touched`, {
       next: `have vedette.yaml say so again, then vedette up, and change it afterwards: ${between.to}`,
     });
+  if (change.includes(NOT_LIVE)) throw refuseAddressChange(topology, inForce, doing);
   const snapshot = between === null ? await atRest(was) : await look(was);
   const before = await runtime.store.read(OLD_WAY);
   if (between !== null) {
@@ -84,21 +87,27 @@ export async function stepsToNewWay(ctx: Context, { steward, finish = false }: W
 }
 
 /** The refusal of a change that cannot be made while clients go on. */
-export function needsRestart(doing: string, why: string): UsageError {
-  return new UsageError(`${doing}; ${why}; nothing was touched`, {
-    next: "vedette restart --all-at-once applies the change (nobody reads or writes for some seconds); to keep what runs, undo the edit",
-  });
+function needsRestart(doing: string, why: string): UsageError {
+  return new UsageError(`${doing}; ${why}; nothing was touched`, { next: APPLY_BY_RESTART });
+}
+
+/** Builds the refusal of a live address change. If the same edit enables authentication, that part can be applied live first. */
+function refuseAddressChange({ security }: Topology, inForce: InForce | null, doing: string): UsageError {
+  const enablesAuth = security.auth !== "off" && inForce?.access.password === null;
+  const twoSteps =
+    "use two steps: change only `security` (vedette up, then vedette up --finish), then change the addresses and run vedette restart --all-at-once. To apply both now, run vedette restart --all-at-once (reads and writes stop for some seconds)";
+  return new UsageError(`${doing}; nothing was touched`, { next: enablesAuth ? twoSteps : APPLY_BY_RESTART });
 }
 
 /** The refusal of a change after which clients would not come in as before. */
-export function shutsOut({ runtime }: Context, doing: string, { not, next }: NotBoth): UsageError {
+function shutsOut({ runtime }: Context, doing: string, { not, next }: NotBoth): UsageError {
   return new UsageError(`${doing}; ${not}; nothing was touched`, {
     next: `${next}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
   });
 }
 
 /** Right after a start or a failover it takes some seconds until nothing is missing that comes by itself. */
-export async function atRest(ctx: Context): Promise<Snapshot> {
+async function atRest(ctx: Context): Promise<Snapshot> {
   let snapshot = await look(ctx);
   const isAtRest = async () => whatIsMissing(ctx.topology, (snapshot = await look(ctx))) === null;
   if (whatIsMissing(ctx.topology, snapshot) !== null)
@@ -109,11 +118,14 @@ export async function atRest(ctx: Context): Promise<Snapshot> {
 /** As a clause; null where the nodes run as the topology says, or do not run. */
 async function whatChanged({ runtime }: Context): Promise<string | null> {
   const drift = await runtime.addressDrift();
-  if (drift !== null || (await runtime.store.read(ROTATION)) !== null) return drift;
+  if (drift?.includes(NOT_LIVE)) return drift;
+  const changes: ConfChange[] = [];
   for (const { node, state } of await runtime.inspect())
-    if (state === "running" && changesWayIn(await runtime.pending(node)))
-      return "`security` has changed in vedette.yaml";
-  return null;
+    if (state === "running") changes.push(...(await runtime.pending(node)));
+  // The state marker of an older version does not record `bind`.
+  if (changes.some(({ name }) => name === "bind")) return `\`bind\` has changed in vedette.yaml; ${NOT_LIVE}`;
+  if (drift !== null || (await runtime.store.read(ROTATION)) !== null) return drift;
+  return changesWayIn(changes) ? "`security` has changed in vedette.yaml" : null;
 }
 
 async function usersAt(ctx: Context, node: Dialled): Promise<string[][]> {

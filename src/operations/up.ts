@@ -20,7 +20,6 @@ import { look } from "./look.ts";
 import { Doors } from "./doors.ts";
 import { evictionCost } from "./start-costs.ts";
 import { isOldWayOver, stepsToNewWay, type WayOptions } from "./new-way.ts";
-import { moveNodes, planMoves, stepsAfter, stepsOf, type Moves } from "./move-nodes.ts";
 import { planUp } from "./plans/plan-up.ts";
 import { assertReadable } from "./readable-data.ts";
 import { assertRehearsed } from "./rehearsal/rehearse.ts";
@@ -38,8 +37,6 @@ export interface UpOptions extends WayOptions {
 export async function stepsUp(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertWhole(ctx);
   await assertRehearsed(ctx);
-  const moves = await planMoves(ctx, options);
-  if (moves !== null) return [...stepsOf(moves), ...moves.afterwards];
   const newWay = await stepsToNewWay(ctx, options);
   // The steps after the change to the new way are planned from what is there then.
   return newWay.length > 0 ? newWay : stepsFromHere(ctx, options);
@@ -111,23 +108,14 @@ export async function assertComesBack(ctx: Context, rebuilt: readonly NodeId[] =
 }
 
 /** Brings the cluster up, or what is missing of it. Returns what that took. */
-export async function up(
-  ctx: Context,
-  options: UpOptions,
-  signal: AbortSignal = new AbortController().signal,
-): Promise<Step[]> {
+export async function up(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertRehearsed(ctx); // beside the steward, which may have something to repair meanwhile
-  const moves = await planMoves(ctx, options);
-  if (moves !== null)
-    ctx.report(
-      "nodes get their new addresses one after the other, the master after another one has taken over",
-    );
   // Old addresses lead on from here while no steward runs.
-  let doors = moves === null ? null : await moveNodes(ctx, moves, signal);
+  let doors: Doors | undefined;
   let standIn: StandIn | undefined;
   try {
-    const isNewWay = await hasNewWay(ctx, moves, options);
-    const steps = await upFromHere(ctx, options, isNewWay, async (step) => {
+    const isNewWay = await hasNewWay(ctx, options);
+    return await upFromHere(ctx, options, isNewWay, async (step) => {
       // From here until that wait steward and Sentinels rest: an end would leave a cluster whose master no client finds, and nobody replaces.
       if (step.do === "stop-steward" && !options.standIn) standIn = ctx.runtime.newWay?.standIn(options);
       if (step.do === "await") standIn?.dismiss();
@@ -136,7 +124,6 @@ export async function up(
       doors = new Doors(ctx);
       await doors.keep((await ctx.runtime.store.read(OLD_WAY))?.doors ?? []);
     });
-    return [...(moves === null ? [] : stepsOf(moves)), ...steps];
   } catch (error) {
     const log = standIn?.call() ?? null;
     if (log !== null)
@@ -152,9 +139,9 @@ export async function up(
  * Whether running nodes may have other addresses, users or TLS to take. It waits for them to be at rest, which the steward sees to as long as
  * we have no lease. The steps are planned under that: a person and a stand-in may both be on their way, and the second has nothing left to do.
  */
-async function hasNewWay(ctx: Context, moves: Moves | null, options: UpOptions): Promise<boolean> {
+async function hasNewWay(ctx: Context, options: UpOptions): Promise<boolean> {
   if (options.standIn === true || (await ctx.runtime.store.read(BETWEEN_WAYS)) !== null) return true;
-  return (await (moves === null ? stepsToNewWay(ctx, options) : stepsAfter(ctx, moves, options))).length > 0;
+  return (await stepsToNewWay(ctx, options)).length > 0;
 }
 
 /** @param before told of each step */
@@ -173,9 +160,6 @@ async function upFromHere(
     await run(ctx, "up", lease, steps, before);
     // Where all was stopped and started since, as after a reboot.
     if (newWay.length === 0) await ctx.runtime.store.write(BETWEEN_WAYS, null);
-    // The edit of TLS was undone on the way: from now on people give clients the new addresses.
-    const oldWay = await ctx.runtime.store.read(OLD_WAY);
-    if (oldWay?.beforeTls) await ctx.runtime.store.write(OLD_WAY, { ...oldWay, beforeTls: false });
     await concludeSwitchover(ctx); // one that was cut short, on a cluster that is whole now
     return [...newWay, ...steps];
   });
@@ -194,9 +178,9 @@ export const upVerb: Verb<UpOptions, { steps: Step[] }, BroughtUp> = {
     plan: { steps: isShown ? await stepsUp(ctx, request) : [] },
     question: questionOf(request.force, await evictionCost(ctx)),
   }),
-  run: async (ctx, request, _, signal) => {
+  run: async (ctx, request) => {
     const begun = ctx.clock.monotonic();
-    const steps = await up(ctx, request, signal);
+    const steps = await up(ctx, request);
     const snapshot = await look(ctx);
     const status = statusJson(ctx.topology, snapshot, findings(ctx.topology, snapshot));
     return { steps, snapshot, ms: ctx.clock.monotonic() - begun, status };

@@ -8,7 +8,7 @@ import { parseTopology } from "../topology/load.ts";
 import type { Topology } from "../topology/model.ts";
 import { USERS, type Passwords } from "../topology/users.ts";
 import { renderHaproxy, type ProxyPlace } from "./haproxy.ts";
-import { lookedForInBoth, renderServerStates } from "./haproxy-checks.ts";
+import { lookedForAt, renderServerStates } from "./haproxy-checks.ts";
 import { renderProxyAuth, withOpenGate } from "./proxy-files.ts";
 
 const HAPROXY = lookUp("haproxy", process.env);
@@ -23,11 +23,9 @@ function cluster(yaml = ""): Topology {
   ).topology;
 }
 
-/** One whose nodes are on their way to other ports. */
-function moving(yaml: string): Topology {
-  const at = (redis: number, sentinel: number) =>
-    cluster(`${yaml}\nredis: { port: ${redis}, replicas: 1 }\nsentinel: { port: ${sentinel} }`);
-  return { ...at(6379, 26379), proxied: lookedForInBoth(at(6379, 26379), at(7000, 27000)) };
+function adopting(yaml: string): Topology {
+  const topology = cluster(yaml);
+  return { ...topology, proxied: lookedForAt(topology, { host: "127.0.0.1", port: 7000 }) };
 }
 
 function rendered(topology: Topology, place = PLAIN): string {
@@ -116,19 +114,6 @@ describe("haproxy.cfg", () => {
       expect(line).toMatch(/server (\S+) .* ssl verify required ca-file "\/t\/ca.crt" .* verifyhost \1$/);
   });
 
-  it("looks for nodes that move in both places, and counts the Sentinels that there are", () => {
-    const text = rendered(moving("security: { tls: on }"), { ...PLAIN, tls: TLS });
-    const servers = sectionOf(text, "backend master").filter((line) => line.startsWith("server "));
-    expect(servers.map((line) => line.split(" ").slice(1, 3).join(" "))).toEqual([
-      "redis-master 127.0.0.1:6379",
-      "redis-slave-1 127.0.0.1:6380",
-      "redis-master:there 127.0.0.1:7000",
-      "redis-slave-1:there 127.0.0.1:7001",
-    ]);
-    expect(servers[2]).toMatch(/verifyhost redis-master$/);
-    expect(rulesFor(text, "redis-master:there").pop()).toMatch(/ ge 2 }$/);
-  });
-
   it("holds no password", () => {
     const topology = cluster("security: { auth: acl }");
     const text = rendered(topology);
@@ -147,7 +132,7 @@ describe("haproxy.cfg", () => {
         cluster("proxy: { statsPort: 6402, bind: '*' }\nsecurity: { auth: acl }"),
         cluster("proxy: { readPort: off }\nredis: { replicas: 0 }\nsentinel: { count: 1 }"),
         cluster("redis: { nodes: { redis-slave-1: { bind: '::1' } }, config: { maxclients: 100 } }"),
-        moving("security: { auth: acl }"),
+        adopting("security: { auth: acl }"),
       ]) {
         const states = join(dir, "servers.state");
         writeFileSync(join(dir, "haproxy.cfg"), rendered(topology, { ...PLAIN, states }));

@@ -3,6 +3,7 @@ import type { OldDoor, OldWaySeen } from "../cluster/upkeep-seen.ts";
 import { formatLine } from "../render/conf-syntax.ts";
 import { directiveName } from "../render/merge-conf.ts";
 import { allNodes, type ClusterNode, type Topology } from "../topology/model.ts";
+import { bindAddress, isLoopback } from "../topology/names.ts";
 import { CLIENT_CERTIFICATES } from "../topology/security.ts";
 import type { ClusterStore, Note } from "./cluster-store.ts";
 
@@ -27,8 +28,6 @@ const OldWayShape = z.object({
   /** Wall clock ms. */
   since: z.number(),
   doors: z.array(Door),
-  /** Nodes leave those for TLS to be switched on or off, which is yet to come: no client's configuration has their new addresses. */
-  beforeTls: z.boolean().optional(),
   /** Users that may come in as before, whatever the topology says of them. */
   users: z.object({ redis: z.array(User), sentinel: z.array(User) }),
   /** Nobody is to come that way any more; nodes may still have its users, until each has been told. */
@@ -53,9 +52,21 @@ export const BETWEEN_WAYS: Note<{ to: string }> = {
 
 /** Where the nodes are to be, and how they let in. */
 export function wayOf(topology: Topology): string {
-  const { auth, tls } = topology.security;
   const places = allNodes(topology).map(({ id, host, port }) => `${id} ${host}:${port}`);
-  return `${places.join(", ")}; security.auth ${auth}, tls ${tls === null ? "off" : "on"}`;
+  return `${places.join(", ")}; ${describeExposure(topology)}`;
+}
+
+/** Describes the settings that decide which clients can connect: listen addresses, authentication and TLS. */
+export function describeExposure(topology: Topology): string {
+  const { auth, tls } = topology.security;
+  const bind = new Set(allNodes(topology).flatMap((node) => node.bind));
+  const proxyBind = (topology.proxy?.bind ?? []).filter((address) => !isLoopback(bindAddress(address)));
+  return [
+    `bind ${[...bind].join(" ")}`,
+    ...(proxyBind.length === 0 ? [] : [`proxy.bind ${proxyBind.join(" ")}`]),
+    `security.auth ${auth}`,
+    tls === null ? "tls off" : `tls on, clientCertificates ${tls.clients}`,
+  ].join(", ");
 }
 
 /** The clients that come the old way, and when somebody was last seen to (wall clock ms), as the steward has seen it. */

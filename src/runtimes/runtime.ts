@@ -1,6 +1,6 @@
 import type { OperationKind, StewardSeen } from "../cluster/snapshot.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
-import type { ClusterNode, NodeId, Topology } from "../topology/model.ts";
+import type { ClusterNode, NodeId } from "../topology/model.ts";
 import type { User } from "../topology/users.ts";
 import type { ClusterStore, Lease, LeaseWait } from "./cluster-store.ts";
 import type { CompanionHost } from "./companion-host.ts";
@@ -49,14 +49,6 @@ export interface Program {
   address(node: Pick<ClusterNode, "host" | "port" | "reach">): { host: string; port: number };
 }
 
-/** Nodes get another address when they start, and no other way: they go there one after the other. */
-export interface PlacesAtStart {
-  /** The clients that may ask nodes where nobody can lead on from their old addresses, by name. */
-  outOfReach(): Promise<string[]>;
-  /** The same cluster with its nodes where this topology has them. */
-  readonly at: (topology: Topology) => Runtime;
-}
-
 /** The changes that a running node has yet to take, and how it is reached until then (as `Runtime.inForce` tells). */
 export interface ToTake {
   changes: ConfChange[];
@@ -72,8 +64,6 @@ export interface StandIn {
 
 /** Keeps the notes of nodes that take other addresses, or another way in, while they run. */
 export interface NewWay {
-  /** Null where running nodes take other addresses as they are. */
-  readonly placesAtStart: PlacesAtStart | null;
   /** Why running nodes cannot take it, as the end of a sentence; null when they can. */
   obstacle(): Promise<string | null>;
   /** Has another `up` with these options go on should this process end, in whatever way, before it has dismissed that. */

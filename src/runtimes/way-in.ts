@@ -43,7 +43,6 @@ const TLS = new Set(["tls-replication", "tls-ca-cert-file"]);
 
 /** Where a node listens, and what it tells others of that. */
 const PLACE = new Set([
-  "bind",
   "port",
   "tls-port",
   "replica-announce-ip",

@@ -43,18 +43,6 @@ it("forwards a large Sentinel reply without buffering it, and translates the nex
   expect(String(stream.read())).toBe(large.slice(30_000) + text("127.0.0.1", "6379"));
 });
 
-it("tells of a container where the client has reached this machine, also as the master that was replaced", () => {
-  const contained = parseTopology(
-    "runtime: docker\nredis: { port: 17000 }",
-    "/srv/app/vedette.yaml",
-    "vedette.yaml",
-  ).topology;
-  const told = (host: string, port: string) => text(host, port, `mymaster ${host} ${port} 10.9.9.9 1`);
-  const stream = new OldAddresses(contained, doors, "::ffff:192.0.2.7");
-  stream.write(told(contained.redis.nodes[0].host, "17000"));
-  expect(String(stream.read())).toBe(told("192.0.2.7", "6379"));
-});
-
 it("tells of who came and went between two looks, and turns away who would take the steward its last sockets", async () => {
   const node = createServer().listen(0, "127.0.0.1");
   const free = createServer().listen(0, "127.0.0.1");

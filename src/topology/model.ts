@@ -97,8 +97,8 @@ export interface Topology extends Omit<Settings, WorkedIn> {
     /** The down-after that stands on disk: safe with the periods that a Sentinel starts with. Never below `downAfterMs`. */
     startDownAfterMs: number;
   };
-  /** Where the proxy looks for nodes, if that is not where they are: while they move one after the other, in both places. */
-  proxied?: Pick<Topology, "redis"> & { sentinel: Pick<Topology["sentinel"], "nodes"> };
+  /** The data nodes that the proxy checks during an adoption: the managed nodes and the external master. */
+  proxied?: Pick<Topology, "redis">;
   /** The proxy takes both plain text and this TLS: while clients may still come in the old way. */
   proxiesBothWays?: SecuritySettings["tls"];
 }

@@ -10,16 +10,14 @@ import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { until } from "../../src/clock.ts";
 import { askAddresses } from "../../src/operations/inspect/addresses.ts";
 import { networkName } from "../../src/topology/docker.ts";
-import { vedette, vedetteAs, vedetteInline, vedetteRunning } from "../kit/cli.ts";
+import { vedette, vedetteAs, vedetteInline } from "../kit/cli.ts";
 import { dockerCluster, dockerPlace, hindrance, SMALL } from "../kit/docker-place.ts";
-import { importCompanionImages } from "../kit/docker-image.ts";
 import { filtering } from "../kit/firewall.ts";
 import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
 import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
-import { ProxiedWriter, Writer } from "../kit/writer.ts";
 import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
 describe.skipIf(hindrance !== null)(`addresses of containers (${hindrance ?? "Docker"})`, () => {
@@ -130,53 +128,35 @@ describe.skipIf(hindrance !== null)(`addresses of containers (${hindrance ?? "Do
     },
   );
 
-  seldom(
-    "change one after the other while clients write, also when cut short, and lead on from where they were",
-    async () => {
-      await importCompanionImages(place.engine());
-      const proxy = await freePorts(1);
-      const before = await dockerCluster(
-        `${SMALL}security: { auth: password }\nproxy: { writePort: ${proxy}, readPort: off }\n`,
-      );
-      const proxyStarted = () =>
-        place.engine().docker("inspect", "-f", "{{.State.StartedAt}}", `${before.topology.name}-redis-proxy`);
-      try {
-        await before.settled();
-        const writers = [new Writer(before), new ProxiedWriter(before, "p:", proxy)];
-        for (const writer of writers) await writer.start().wroteAgain();
-        const started = await proxyStarted();
-        const base = await freePorts(10);
-        const file = join(before.dir, "vedette.yaml");
-        const moved = readFileSync(file, "utf8").replaceAll(
-          /port: \d+(\d)\b/g,
-          (_, last) => `port: ${base + Number(last)}`,
-        );
-        writeFileSync(file, moved);
-        const cut = vedetteRunning(before.dir, "up", "--yes");
-        cut.stderr?.on("data", (said: Buffer) => said.includes(" is at ") && cut.kill("SIGKILL"));
-        expect(await once(cut, "exit")).toEqual([null, "SIGKILL"]);
-        const between = await vedetteInline(before.dir, "status");
-        expect(between.out).toMatch(/writes OK[^]*NOT_APPLIED/);
-        const { code, err } = await vedetteInline(before.dir, "up");
-        expect(code, err).toBe(0);
-        for (const writer of writers) await writer.wroteAgain();
-        for (const writer of writers) await writer.stop();
-        expect(await proxyStarted()).toBe(started);
-        const now = LiveCluster.open(before.dir, "docker");
-        expect((await now.settled()).nodes.map(({ port }) => port)).toEqual([base, base + 1]);
-        for (const writer of writers) expect(await writer.lost(true, now)).toEqual([]);
-        const [sentinel] = before.topology.sentinel.nodes;
-        const leads = async () => (await answerTo(sentinel, before.ctx.access)) === "PONG";
-        expect(await until(leads, { deadlineMs: 20_000, everyMs: 100 })).toBe(true);
-        // The engine starts it with the environment that it was made with, when others were elsewhere.
-        const replica = now.redis().find((id) => id === "redis-slave-1") ?? "";
-        await place.engine().docker("restart", `${now.topology.name}-${replica}`);
-        await now.settled();
-      } finally {
-        await before.destroy();
-      }
-    },
-  );
+  seldom("refuse a live change of bind or ports, which restart --all-at-once then applies", async () => {
+    const before = await dockerCluster(`${SMALL}security: { auth: password }\n`);
+    onTestFinished(() => before.destroy());
+    await before.settled();
+    await before.write("kept", "1");
+    const file = join(before.dir, "vedette.yaml");
+    const original = readFileSync(file, "utf8");
+    const base = await freePorts(10);
+    const moved = original.replaceAll(/port: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`);
+    const bind = "bind: [127.0.0.1, 127.0.0.2]\n";
+    const listPids = async () => (await before.runtime.inspect()).map(({ pid }) => pid);
+    const pids = await listPids();
+    for (const edited of [original + bind, moved]) {
+      writeFileSync(file, edited);
+      expect(await vedetteInline(before.dir, "up", "--finish")).toMatchObject({
+        code: 2,
+        err: expect.stringMatching(/nothing was touched[^]*restart --all-at-once/),
+      });
+    }
+    expect(await listPids()).toEqual(pids);
+
+    writeFileSync(file, moved + bind);
+    const { code, err } = await vedetteInline(before.dir, "restart", "--all-at-once", "--yes");
+    expect(code, err).toBe(0);
+    const now = LiveCluster.open(before.dir, "docker");
+    expect((await now.settled()).nodes.map(({ port }) => port)).toEqual([base, base + 1]);
+    const added = { host: "127.0.0.2", port: base };
+    expect(await answerTo({ ...added, reach: added }, now.ctx.access, ["GET", "kept"])).toBe("1");
+  });
 
   seldom(
     "may be those of the machine itself, where a node that waits says its password to nobody",

@@ -14,7 +14,7 @@ import { vedette } from "../kit/cli.ts";
 import { importCompanionImages } from "../kit/docker-image.ts";
 import { dockerCluster, dockerPlace, freeSubnet, hindrance, SMALL } from "../kit/docker-place.ts";
 import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
-import { answerTo, isLedOn, plainTextTo, secretsOf, toldAt } from "../kit/secured.ts";
+import { answerTo, plainTextTo, secretsOf } from "../kit/secured.ts";
 import { seldom } from "../kit/seldom.ts";
 import { GETS, THREATS } from "../kit/threats.ts";
 import { ProxiedWriter, Writer } from "../kit/writer.ts";
@@ -181,47 +181,6 @@ describe.skipIf(hindrance !== null)(`containers with users and TLS (${hindrance 
       await before.destroy();
     }
   });
-
-  seldom(
-    "have TLS switched on and off together with their ports, and lead clients on who come as before",
-    async () => {
-      await importCompanionImages(place.engine());
-      const proxy = { host: "127.0.0.1", port: await freePorts(1) };
-      let now = await dockerCluster(
-        `${SMALL}security: { auth: acl, tls: off }\nproxy: { writePort: ${proxy.port}, readPort: off }\n`,
-      );
-      try {
-        for (const tls of ["on", "off"]) {
-          const before = now;
-          await before.settled();
-          await before.write("stays", tls);
-          const [file, base] = [join(before.dir, "vedette.yaml"), await freePorts(10)];
-          const moved = readFileSync(file, "utf8").replaceAll(
-            /port: \d+(\d)\b/g,
-            (_, last) => `port: ${base + Number(last)}`,
-          );
-          writeFileSync(file, moved.replace(/tls: \w+/, `tls: ${tls}`));
-          const done = vedette(before.dir, "up");
-          expect(done.code, done.err).toBe(0);
-          now = LiveCluster.open(before.dir, "docker");
-          const [old, next] = [before.ctx.accessOf("application"), now.ctx.accessOf("application")];
-          const [sentinel] = before.topology.sentinel.nodes;
-          await isLedOn(sentinel, old);
-          const { name, sentinel: sentinels } = now.topology;
-          const ways = [
-            [await toldAt(sentinel, name, old), old],
-            [await toldAt(sentinels.nodes[0], name, next), next],
-            [proxy, old],
-            [proxy, next],
-          ] as const;
-          for (const [at, access] of ways)
-            expect(await answerTo({ ...at, reach: at }, access, ["GET", "stays"])).toBe(tls);
-        }
-      } finally {
-        await now.destroy();
-      }
-    },
-  );
 
   seldom("come up from what `vedette render` writes, and fail over by Sentinel alone", async () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-compose-"));

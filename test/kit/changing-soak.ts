@@ -171,13 +171,7 @@ class Changing {
       { what: "restart", command: ["restart"] },
       { what: "restart of one node", command: ["restart", node] },
       { what: "switchover", command: ["switchover"] },
-      { what: "other ports", edit: elsewhere, command: ["up"] },
       { what: "users on or off", edit: toggled("auth", "off", "acl"), command: ["up"] },
-      {
-        what: "TLS on or off",
-        edit: (text) => elsewhere(toggled("tls", "off", "on")(text)),
-        command: ["up"],
-      },
       { what: "memory", edit: toggled("maxmemory", "200mb", "300mb"), command: ["up"] },
       // The last one goes, and a master cannot.
       ...(master === "redis-slave-3"
@@ -187,7 +181,18 @@ class Changing {
         ? [{ what: "passwords", command: ["rotate", "password"], resume: ["rotate", "finish"] }]
         : []),
     ];
-    if (topology.runtime === "local") changes.push(this.upgrade(topology), this.adoption());
+    // Containers cannot change ports live, and a TLS migration needs new ports to keep existing clients working.
+    if (topology.runtime === "local")
+      changes.push(
+        { what: "other ports", edit: elsewhere, command: ["up"] },
+        {
+          what: "TLS on or off",
+          edit: (text) => elsewhere(toggled("tls", "off", "on")(text)),
+          command: ["up"],
+        },
+        this.upgrade(topology),
+        this.adoption(),
+      );
     // Each gets its turn before any comes again.
     const times = ({ what }: Change) => this.drawn.filter((each) => each === what).length;
     const least = Math.min(...changes.map(times));

@@ -100,13 +100,21 @@ it("has each door go on speaking what its clients do, however often TLS is switc
     { ...door, plain: false },
   ]);
 
-  // Clients may have been given the ports of now, unless nodes took them for this very change.
+  // Clients may have been given the ports of now.
   const again = read(`${elsewhere}security: { tls: on, auth: off }`);
   expect(oldWayBeside(again, facts({ running: again, before: off }))).toHaveProperty("not");
-  const on = oldWayBeside(again, facts({ running: again, before: { ...off, beforeTls: true } })) as OldWay;
-  expect([on.doors[0], on.doors.at(-1)]).toEqual([
+  const elsewhereAgain = read(
+    "redis: { port: 8000 }\nsentinel: { port: 28000 }\nsecurity: { tls: on, auth: off }",
+  );
+  const on = oldWayBeside(elsewhereAgain, facts({ running: again, before: off })) as OldWay;
+  expect(on.doors.filter(({ node }) => node === door.node)).toEqual([
+    { ...door, port: 7000, plain: true },
     { ...door, port: 6379, plain: false },
     { ...door, plain: true },
   ]);
-  expect(on.beforeTls).toBeUndefined();
+});
+
+it("does not suggest new ports for containers when TLS is enabled", () => {
+  const topology = read("runtime: docker\nsecurity: on");
+  expect(oldWayBeside(topology, facts({ running: topology }))).toMatchObject({ next: "" });
 });

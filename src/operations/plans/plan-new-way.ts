@@ -41,7 +41,7 @@ export function whyNotRunning(topology: Topology, { running, snapshot }: OldWayF
 }
 
 /** Why the running cluster is not one in which nodes can be changed. */
-export function whyNotNow(running: Topology, snapshot: Snapshot): string | null {
+function whyNotNow(running: Topology, snapshot: Snapshot): string | null {
   if (snapshot.pause !== null) return "failover is paused, which its Sentinels would forget";
   if (snapshot.guest) return `${snapshot.guest.host}:${snapshot.guest.port} is being adopted`;
   const missing = whatIsMissing(running, snapshot);
@@ -88,7 +88,7 @@ export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | N
   const left = steward ? oldAddresses(topology, running) : [];
   // Clients that come in by the way before the last one go on, too: their users are among those of now.
   const kept = (before?.doors ?? []).filter((door) => isFree(topology, door));
-  const why = whyNotBothTls(topology, tls, steward && before?.beforeTls ? kept : left);
+  const why = whyNotBothTls(topology, tls, left);
   if (why !== null) return why;
   const everybody = users.redis.find(([name]) => name === "default");
   const wasOpen = everybody?.includes("nopass") === true;
@@ -105,16 +105,19 @@ export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | N
 }
 
 /** A port speaks TLS or does not: where that is switched, each node has to leave a door behind. */
-export function whyNotBothTls(
+function whyNotBothTls(
   topology: Topology,
   was: TlsSettings | null,
   doors: readonly OldDoor[],
 ): NotBoth | null {
   if ((was === null) === (topology.security.tls === null)) return null;
   if (allNodes(topology).every(({ id }) => doors.some(({ node }) => node === id))) return null;
+  const canChangePorts = topology.runtime !== "docker";
   return {
     not: `clients ${was === null ? "without TLS would find TLS" : "with TLS would find plain text"} at the same ports`,
-    next: "give redis.port and sentinel.port other numbers as well, and the old ones lead on until nobody needs them; or ",
+    next: canChangePorts
+      ? "give redis.port and sentinel.port other numbers as well, and the old ones lead on until nobody needs them; or "
+      : "",
   };
 }
 

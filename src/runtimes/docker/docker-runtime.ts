@@ -93,7 +93,6 @@ export class DockerRuntime extends ControlPlane implements Runtime {
         },
         took: (id, changes) => this.files.markTaken(this.diskOf(id), this.node(id), changes),
         done: () => this.takePlaces(),
-        at: (other) => new DockerRuntime(other, secrets, report, clock),
       },
     );
   }

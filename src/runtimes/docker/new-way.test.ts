@@ -20,31 +20,18 @@ function wayTo(yaml: string, made: Partial<Container> = {}) {
   const topology = read(yaml);
   const all = async () => [container({ mounts: ["/run/vedette-tls"], ...made })];
   const project = { writeSecrets: () => {}, write: async () => {} };
-  const network = {
-    Id: "n",
-    Name: "redis-network",
-    IPAM: {},
-    Containers: { a: { Name: "shop" }, b: { Name: "redis-master" } },
-  };
-  const engine = { json: async () => network };
-  const place = { engine, topology, paths: statePaths(topology), table: { all }, project };
+  const place = { topology, paths: statePaths(topology), table: { all }, project };
   return dockerNewWay(place, {
     toTake: async () => ({ changes: [], inForce: null }),
     took: async () => {},
     done: async () => {},
-    at: () => expect.fail(),
   });
 }
 
-it("has running containers take users and TLS, and knows who asks them in a network that cannot change", async () => {
+it("allows an access migration unless proxy.bind changes too or a container lacks the secrets mount", async () => {
   writeMarker(read(""), statePaths(read("")));
   expect(await wayTo("security: on").obstacle()).toBeNull();
-  expect(await wayTo("redis: { port: 7000 }").obstacle()).toBeNull();
-  expect(await wayTo("redis: { port: 7000 }").placesAtStart?.outOfReach()).toEqual(["shop"]);
-  expect(await wayTo("docker: { subnet: 172.31.7.0/24 }").obstacle()).toContain(
-    "with which Docker has made it",
-  );
-  expect(await wayTo("docker: { network: host }").obstacle()).toContain("do not find one another");
+  expect(await wayTo("security: on\nproxy: { bind: 10.0.0.5 }").obstacle()).toContain("proxy.bind");
   expect(await wayTo("security: on", { mounts: [] }).obstacle()).toContain(
     "without a place for passwords and certificates",
   );

@@ -4,10 +4,12 @@ import type { ClusterStore } from "../cluster-store.ts";
 import { GUEST } from "../notes.ts";
 import type { NewWay } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
+import { explainProxyBindChange } from "../state/address-changes.ts";
 import { findBinaries, withPrograms, type Binaries } from "../state/binaries.ts";
 import { replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { foreseeing, startStandIn } from "../state/new-way.ts";
+import { readMarker } from "../state/state-dir.ts";
 import { installScript } from "./spawn-claimed.ts";
 import { LocalCopy, type CopyPlace } from "./working-copy.ts";
 import { startFacts, tlsFacts, shellLines } from "../../render/start-facts.ts";
@@ -40,8 +42,7 @@ export function newWay(
 ): NewWay {
   const { topology, paths } = place;
   return {
-    placesAtStart: null,
-    obstacle: async () => null,
+    obstacle: async () => explainProxyBindChange(topology, readMarker(paths)),
     standIn: (options) => startStandIn(topology, paths, options),
     ...foreseeing(toTake),
     begin: async (id) => new LocalCopy(place, node(id)).expectNewPlace(),

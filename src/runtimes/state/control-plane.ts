@@ -9,7 +9,7 @@ import {
   type RedisNode,
   type Topology,
 } from "../../topology/model.ts";
-import { HALF_WAY, wayOut } from "../../topology/apply-way.ts";
+import { HALF_WAY, NOT_LIVE, wayOut } from "../../topology/apply-way.ts";
 import { BETWEEN_WAYS } from "../old-way.ts";
 import type { NodeData } from "../node-data.ts";
 import { isAppending, serverIn } from "../process-progress.ts";
@@ -21,6 +21,7 @@ import type { ClusterStore, Lease, LeaseWait } from "../cluster-store.ts";
 import type { User } from "../../topology/users.ts";
 import { writtenBy } from "../unread-data.ts";
 import type { InForce } from "../way-in.ts";
+import { listRestartOnlyChanges } from "./address-changes.ts";
 import { makeCertificates, readCertificates } from "./certificates.ts";
 import { adoptNext, forgetPrevious, makeNext } from "./rotation-files.ts";
 import { FileStore, readNote } from "./file-store.ts";
@@ -94,10 +95,9 @@ export abstract class ControlPlane {
     writeMarker(this.topology, this.paths);
   }
 
-  /** Where the nodes were when the cluster was last brought up, and before, as long as they move one after the other. */
+  /** Where the nodes were when the cluster was last brought up. */
   protected placed(): Placed[] {
-    const { nodes = [], formerly = [] } = readMarker(this.paths) ?? {};
-    return [...nodes, ...formerly];
+    return readMarker(this.paths)?.nodes ?? [];
   }
 
   /** Has all that stopped nodes remember of one another say where they are now. */
@@ -138,14 +138,16 @@ export abstract class ControlPlane {
   async addressDrift(): Promise<string | null> {
     const between = await this.store.read(BETWEEN_WAYS);
     if (between !== null && (await this.inspect()).some(({ pid }) => pid !== null)) return HALF_WAY;
-    const moved = movedNodes(this.topology, this.paths);
+    const restartOnly = listRestartOnlyChanges(this.topology, readMarker(this.paths));
+    const moved = restartOnly.length > 0 ? restartOnly : movedNodes(this.topology, this.paths);
     const security = otherSecurity(this.topology, this.paths);
     if (moved.length === 0 && security === null) return null;
     if ((await this.inspect()).every(({ pid }) => pid === null)) return null;
     const [first, ...others] = moved;
     if (first === undefined) return security;
     const more = others.length === 0 ? "" : `, ${others.length} more`;
-    return `the addresses in vedette.yaml have changed (${first}${more}), and it runs with the old ones`;
+    const drift = `the addresses in vedette.yaml have changed (${first}${more}), and it runs with the old ones`;
+    return restartOnly.length > 0 ? `${drift}; ${NOT_LIVE}` : drift;
   }
 
   private async assertReaddressed(doing: string): Promise<void> {

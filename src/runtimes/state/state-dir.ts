@@ -26,9 +26,15 @@ export interface StateMarker {
   root?: string;
   runtime: string;
   /** Addresses that the Sentinels have learnt: changing one is not a matter of configuration. */
-  nodes: { id: string; host: string; port: number; reach?: { host: string; port: number } }[];
-  /** Where nodes were that have moved since all were last in their places: running nodes may still name one another so. */
-  formerly?: { id: string; host: string; port: number }[];
+  nodes: {
+    id: string;
+    host: string;
+    port: number;
+    reach?: { host: string; port: number };
+    bind?: string[];
+  }[];
+  /** `proxy.bind`; empty without a proxy. Older markers have neither this nor a node's `bind`. */
+  proxyBind?: string[];
   /** Of the network that containers have for themselves. Absent in old ones. */
   subnet?: string;
   /** How nodes are let in and let others in, as a sentence has it. Absent in old ones. */
@@ -47,10 +53,13 @@ export function writeMarker(topology: Topology, paths: StatePaths, mayBeCopy = f
   makeDir(paths.root);
   const before = readMarker(paths);
   const parted = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.parted;
-  const nodes = allNodes(topology).map(({ id, host, port, reach }) => ({ id, host, port, reach }));
-  const left = (before?.nodes ?? []).filter((was) =>
-    nodes.some(({ id, host, port }) => id === was.id && (host !== was.host || port !== was.port)),
-  );
+  const nodes = allNodes(topology).map(({ id, host, port, reach, bind }) => ({
+    id,
+    host,
+    port,
+    reach,
+    bind,
+  }));
   replaceJson(paths.marker, {
     schema: 1,
     id: before?.id ?? randomUUID(),
@@ -60,9 +69,7 @@ export function writeMarker(topology: Topology, paths: StatePaths, mayBeCopy = f
     root: realPath(paths.root),
     runtime: topology.runtime,
     nodes,
-    ...(left.length > 0 && {
-      formerly: [...left.map(({ id, host, port }) => ({ id, host, port })), ...(before?.formerly ?? [])],
-    }),
+    proxyBind: topology.proxy?.bind ?? [],
     ...(isBridged(topology) && { subnet: topology.docker.subnet }),
     security: wayIn(topology),
     tls: topology.security.tls && tlsFilesOf(topology.security.tls, "client"),
