@@ -16,6 +16,7 @@ import { WatchingRuntime } from "../runtimes/watch/watching-runtime.ts";
 import { EndlessScripts } from "../steward/endless-scripts.ts";
 import { GreedySubscribers, emptyScriptCaches } from "../steward/hoarded-memory.ts";
 import { NodeGate } from "../steward/node-gate.ts";
+import { LegacyAccessCloser } from "../steward/legacy-access-closer.ts";
 import { OldDoors } from "../steward/old-doors.ts";
 import { OverloadRecorder } from "../steward/overload-recorder.ts";
 import { SentinelGate } from "../steward/sentinel-gate.ts";
@@ -105,6 +106,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
       await nodeGate.killed(nodes, seen);
     });
     const oldDoors = new OldDoors(ctx);
+    const legacyAccess = new LegacyAccessCloser(ctx);
     const writes = new WritesWatch(ctx, () => place.stillOurs());
     const looked = (snapshot: Snapshot) => {
       figures?.looked(snapshot);
@@ -115,6 +117,7 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
       void nodeGate.looked(snapshot);
       void subscribers.looked();
       if (!watchOnly) void oldDoors.looked(snapshot);
+      if (!watchOnly) void legacyAccess.looked(snapshot);
       if (!watchOnly) void stuck.looked(snapshot);
       void endless.looked(snapshot);
       for (const work of works) work.looked(snapshot);

@@ -135,6 +135,12 @@ export interface OldWaySeen {
   /** Wall clock ms. */
   since: number;
   doors: OldDoor[];
+  /** Previous users or passwords are still valid. */
+  hasUsers: boolean;
+  /** One of those users needs no password. */
+  hasAnonymousUser: boolean;
+  /** `vedette up` has started to disable the legacy access, and some nodes may still allow it. */
+  isClosing: boolean;
   /** The clients that come in the old way now: `HOST at NODE`. */
   clients: string[];
   /** When somebody was last seen to, or when it began: wall clock ms. */

@@ -8,7 +8,10 @@ const MINUTE = 60_000;
 
 /** An hour after the change. */
 function isOver(seen: { clients: string[]; last: number }, finish = false): Promise<boolean> {
-  const notes = { [OLD_WAY.name]: { since: 0, doors: [] }, [OLD_CLIENTS.name]: seen };
+  const notes = {
+    [OLD_WAY.name]: { since: 0, doors: [], users: { redis: [], sentinel: [] } },
+    [OLD_CLIENTS.name]: seen,
+  };
   const store = { read: async ({ name }: Note<unknown>) => notes[name] };
   const ctx = { runtime: { store }, clock: { now: () => 60 * MINUTE }, report: () => {} };
   return isOldWayOver(ctx as unknown as Context, finish);

@@ -19,7 +19,7 @@ import {
   type NotBoth,
   type OldWayFacts,
 } from "./plans/plan-new-way.ts";
-import { assertRoomToMove } from "./preconditions.ts";
+import { assertLegacyAccessUnchanged, assertRoomToMove } from "./preconditions.ts";
 import type { Step } from "./steps.ts";
 import { silentNodes } from "../cluster/view.ts";
 
@@ -52,7 +52,10 @@ export async function stepsToNewWay(ctx: Context, { steward, finish = false }: W
     throw new UsageError(`${doing}, and vedette.yaml has been edited since; nothing was touched`, {
       next: `have vedette.yaml say so again, then vedette up, and change it afterwards: ${between.to}`,
     });
-  if (change.includes(NOT_LIVE)) throw refuseAddressChange(topology, inForce, doing);
+  if (change.includes(NOT_LIVE)) {
+    await assertLegacyAccessUnchanged(ctx); // the advised restart would be refused for it
+    throw refuseAddressChange(topology, inForce, doing);
+  }
   const snapshot = between === null ? await atRest(was) : await look(was);
   const before = await runtime.store.read(OLD_WAY);
   if (between !== null) {
@@ -137,7 +140,7 @@ async function usersAt(ctx: Context, node: Dialled): Promise<string[][]> {
 export async function isOldWayOver({ runtime, clock, report }: Context, finish: boolean): Promise<boolean> {
   const way = await readOldWay(runtime.store);
   if (way === null) return false;
-  const isOver = finish || (await runtime.store.read(OLD_WAY))?.over === true || isUnused(way, clock.now());
+  const isOver = finish || way.isClosing || isUnused(way, clock.now());
   if (!isOver) report("clients may still come in the old way as well; vedette up --finish ends that");
   return isOver;
 }

@@ -4,6 +4,7 @@ import { untouched, VedetteError } from "../errors.ts";
 import { isRefused, firstMaster } from "./plans/first-master.ts";
 import {
   assertKept,
+  assertLegacyAccessUnchanged,
   assertOurs,
   assertOursToStop,
   assertRoomFor,
@@ -131,6 +132,7 @@ export async function assertNodeComesBack(ctx: Context, id: NodeId): Promise<voi
 /** A node joins whoever answers at the others' addresses. The port of one that runs is taken by itself. */
 async function assertPlace(ctx: Context, id: NodeId): Promise<void> {
   await assertWhole(ctx);
+  await assertLegacyAccessUnchanged(ctx);
   await assertOurs(ctx, `starting ${id}`);
   const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
   const others = processes.filter(({ node, pid }) => node !== id && pid !== null).map(({ node }) => node);

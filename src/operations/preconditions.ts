@@ -7,12 +7,12 @@ import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
 import { NOT_YET } from "../cluster/trouble.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
-import { VedetteError, untouched } from "../errors.ts";
+import { UsageError, VedetteError, untouched } from "../errors.ts";
 import { APPLY_WAY } from "../topology/apply-way.ts";
 import { allNodes, type NodeId, type RedisNode } from "../topology/model.ts";
 import { asItRuns, requireNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
-import { OLD_WAY } from "../runtimes/old-way.ts";
+import { describeExposure, OLD_WAY } from "../runtimes/old-way.ts";
 import { RESTORE } from "../runtimes/restore-record.ts";
 import { ROTATION } from "../runtimes/rotation-record.ts";
 
@@ -107,6 +107,21 @@ export async function assertRoomToMove(ctx: Context): Promise<void> {
   await assertRoomFor(
     ctx,
     moved.map(({ id }) => id),
+  );
+}
+
+/**
+ * Refuses to keep legacy access under other settings than those for which it was checked. For example, the passwordless user of a loopback
+ * cluster must not survive a change to a network `bind`.
+ *
+ * @throws UsageError if legacy access is enabled and listen addresses, authentication or TLS have changed since
+ */
+export async function assertLegacyAccessUnchanged({ runtime, topology }: Context): Promise<void> {
+  const way = await runtime.store.read(OLD_WAY);
+  if (way === null || way.over || way.exposure === describeExposure(topology)) return;
+  throw new UsageError(
+    `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, and vedette.yaml now has other access settings (${describeExposure(topology)}); nothing was touched`,
+    { next: "undo the edit, run vedette up --finish, then repeat the edit" },
   );
 }
 

@@ -74,6 +74,7 @@ export type Step =
   | { do: "start-again"; nodes: NodeId[] }
   | { do: "note-places" }
   | { do: "end-new-way" }
+  | { do: "mark-legacy-access-closing" }
   | { do: "end-old-way" }
   | { do: "promote-only"; node: NodeId }
   | { do: "follow"; node: NodeId; master: Address | null }
@@ -206,6 +207,8 @@ export function sentence(step: Step): string {
       return "note where the nodes are now";
     case "end-new-way":
       return "note that they have taken all that";
+    case "mark-legacy-access-closing":
+      return "record that legacy access is being disabled";
     case "end-old-way":
       return "let clients come in the old way no more";
     case "promote-only":

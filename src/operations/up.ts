@@ -4,6 +4,7 @@ import { statusJson } from "../cluster/status-json.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import type { NodeId } from "../topology/model.ts";
 import {
+  assertLegacyAccessUnchanged,
   assertRoomFor,
   assertRoomToMove,
   assertWayIn,
@@ -62,6 +63,8 @@ export async function stepsFromHere(ctx: Context, options: UpOptions): Promise<S
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
   await assertRoomFor(ctx, stopped); // first: records that belong to somebody else say nothing of our master
   await assertReadable(ctx, { records, processes }, stopped);
+  const endsOldWay = await isOldWayOver(ctx, options.finish === true);
+  if (!endsOldWay) await assertLegacyAccessUnchanged(ctx);
   return planUp(topology, {
     processes,
     companions,
@@ -74,7 +77,7 @@ export async function stepsFromHere(ctx: Context, options: UpOptions): Promise<S
     droppedNodes,
     guest: await runtime.store.read(GUEST),
     paused: (await runtime.store.read(PAUSE)) !== null,
-    endsOldWay: await isOldWayOver(ctx, options.finish === true),
+    endsOldWay,
     now: ctx.clock.now(),
     ...options,
   });
@@ -101,6 +104,7 @@ async function pendingOf(
 export async function assertComesBack(ctx: Context, rebuilt: readonly NodeId[] = []): Promise<void> {
   await assertWhole(ctx);
   await assertRehearsed(ctx);
+  await assertLegacyAccessUnchanged(ctx);
   await assertRoomToMove(ctx);
   const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
   const all = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));

@@ -28,6 +28,8 @@ const OldWayShape = z.object({
   /** Wall clock ms. */
   since: z.number(),
   doors: z.array(Door),
+  /** `describeExposure` of the topology for which the legacy access was checked. */
+  exposure: z.string().optional(),
   /** Users that may come in as before, whatever the topology says of them. */
   users: z.object({ redis: z.array(User), sentinel: z.array(User) }),
   /** Nobody is to come that way any more; nodes may still have its users, until each has been told. */
@@ -94,7 +96,19 @@ export async function readOldWay(store: Pick<ClusterStore, "read">): Promise<Old
   const way = await store.read(OLD_WAY);
   if (way === null) return null;
   const { since, doors } = way;
-  return { since, doors, ...((await store.read(OLD_CLIENTS)) ?? { clients: [], last: since }) };
+  return {
+    since,
+    doors,
+    hasUsers: way.users.redis.length + way.users.sentinel.length > 0,
+    hasAnonymousUser: hasAnonymousUser(way.users.redis),
+    isClosing: way.over === true,
+    ...((await store.read(OLD_CLIENTS)) ?? { clients: [], last: since }),
+  };
+}
+
+/** Whether one of these users (name, then ACL rules) is enabled and needs no password. */
+export function hasAnonymousUser(users: readonly string[][]): boolean {
+  return users.some((rules) => rules.includes("on") && rules.includes("nopass"));
 }
 
 /** A node's configuration with the users that may come in as before. */

@@ -57,7 +57,7 @@ it("tells of who came and went between two looks, and turns away who would take 
   const said: string[] = [];
   const ctx = context(now, { store } as Runtime, NO_SECRETS, (line) => said.push(line));
   const doors = new OldDoors(ctx, 2);
-  const way = { since: 1, clients: [], last: 1 };
+  const way = { since: 1, clients: [], last: 1, hasUsers: false, hasAnonymousUser: false, isClosing: false };
   const door = { node: "redis-master", host: "127.0.0.1", port: port ?? 0, plain: false };
   const { snapshot } = seedCluster();
   const look = () => doors.looked({ ...snapshot, oldWay: { ...way, doors: [door] } });

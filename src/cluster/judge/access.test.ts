@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { seedCluster } from "../../../test/kit/cluster.ts";
 import { findings } from "../findings.ts";
+import type { OldWaySeen } from "../upkeep-seen.ts";
 
 it("one finding stands for a cluster that lets us in nowhere", () => {
   const { topology, snapshot } = seedCluster();
@@ -18,4 +19,26 @@ it("one finding stands for a cluster that lets us in nowhere", () => {
   const [one] = snapshot.sentinels;
   const open = { ...shut, sentinels: [one, ...sentinels.slice(1)].flatMap((each) => each ?? []) };
   expect(findings(topology, open).length).toBeGreaterThan(1);
+});
+
+function listAccessFindings(legacy: Partial<OldWaySeen>, built = seedCluster()): string[] {
+  const { topology, snapshot } = built;
+  const nodes = snapshot.nodes.map((node, i) => ({ ...node, open: i === 0 }));
+  const flags = { hasUsers: true, hasAnonymousUser: true, isClosing: false };
+  const oldWay = { since: 0, last: 0, doors: [], clients: [], ...flags, ...legacy };
+  return findings(topology, { ...snapshot, nodes, oldWay })
+    .filter(({ code }) => code === "OPEN_TO_ALL" || code === "OLD_WAY_OPEN")
+    .map(({ code, severity }) => `${severity} ${code}`)
+    .toSorted();
+}
+
+it("accepts a passwordless node only while a migration keeps the passwordless user", () => {
+  expect(listAccessFindings({})).toEqual(["info OLD_WAY_OPEN"]);
+  expect(listAccessFindings({ hasAnonymousUser: false })).toEqual(["error OPEN_TO_ALL", "info OLD_WAY_OPEN"]);
+});
+
+it("reports errors when disabling legacy access was interrupted, but not while it runs", () => {
+  expect(listAccessFindings({ isClosing: true })).toEqual(["error OLD_WAY_OPEN", "error OPEN_TO_ALL"]);
+  const running = seedCluster().operation("up", "change");
+  expect(listAccessFindings({ isClosing: true }, running)).toEqual(["info OLD_WAY_OPEN"]);
 });

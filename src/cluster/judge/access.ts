@@ -6,13 +6,13 @@ import type { OldDoor } from "../upkeep-seen.ts";
 export function judgeAccess(view: View): Finding[] {
   const { nodes, sentinels, oldWay } = view.snapshot;
   // As long as clients may come as before, which is told in a finding of its own.
-  if (oldWay) return [];
+  if (oldWay?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
   return [...nodes, ...sentinels]
     .filter(({ open }) => open)
     .map(({ node }) =>
       finding("OPEN_TO_ALL", "error", node, {
         message: `${node} lets in everybody, though security.auth asks for a password`,
-        action: cureOfWayIn(view, node),
+        action: oldWay?.hasAnonymousUser ? "vedette up --finish" : cureOfWayIn(view, node),
       }),
     );
 }
@@ -52,8 +52,15 @@ function runningOf({ snapshot: { nodes, sentinels } }: View) {
 }
 
 /** Clients may come in as before the addresses, users or TLS were changed: somebody has to end that one day. */
-export function judgeOldWay({ snapshot: { oldWay, observedAt } }: View): Finding | null {
+export function judgeOldWay(view: View): Finding | null {
+  const { oldWay, observedAt } = view.snapshot;
   if (!oldWay) return null;
+  if (isClosingInterrupted(view))
+    return finding("OLD_WAY_OPEN", "error", null, {
+      message:
+        "disabling legacy access did not complete: previous users, passwords or plaintext may still be accepted",
+      action: "vedette up --finish; a running supervisor also completes it",
+    });
   const { clients, last, doors } = oldWay;
   const [first, ...others] = clients;
   const more = others.length === 0 ? "" : ` and ${others.length} more`;
@@ -69,6 +76,11 @@ export function judgeOldWay({ snapshot: { oldWay, observedAt } }: View): Finding
         ? "vedette up ends it once nobody has for 10 minutes"
         : "give them what vedette connect-info prints; vedette up ends it once nobody comes so any more",
   });
+}
+
+/** Whether legacy access should be disabled by now, and no `vedette up` is still doing that. */
+function isClosingInterrupted({ snapshot: { oldWay, operation } }: View): boolean {
+  return oldWay?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "new-way";
 }
 
 function wayThrough(doors: readonly OldDoor[]): string {

@@ -118,3 +118,20 @@ it("does not suggest new ports for containers when TLS is enabled", () => {
   const topology = read("runtime: docker\nsecurity: on");
   expect(oldWayBeside(topology, facts({ running: topology }))).toMatchObject({ next: "" });
 });
+
+it("refuses legacy access that combines one side's users with the other side's lack of client certificates", () => {
+  const ports = "redis: { port: 7000 }\nsentinel: { port: 27000 }\n";
+  const certificatesOnly = read(`${ports}security: { auth: off, tls: on, clientCertificates: required }`);
+  const { tls } = certificatesOnly.security;
+  const acl = of(CLOSED, ["app", "on", "#p", "~*"]);
+  for (const security of ["{ auth: acl }", "on"])
+    expect(oldWayBeside(read(`${ports}security: ${security}`), facts({ tls, next: acl }))).toMatchObject({
+      not: expect.stringContaining("without the client certificate"),
+    });
+  expect(oldWayBeside(certificatesOnly, facts({ users: acl }))).toMatchObject({
+    not: expect.stringContaining("neither a password nor a client certificate"),
+  });
+  // In these cases the state before or the state after is already as open.
+  expect(oldWayBeside(certificatesOnly, facts())).toHaveProperty("doors");
+  expect(oldWayBeside(read(ports), facts({ tls, users: acl }))).toHaveProperty("doors");
+});

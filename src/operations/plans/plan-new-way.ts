@@ -1,7 +1,7 @@
 import { mentions, unsettled } from "../../cluster/settled.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { OldDoor } from "../../cluster/upkeep-seen.ts";
-import type { OldWay } from "../../runtimes/old-way.ts";
+import { describeExposure, hasAnonymousUser, type OldWay } from "../../runtimes/old-way.ts";
 import { companions } from "../../topology/companions.ts";
 import { allNodes, findNode, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { PROXY } from "../../topology/proxy.ts";
@@ -101,7 +101,29 @@ export function oldWayBeside(topology: Topology, facts: OldWayFacts): OldWay | N
   if (security.auth === "off" && everybody?.includes("on") === true && !wasOpen)
     return { not: "clients with a password would be turned away", next: "" };
   const doors = [...left, ...kept].map((door) => turned(door, tls, security.tls));
-  return { since: now, doors, users: stillValid(topology, facts) };
+  const way = { since: now, doors, users: stillValid(topology, facts), exposure: describeExposure(topology) };
+  const bypass = explainCertificateBypass(topology, facts, way);
+  return bypass === null
+    ? way
+    : { not: bypass, next: "change `security.auth` and TLS in separate steps; or " };
+}
+
+/**
+ * Explains how legacy access would admit a client that both the old and the new settings reject; null if it would not.
+ *
+ * Users apply to all ports. If one side relies on client certificates, its users must not meet the other side's ports.
+ */
+function explainCertificateBypass({ security }: Topology, facts: OldWayFacts, way: OldWay): string | null {
+  const skipsCertificate = ({ plain, tls }: OldDoor) =>
+    plain || (tls !== undefined && tls.clients !== "required");
+  const requiredBefore = facts.tls?.clients === "required" && !facts.before?.doors.some(skipsCertificate);
+  const requiredAfter = security.tls?.clients === "required";
+  if (requiredBefore && !requiredAfter && security.auth !== "off" && way.users.redis.length > 0)
+    return "the previous users would be accepted without the client certificate that they need now";
+  const wasOpen = !requiredBefore && hasAnonymousUser(facts.users.redis);
+  if (requiredAfter && security.auth === "off" && !wasOpen && way.doors.some(skipsCertificate))
+    return "the previous ports would accept clients with neither a password nor a client certificate";
+  return null;
 }
 
 /** A port speaks TLS or does not: where that is switched, each node has to leave a door behind. */

@@ -65,6 +65,8 @@ export function planUp(topology: Topology, facts: UpFacts): Step[] {
   const forced = facts.force !== null && !isFirstOfSentinels(topology, facts) ? facts.force : null;
   return [
     { do: "claim-state" },
+    // First, so that no node starts with legacy users and the supervisor can finish if this command is killed.
+    ...(facts.endsOldWay === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
     ...keepOthers(facts),
     ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, first })),
     ...overruled(facts).map((node): Step => ({ do: "forget", node })),

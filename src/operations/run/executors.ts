@@ -24,7 +24,7 @@ import { reconfigure } from "../actions/reconfigure.ts";
 import { setConfig, setSentinel, setUsers, readCertificate } from "../actions/set-settings.ts";
 import { awaitSynced, awaitStarted, waitFor } from "./wait-for.ts";
 import { acceptPasswords, retirePasswords, usePasswords } from "../actions/passwords.ts";
-import { endOldWay } from "../actions/new-way/old-way.ts";
+import { endOldWay, markLegacyAccessClosing } from "../actions/new-way/old-way.ts";
 import { beginNewWay, endNewWay, goOver, newWayOf } from "../actions/new-way/take-new-way.ts";
 import { tellProgress } from "../actions/wait-teller.ts";
 import { resetSentinel } from "../actions/reset-sentinel.ts";
@@ -123,7 +123,8 @@ export const executors: Executors = {
     Promise.all(step.nodes.map((node) => executors.start(ctx, { do: "start", node, force: false }))),
   "note-places": async (ctx) => newWayOf(ctx).done(),
   "end-new-way": endNewWay,
-  "end-old-way": endOldWay,
+  "mark-legacy-access-closing": markLegacyAccessClosing,
+  "end-old-way": async (ctx) => endOldWay(ctx),
   "promote-only": async (ctx, step) => forcePromotion(ctx, step.node),
   await: async (ctx, step) => waitFor(ctx, step.condition, step.patienceMs),
   delete: async (ctx, step) => {
