@@ -1,6 +1,6 @@
 import type { Examination, HostExamined, NodeExamined } from "../../src/cluster/doctor/examination.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import type { Topology } from "../../src/topology/model.ts";
+import { allNodes, type Topology } from "../../src/topology/model.ts";
 import { NOW } from "./cluster.ts";
 
 const GB = 2 ** 30;
@@ -53,6 +53,7 @@ export function examination(
   change: Partial<Examination> = {},
 ): Examination {
   const { sentinel } = topology;
+  const { auth, tls } = topology.security;
   return {
     examinedAt: NOW,
     host: GOOD_HOST,
@@ -67,6 +68,14 @@ export function examination(
       announced: null,
       log: [],
     })),
+    access: {
+      nodes: allNodes(topology).map(({ id }) => ({
+        node: id,
+        enabledUsers: [{ name: auth === "acl" ? "operator" : "default", needsPassword: auth !== "off" }],
+        acceptsPlaintext: tls === null,
+      })),
+      proxyAcceptsPlaintext: false,
+    },
     deadAddresses: [],
     installed: null,
     serverPath: "/usr/local/bin/redis-server",

@@ -14,6 +14,7 @@ export interface Examination {
   nodes: NodeExamined[];
   /** The Sentinels that answered. */
   sentinels: SentinelExamined[];
+  access: AccessExamined;
   /** Addresses that Sentinels tell to clients and that nothing here can connect to. */
   deadAddresses: { host: string; port: number; node: NodeId; reason: string }[];
   /** Whether a client of the proxy comes to a master; null when none runs. */
@@ -34,6 +35,20 @@ export interface Examination {
   installed: Installed | null;
   /** With the local runtime: the server binary, with symbolic links resolved. Otherwise, or when it is not found, null. */
   serverPath: string | null;
+}
+
+/** The access that the running processes allow, regardless of the topology file. */
+export interface AccessExamined {
+  /** The data nodes and Sentinels that answered. */
+  nodes: NodeAccess[];
+  /** False if no proxy runs. */
+  proxyAcceptsPlaintext: boolean;
+}
+
+export interface NodeAccess {
+  node: NodeId;
+  enabledUsers: { name: string; needsPassword: boolean }[];
+  acceptsPlaintext: boolean;
 }
 
 /** The machine on which `doctor` runs; with containers on Linux it is theirs, too. */

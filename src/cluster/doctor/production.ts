@@ -1,7 +1,8 @@
 import { allNodes, majority, type ClusterNode, type Topology } from "../../topology/model.ts";
 import { waysOf } from "../../topology/monitoring.ts";
-import type { Examination } from "./examination.ts";
+import type { Examination, NodeAccess } from "./examination.ts";
 import type { Snapshot } from "../snapshot.ts";
+import { listed } from "../view.ts";
 import { agoOf, spanOf, within } from "./ages.ts";
 import { checkVersions } from "./versions.ts";
 
@@ -45,7 +46,7 @@ export function productionChecklist(given: Given): ChecklistItem[] {
 }
 
 /** The checklist items that only nodes can answer. */
-const AT_NODES: ReadonlySet<string> = new Set(["limits", "pooling", "memory", "versions"]);
+const AT_NODES: ReadonlySet<string> = new Set(["limits", "pooling", "writes", "memory", "versions"]);
 const NO_ANSWER: Judged = { result: "unseen", seen: "no node answers", how: "vedette up" };
 
 const ITEMS: readonly (readonly [item: string, title: string, judge: (given: Given) => Judged])[] = [
@@ -74,23 +75,55 @@ function fail(seen: string, how: string): Judged {
   return { result: "fail", seen, how };
 }
 
-function authentication({ topology }: Given): Judged {
-  const { auth } = topology.security;
-  if (auth === "acl") return pass("users with ACL rules (security.auth: acl)");
-  return fail(
-    auth === "password"
-      ? "one password for all: whoever breaks into an application may do everything"
-      : "nobody is asked for a password",
-    "security.auth: acl in vedette.yaml, then vedette up: clients go on as before until they are told",
-  );
+const FINISH_MIGRATION = "update the clients (vedette connect-info), then vedette up --finish";
+const APPLY_SECURITY = "vedette up applies vedette.yaml; vedette doctor reports nodes that differ from it";
+
+/** A security check cannot pass for a node that did not answer. Null if all answered. */
+function failIfUnanswered({ topology, examination: { access } }: Given): Judged | null {
+  const unanswered = allNodes(topology)
+    .map(({ id }) => id)
+    .filter((id) => !access.nodes.some(({ node }) => node === id));
+  if (unanswered.length === 0) return null;
+  return fail(`cannot tell: ${listed(unanswered)} did not answer`, "vedette status, then vedette up");
 }
 
-function encryption({ topology }: Given): Judged {
-  if (topology.security.tls !== null) return pass("nodes and Sentinels speak TLS");
-  return fail(
-    "passwords and data are said in plain text",
-    "security.tls: on in vedette.yaml, and other ports, so that the old ones lead on; then vedette up",
-  );
+/** Names the nodes, or all of them in short. */
+function describeNodes(nodes: readonly NodeAccess[], topology: Topology): string {
+  return nodes.length === allNodes(topology).length ? "all nodes" : listed(nodes.map(({ node }) => node));
+}
+
+function authentication(given: Given): Judged {
+  const { topology, snapshot, examination } = given;
+  const hasLegacyUsers = snapshot.oldWay?.hasUsers === true;
+  const apply = hasLegacyUsers ? FINISH_MIGRATION : APPLY_SECURITY;
+  const how =
+    topology.security.auth === "acl"
+      ? apply
+      : "security.auth: acl in vedette.yaml, then vedette up: clients go on as before until they are told";
+  const { nodes } = examination.access;
+  const open = nodes.filter(({ enabledUsers }) => enabledUsers.some(({ needsPassword }) => !needsPassword));
+  if (open.length > 0) return fail(`no password is needed on ${describeNodes(open, topology)}`, how);
+  const shared = nodes.filter(({ enabledUsers }) => enabledUsers.some(({ name }) => name === "default"));
+  if (shared.length > 0)
+    return fail(`the shared default user is enabled on ${describeNodes(shared, topology)}`, how);
+  if (hasLegacyUsers) return fail("previous users or passwords are still valid", FINISH_MIGRATION);
+  return failIfUnanswered(given) ?? pass("every node and Sentinel requires an ACL user with a password");
+}
+
+function encryption(given: Given): Judged {
+  const { topology, snapshot, examination } = given;
+  const plaintext = examination.access.nodes.filter(({ acceptsPlaintext }) => acceptsPlaintext);
+  if (plaintext.length > 0)
+    return fail(
+      `plaintext is accepted on ${describeNodes(plaintext, topology)}`,
+      topology.security.tls === null
+        ? "security.tls: on in vedette.yaml, then vedette up; see docs/security.md for the migration"
+        : APPLY_SECURITY,
+    );
+  if (snapshot.oldWay?.doors.some(({ plain }) => plain))
+    return fail("the previous ports still accept plaintext", FINISH_MIGRATION);
+  if (examination.access.proxyAcceptsPlaintext) return fail("the proxy accepts plaintext", FINISH_MIGRATION);
+  return failIfUnanswered(given) ?? pass("nodes and Sentinels speak TLS");
 }
 
 function checkSecurityFixes(given: Given): Judged {
@@ -241,8 +274,12 @@ function machines({ topology, snapshot }: Given): Judged {
       );
 }
 
-function writes({ topology }: Given): Judged {
-  if (topology.redis.nodes.every(({ minReplicas }) => minReplicas.toWrite > 0))
+function writes({ topology, examination }: Given): Judged {
+  const isConfigured = topology.redis.nodes.every(({ minReplicas }) => minReplicas.toWrite > 0);
+  if (
+    isConfigured &&
+    examination.nodes.every(({ settings }) => Number(settings["min-replicas-to-write"]) > 0)
+  )
     return pass(`durability: ${topology.durability}; a master without replicas refuses writes`);
   return fail(
     `a master that is cut off goes on taking writes${topology.runtime === "kubernetes" ? " for some seconds" : ""}`,

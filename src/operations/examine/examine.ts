@@ -8,6 +8,7 @@ import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { installedServer } from "../inspect/installed.ts";
 import { leadsToMaster } from "../inspect/proxied.ts";
+import { examineAccess } from "./access.ts";
 import { examineBackups } from "./backups.ts";
 import { examineHost } from "./host.ts";
 import { beginNode, tailOf, type Begun } from "./node.ts";
@@ -65,6 +66,7 @@ export async function examine(
       host: examineHost(root),
       nodes: nodes.filter((each) => each !== null),
       sentinels: sentinels.filter((each) => each !== null).filter(({ node }) => isOursAndUp(snapshot, node)),
+      access: await examineAccess(ctx, snapshot),
       deadAddresses: await deadAddresses(ctx, snapshot),
       proxyLeads: await proxyLeads(ctx, snapshot),
       backups,

@@ -1,0 +1,52 @@
+import type { AccessExamined, NodeAccess } from "../../cluster/doctor/examination.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { OPEN } from "../../redis/access.ts";
+import { withConnection } from "../../redis/client.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import { allNodes, type ClusterNode } from "../../topology/model.ts";
+import { proxyHost } from "../../topology/proxy.ts";
+import { PATIENT_MS, withNode, type Context } from "../context.ts";
+import { figuresOf } from "./replies.ts";
+
+/** Queries every node and Sentinel, and the proxy, for the access that they allow now. Omits nodes that do not answer. */
+export async function examineAccess(ctx: Context, snapshot: Snapshot): Promise<AccessExamined> {
+  const [nodes, proxyAcceptsPlaintext] = await Promise.all([
+    Promise.all(allNodes(ctx.topology).map((node) => queryNodeAccess(ctx, node).catch(() => null))),
+    probeProxyPlaintext(ctx, snapshot),
+  ]);
+  return { nodes: nodes.filter((each) => each !== null), proxyAcceptsPlaintext };
+}
+
+async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAccess | null> {
+  const [acl, info] = await withNode(
+    ctx,
+    node,
+    (redis) =>
+      redis.callAll([
+        ["ACL", "LIST"],
+        ["INFO", "server"],
+      ]),
+    PATIENT_MS,
+  );
+  if (!Array.isArray(acl) || typeof info !== "string") return null;
+  const enabledUsers = acl
+    .map((line) => String(line).split(" ").slice(1))
+    .filter(([, ...rules]) => rules.includes("on"))
+    .map(([name = "", ...rules]) => ({ name, needsPassword: !rules.includes("nopass") }));
+  // `tcp_port` is the plaintext port if one is open, otherwise the TLS port. Sentinel has no CONFIG GET.
+  const acceptsPlaintext = ctx.access.tls === null || figuresOf(info)["tcp_port"] !== node.port;
+  return { node: node.id, enabledUsers, acceptsPlaintext };
+}
+
+/** Sends a plaintext PING to the proxy. Any Redis reply, also NOAUTH, means that the proxy forwarded it. */
+async function probeProxyPlaintext({ topology: { proxy } }: Context, snapshot: Snapshot): Promise<boolean> {
+  if (proxy === null || !snapshot.companions.some(({ kind, pid }) => kind === "proxy" && pid !== null))
+    return false;
+  const options = { ...OPEN, host: proxyHost(proxy), port: proxy.writePort, deadlineMs: PATIENT_MS };
+  try {
+    await withConnection(options, (redis) => redis.call("PING"));
+    return true;
+  } catch (error) {
+    return error instanceof RedisError && (error.kind === "auth" || error.kind === "reply");
+  }
+}
