@@ -5,8 +5,8 @@
 #
 # Each directory DIR/N has `conf`, and in `first` and `again` the commands to send before and after a restart from the
 # configuration that the server has written back. `sentinel` makes it a Sentinel, `secret` holds its password, `user` who has it, `scripts`
-# lists files that must be there and may not run, `check` is a configuration that is only read. Nothing listens on a port:
-# the configuration names a socket `s` in its own directory. It needs no more than a POSIX shell, so that an image's own
+# lists files that must be there and may not run, `check` is a configuration that is only read. The configuration
+# names a socket `s` in its own directory and no port; a data node opens a loopback port only while a replica syncs from it. It needs no more than a POSIX shell, so that an image's own
 # server can be asked, too. It deletes DIR at its end, which comes within moments.
 set -u
 umask 077
@@ -55,14 +55,56 @@ finish() {
   done
 }
 
-# send FILE: the replies to the commands in FILE, as its owner.
+# send: the replies to the commands on stdin, as its owner.
 send() {
   if [ -n "$secret" ]; then
-    REDISCLI_AUTH=$secret $limit "$cli" -s s ${user:+--user "$user"} --no-raw <"$1" 2>&1
+    REDISCLI_AUTH=$secret $limit "$cli" -s s ${user:+--user "$user"} --no-raw 2>&1
   else
-    $limit "$cli" -s s --no-raw <"$1" 2>&1
+    $limit "$cli" -s s --no-raw 2>&1
   fi
 }
+
+# query COMMAND...: sends one command. It goes through stdin because it may contain a password.
+query() { printf '%s\n' "$*" | send; }
+
+# open_port: makes the server listen on a free loopback port, and sets `port`. Replication cannot use a Unix socket.
+open_port() {
+  for _ in 1 2 3 4 5 6 7 8 9 10; do
+    port=$((49152 + $(od -An -N2 -tu2 /dev/urandom) % 16384))
+    [ "$(query CONFIG SET bind 127.0.0.1 port "$port" repl-diskless-sync-delay 0)" != OK ] || return 0
+  done
+  return 1
+}
+
+# await_sync: returns 0 once the replica has synced, and 1 at its third attempt or after about 15 seconds.
+await_sync() {
+  polls=0
+  until query INFO replication | grep -q master_link_status:up; do
+    polls=$((polls + 1))
+    [ "$polls" -le 300 ] && [ "$(grep -Ec 'Connecting to (MASTER|PRIMARY)' started)" -lt 3 ] || return 1
+    sleep 0.05
+  done
+}
+
+# replicate: syncs a replica with the original configuration from the running server. Prints `synced`, or else the replica's log.
+replicate() (
+  password=''
+  if [ -z "$secret" ]; then
+    # Other local users can reach the port, so it needs a password even if the cluster has none.
+    password=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
+    [ "$(query CONFIG SET requirepass "$password")" = OK ] || { echo 'cannot set a password for the test'; exit; }
+  fi
+  secret=${password:-$secret}
+  open_port || { echo 'cannot open a loopback port for the test'; exit; }
+  [ -z "$password" ] || secret=''
+  cd replica || exit
+  begin started || { cat started; exit; }
+  query CONFIG SET tls-replication no >/dev/null
+  query CONFIG SET bind-source-addr '""' ${password:+masterauth "$password"} >/dev/null
+  query REPLICAOF 127.0.0.1 "$port" >>started
+  if await_sync; then echo synced; else cat started; fi
+  finish KILL
+)
 
 rehearse() {
   cd "$1" || return
@@ -77,12 +119,14 @@ rehearse() {
     done <scripts
   fi
   [ ! -e check ] || "$server" check $mode >checked 2>&1 </dev/null
+  [ -n "$mode" ] || { mkdir replica && cp conf replica/conf; }
   begin started || return
   printf '%s\n' "$stranger" >stranger
-  send first >replies
+  send <first >replies
   finish "$end"
   begin restarted || return
-  send again >kept
+  send <again >kept
+  [ -n "$mode" ] || replicate >replicated
   finish KILL
 }
 
@@ -94,7 +138,7 @@ wait
 # Every line of theirs is indented, so that none is taken for one of ours.
 cd "$dir" || exit
 set --
-for part in */checked */started */stranger */replies */restarted */kept; do
+for part in */checked */started */stranger */replies */restarted */kept */replicated; do
   [ ! -e "$part" ] || set -- "$@" "$part"
 done
 awk 'FNR == 1 { split(FILENAME, part, "/"); print part[1], part[2] } { print "  " $0 }' "$@" </dev/null

@@ -433,6 +433,10 @@ describe("advice", () => {
 
   it.each([
     [
+      "redis: { config: { dual-channel-replication-enabled: yes } }",
+      "info redis.config.dual-channel-replication-enabled: makes every full sync fail on Valkey 9.1 while any hash field has a TTL",
+    ],
+    [
       'security: { auth: acl, application: { commands: ["+@all", "-@admin", "-@dangerous", "+info"] } }',
       "info security.application.commands: lets the application stop every node for good",
     ],

@@ -29,6 +29,7 @@ const RULES: Rule[] = [
   durability.confirmedNeedsEqualPriorities,
   durability.writesSurviveAFailover,
   data.nodesKnowTheSameCommands,
+  data.warnAboutDualChannelReplication,
   data.directoriesAreApart,
   data.dataSurvivesRestarts,
   data.productionKeepsKeys,

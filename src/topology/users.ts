@@ -106,7 +106,9 @@ export function nodeRules(user: User, application: ApplicationRules): string[] {
         ...application.commands,
       ];
     case "replication":
-      return only("psync", "replconf", "ping");
+      // Valkey's dual-channel replication fetches the RDB with SYNC. It exposes nothing that PSYNC does not, so Redis gets
+      // the same rules, and they stay valid during an upgrade from one product to the other.
+      return only("psync", "sync", "replconf", "ping");
     case "sentinel":
       return [
         "resetchannels",

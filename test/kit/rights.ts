@@ -80,7 +80,7 @@ export const RIGHTS: readonly Rights[] = [
   {
     at: "redis",
     who: ["backup"],
-    commands: `bgsave keys lastsave lolwut sort_ro sync`,
+    commands: `bgsave keys lastsave lolwut sort_ro`,
   },
   /** How many commands were slow, and how slow: not which. */
   {
@@ -92,7 +92,7 @@ export const RIGHTS: readonly Rights[] = [
   {
     at: "redis",
     who: ["replication", "backup"],
-    commands: `psync`,
+    commands: `psync sync`,
   },
   /** A replica that says where it listens may be promoted. */
   {

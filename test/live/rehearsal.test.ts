@@ -61,7 +61,7 @@ describe("a configuration that servers bear", () => {
     expect(await said(yaml)).toEqual([]);
   });
 
-  it("is tried without a port, without calling anybody's script, and leaves nothing behind", async () => {
+  it("is tried without the cluster's ports, without calling anybody's script, and leaves nothing behind", async () => {
     let files: readonly string[] = [];
     const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
     const stage = localStage(topology, findBinaries(process.env));

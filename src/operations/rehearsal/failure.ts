@@ -6,7 +6,7 @@ import { END_OF_CHECK } from "./trial-conf.ts";
 /** The output that assets/rehearse.sh kept of a trial: what the server said, what its clients were told; absent = not reached. */
 export type Heard = Partial<Record<(typeof PARTS)[number], string>>;
 
-const PARTS = ["checked", "started", "stranger", "replies", "restarted", "kept"] as const;
+const PARTS = ["checked", "started", "stranger", "replies", "restarted", "kept", "replicated"] as const;
 
 /**
  * The ways in which a configuration can fail, worst first:
@@ -60,6 +60,13 @@ export function failuresIn(heard: Heard, hasPassword: boolean): Failure[] {
   if (heard.kept === undefined) failures.push({ kind: "unwritable", ...complaint(heard.restarted ?? "") });
   else if (!/^(?:"kept"|PONG)$/m.test(heard.kept))
     failures.push({ kind: "forgets", words: "a key that was written is gone after a restart", line: null });
+  // Any failure above would also break replication, and describes the cause better.
+  if (failures.length === 0 && heard.replicated !== undefined && heard.replicated !== "synced")
+    failures.push({
+      kind: "locked",
+      words: `a replica cannot sync: ${findSyncError(heard.replicated)}`,
+      line: null,
+    });
   // One for all: whoever is to blame for the first is left out then, and would hide the others.
   if (limits.length > 0)
     failures.push({ kind: "impaired", words: impaired(limits.flatMap(namesIn)).join(", "), line: null });
@@ -80,6 +87,14 @@ function errorsIn(replies: string): string[] {
   const said = /^(?:\d+\) )?(?:\(error\) |AUTH failed: |"(?=[^"]* has no permissions ))(.*?)"?$/gm;
   const errors = [...replies.matchAll(said)].map(([, words = ""]) => words.trim());
   return [...new Set(errors)].filter((words) => !HARMLESS.test(words));
+}
+
+/** Picks the line of a replica's log that best explains why it did not sync. */
+function findSyncError(log: string): string {
+  const messages = log.split("\n").map((line) => parseLogLine("", line, null).message);
+  return (
+    messages.find((message) => /\b(?:NOPERM|NOAUTH|WRONGPASS|ERR)\b/.test(message)) ?? messages.at(-1) ?? ""
+  );
 }
 
 /** Why a server ended. */

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import * as z from "zod";
 import type { LetIn } from "../../runtimes/secrets.ts";
@@ -32,8 +32,9 @@ async function tried(
   { topology, secrets: given }: Pick<Context, "topology" | "secrets">,
   stage: Stage,
 ): Promise<Problem[]> {
-  const secrets = withSome(given, topology);
-  const mark = markOf(stage, secrets);
+  // The cache key must be stable, but a server that listens on a port needs a password that cannot be guessed.
+  const mark = markOf(stage, withSome(given, topology, "rehearsal"));
+  const secrets = withSome(given, topology, randomUUID());
   // Without a memory, or with one that another version has written, the trial is made (again).
   const known = Blames.safeParse(jsonOrNull(stage.recall(mark))).data ?? null;
   const blames = known ?? (await blameSettings(trialsOf(stage.view, secrets), rehearseOnce(stage, secrets)));
@@ -50,10 +51,10 @@ const Blames = z.array(
   }),
 );
 
-/** Before the first start there are no passwords, and the users are to be tried as well: behind a socket nobody else sees. */
-function withSome(secrets: LetIn, { security }: Topology): LetIn {
+/** Before the first start there are no passwords, and the users are to be tried as well. */
+function withSome(secrets: LetIn, { security }: Topology, password: string): LetIn {
   if (security.auth === "off" || secrets.passwords !== null) return secrets;
-  const passwords = Object.fromEntries(USERS.map((user) => [user, "rehearsal"])) as Passwords;
+  const passwords = Object.fromEntries(USERS.map((user) => [user, password])) as Passwords;
   return { ...secrets, passwords };
 }
 
@@ -93,12 +94,15 @@ async function play(stage: Stage, trials: readonly TrialFiles[], hasPassword: bo
   return trials.map((_, i) => failuresIn(heard.get(String(i)) ?? {}, hasPassword));
 }
 
+/** Increase this when assets/rehearse.sh gains a check, so that cached results expire. */
+const CHECKS_VERSION = 2;
+
 /** The inputs that a rehearsal depends on, as one word. */
 function markOf({ view, server }: Stage, secrets: LetIn): string {
   const outside = outsideFiles(allNodes(view).flatMap(({ directives }) => directives));
   const files = trialsOf(view, secrets).flatMap((trial) => [...trialFiles(view, trial, secrets)]);
   return createHash("sha256")
-    .update(JSON.stringify([server, outside, files]))
+    .update(JSON.stringify([CHECKS_VERSION, server, outside, files]))
     .digest("hex");
 }
 

@@ -118,3 +118,13 @@ export function archivesTellTheTime(topology: Topology, { problems }: Report): v
     });
   }
 }
+
+/** Valkey 9.1 writes RDB version 11 for a dual-channel sync, and that version cannot store hash field TTLs. */
+export function warnAboutDualChannelReplication(topology: Topology, { once }: Report): void {
+  for (const { name, args, origin } of topology.redis.nodes.flatMap(({ directives }) => directives)) {
+    if (name !== "dual-channel-replication-enabled" || args[0] !== "yes" || origin.from !== "file") continue;
+    once.info(origin.key, "makes every full sync fail on Valkey 9.1 while any hash field has a TTL", {
+      hint: "remove it if the application uses HEXPIRE or HSETEX",
+    });
+  }
+}
