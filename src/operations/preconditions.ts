@@ -9,10 +9,11 @@ import type { ConfChange } from "../render/merge-conf.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
 import { UsageError, VedetteError, untouched } from "../errors.ts";
 import { APPLY_WAY } from "../topology/apply-way.ts";
+import { describeExposure } from "../topology/exposure.ts";
 import { allNodes, type NodeId, type RedisNode } from "../topology/model.ts";
 import { asItRuns, requireNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
-import { describeExposure, OLD_WAY } from "../runtimes/old-way.ts";
+import { OLD_WAY } from "../runtimes/old-way.ts";
 import { RESTORE } from "../runtimes/restore-record.ts";
 import { ROTATION } from "../runtimes/rotation-record.ts";
 

@@ -2,8 +2,8 @@ import * as z from "zod";
 import type { OldDoor, OldWaySeen } from "../cluster/upkeep-seen.ts";
 import { formatLine } from "../render/conf-syntax.ts";
 import { directiveName } from "../render/merge-conf.ts";
+import { describeExposure, hasAnonymousUser } from "../topology/exposure.ts";
 import { allNodes, type ClusterNode, type Topology } from "../topology/model.ts";
-import { bindAddress, isLoopback } from "../topology/names.ts";
 import { CLIENT_CERTIFICATES } from "../topology/security.ts";
 import type { ClusterStore, Note } from "./cluster-store.ts";
 
@@ -58,19 +58,6 @@ export function wayOf(topology: Topology): string {
   return `${places.join(", ")}; ${describeExposure(topology)}`;
 }
 
-/** Describes the settings that decide which clients can connect: listen addresses, authentication and TLS. */
-export function describeExposure(topology: Topology): string {
-  const { auth, tls } = topology.security;
-  const bind = new Set(allNodes(topology).flatMap((node) => node.bind));
-  const proxyBind = (topology.proxy?.bind ?? []).filter((address) => !isLoopback(bindAddress(address)));
-  return [
-    `bind ${[...bind].join(" ")}`,
-    ...(proxyBind.length === 0 ? [] : [`proxy.bind ${proxyBind.join(" ")}`]),
-    `security.auth ${auth}`,
-    tls === null ? "tls off" : `tls on, clientCertificates ${tls.clients}`,
-  ].join(", ");
-}
-
 /** The clients that come the old way, and when somebody was last seen to (wall clock ms), as the steward has seen it. */
 export const OLD_CLIENTS: Note<Pick<OldWaySeen, "clients" | "last">> = {
   name: "run/old-clients",
@@ -104,11 +91,6 @@ export async function readOldWay(store: Pick<ClusterStore, "read">): Promise<Old
     isClosing: way.over === true,
     ...((await store.read(OLD_CLIENTS)) ?? { clients: [], last: since }),
   };
-}
-
-/** Whether one of these users (name, then ACL rules) is enabled and needs no password. */
-export function hasAnonymousUser(users: readonly string[][]): boolean {
-  return users.some((rules) => rules.includes("on") && rules.includes("nopass"));
 }
 
 /** A node's configuration with the users that may come in as before. */

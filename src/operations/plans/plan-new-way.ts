@@ -1,8 +1,9 @@
 import { mentions, unsettled } from "../../cluster/settled.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { OldDoor } from "../../cluster/upkeep-seen.ts";
-import { describeExposure, hasAnonymousUser, type OldWay } from "../../runtimes/old-way.ts";
+import type { OldWay } from "../../runtimes/old-way.ts";
 import { companions } from "../../topology/companions.ts";
+import { describeExposure, hasAnonymousUser } from "../../topology/exposure.ts";
 import { allNodes, findNode, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { PROXY } from "../../topology/proxy.ts";
 import type { TlsSettings } from "../../topology/security.ts";

@@ -1,0 +1,20 @@
+import { allNodes, type Topology } from "./model.ts";
+import { bindAddress, isLoopback } from "./names.ts";
+
+/** Describes the settings that decide which clients can connect: listen addresses, authentication and TLS. */
+export function describeExposure(topology: Topology): string {
+  const { auth, tls } = topology.security;
+  const bind = new Set(allNodes(topology).flatMap((node) => node.bind));
+  const proxyBind = (topology.proxy?.bind ?? []).filter((address) => !isLoopback(bindAddress(address)));
+  return [
+    `bind ${[...bind].join(" ")}`,
+    ...(proxyBind.length === 0 ? [] : [`proxy.bind ${proxyBind.join(" ")}`]),
+    `security.auth ${auth}`,
+    tls === null ? "tls off" : `tls on, clientCertificates ${tls.clients}`,
+  ].join(", ");
+}
+
+/** Whether one of these users (name, then ACL rules) is enabled and needs no password. */
+export function hasAnonymousUser(users: readonly string[][]): boolean {
+  return users.some((rules) => rules.includes("on") && rules.includes("nopass"));
+}
