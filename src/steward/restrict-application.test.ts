@@ -91,7 +91,18 @@ it("lifts an existing block at the Sentinels after restrictApplication is turned
 it("closes unauthenticated connections by default, except while the application may use legacy access", async () => {
   const { ctx, pool, changes } = await setUp("", "default");
   const keeper = new StrangersKeeper(ctx, pool);
-  await keeper.looked({ ...full, oldWay: { since: 1, last: 1, doors: [], clients: [] } });
+  await keeper.looked({
+    ...full,
+    oldWay: {
+      since: 1,
+      last: 1,
+      doors: [],
+      clients: [],
+      hasUsers: true,
+      hasAnonymousUser: true,
+      isClosing: false,
+    },
+  });
   expect(changes).toEqual([]);
   await keeper.looked(full);
   expect(changes).toHaveLength(100);
