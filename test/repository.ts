@@ -8,7 +8,8 @@ const notOurs = new Set([".git", "node_modules", "dist", ".vedette", "backups"])
 function filesBelow(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
     const path = join(directory, entry.name);
-    if (entry.isDirectory()) return notOurs.has(entry.name) ? [] : filesBelow(path);
+    if (notOurs.has(entry.name)) return [];
+    if (entry.isDirectory()) return filesBelow(path);
     return entry.isFile() ? [relative(root, path).replaceAll("\\", "/")] : [];
   });
 }
