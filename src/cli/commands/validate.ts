@@ -9,6 +9,7 @@ import type { Stage } from "../../runtimes/stage.ts";
 import { findBinaries, withPrograms } from "../../runtimes/state/binaries.ts";
 import { ownFaults } from "../../runtimes/state/own-certificates.ts";
 import { readSecrets } from "../../runtimes/state/secrets.ts";
+import { UntrustedPrograms } from "../../runtimes/state/trusted-programs.ts";
 import { checkTopology, displayName } from "../../topology/load.ts";
 import type { ResolvedTopology, Topology } from "../../topology/model.ts";
 import { formatProblem, inOrder, type Problem } from "../../topology/problems.ts";
@@ -80,6 +81,8 @@ async function rehearseFile({ topology, origins }: ResolvedTopology): Promise<Pr
     stage = await openStage(topology);
   } catch (error) {
     if (!(error instanceof VedetteError)) throw error;
+    if (error instanceof UntrustedPrograms)
+      return [...faults, { ...about("programs"), level: "error", message: error.message, hint: error.next }];
     const message = `no server has tried this configuration: ${explain(error)}`;
     return [...faults, { ...about(null), level: "info", message, hint: error.next }];
   }

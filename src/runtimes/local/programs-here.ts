@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { orNull } from "../../errors.ts";
 import { tlsArguments } from "../../render/start-facts.ts";
 import type { Topology } from "../../topology/model.ts";
 import { contained } from "../../topology/companions.ts";
@@ -72,15 +73,14 @@ export function keptPrograms(pid: number, { programs }: StatePaths): string | nu
 
 /** The programs of this machine with which a cluster runs, and what they say of their version. Never throws. */
 export async function programsHere(topology: Topology): Promise<ProgramFact[]> {
-  const env = withPrograms(topology);
   const redis = ["redis-server", "redis-cli"].map((name) => ({
     name,
-    path: lookUp(name, env),
+    path: orNull(() => lookUp(name, withPrograms(topology))),
     ask: "--version",
   }));
   const kinds = [...new Set(contained(topology).map(({ kind }) => kind))];
   const beside = kinds.map((kind) => {
-    const found = findProgram(kind, env);
+    const found = findProgram(kind, process.env);
     return {
       name: kind,
       path: "path" in found ? found.path : null,

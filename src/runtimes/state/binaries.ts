@@ -1,7 +1,8 @@
 import { accessSync, constants, existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter, join, resolve } from "node:path";
 import { VedetteError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
+import { assertTrustedPrograms } from "./trusted-programs.ts";
 
 /** Absolute paths of the real programs. `redis-server --sentinel` is Sentinel: no second binary is needed. */
 export interface Binaries {
@@ -9,8 +10,14 @@ export interface Binaries {
   cli: string;
 }
 
-/** This process's environment, with the programs that the topology names before all others. */
+/**
+ * This process's environment, with the programs that the topology names before all others.
+ *
+ * @throws {UsageError} if another user can replace them
+ */
 export function withPrograms({ programs }: Pick<Topology, "programs">): NodeJS.ProcessEnv {
+  // PATH treats a name with a colon as several directories.
+  for (const dir of programs?.split(delimiter) ?? []) assertTrustedPrograms(resolve(dir));
   const { PATH = "" } = process.env;
   return programs === null ? process.env : { ...process.env, PATH: `${programs}${delimiter}${PATH}` };
 }

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { until } from "../../clock.ts";
-import { VedetteError, errorCode } from "../../errors.ts";
+import { VedetteError, errorCode, orNull } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Secrets } from "../secrets.ts";
 import { currentClaim, endClaim, type ClaimRecord } from "./claims.ts";
@@ -28,7 +28,7 @@ export function stewardName(topology: Topology, secrets: Secrets): string {
   const entryPoint = readText(packageFile(PROGRAM)); // contains the hash of the bundle
   const programs = [
     process.execPath,
-    lookUp("redis-server", withPrograms(topology)),
+    orNull(() => lookUp("redis-server", withPrograms(topology))),
     lookUp("docker", process.env),
   ];
   const finds = {

@@ -1,0 +1,64 @@
+import { chmodSync, lchownSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { withPrograms } from "./binaries.ts";
+
+const OTHER_UID = 54_321;
+let root: string;
+const at = (path: string) => join(root, path);
+const check = (path: string) => () => withPrograms({ programs: at(path) });
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "vedette-trusted-"));
+  for (const dir of ["opt", "opt/bin", "shared", "sticky"]) mkdirSync(at(dir), { mode: 0o755 });
+  chmodSync(at("shared"), 0o777);
+  chmodSync(at("sticky"), 0o1777);
+  writeFileSync(at("opt/bin/redis-server"), "", { mode: 0o755 });
+});
+
+afterEach(() => rmSync(root, { recursive: true }));
+
+it("accepts an owned directory, including below a sticky directory and through symlinks", () => {
+  symlinkSync("redis-server", at("opt/bin/redis-check-rdb"));
+  symlinkSync("../opt/bin", at("sticky/current"));
+  expect(check("opt/bin")).not.toThrow();
+  expect(check("sticky/current")).not.toThrow();
+});
+
+it.each([
+  ["a world-writable directory", "opt/bin", 0o777],
+  ["a group-writable directory", "opt/bin", 0o775],
+  ["a sticky directory, where another user can add a missing binary", "opt/bin", 0o1777],
+  ["a writable parent directory", "opt", 0o777],
+  ["a writable binary", "opt/bin/redis-server", 0o757],
+])("refuses %s", (_, path, mode) => {
+  chmodSync(at(path), mode);
+  expect(check("opt/bin")).toThrow(`${at(path)} is writable`);
+});
+
+it("refuses a symlink chain that passes through a writable directory", () => {
+  symlinkSync(at("opt/bin/redis-server"), at("shared/hop"));
+  symlinkSync("../../shared/hop", at("opt/bin/valkey-cli"));
+  expect(check("opt/bin")).toThrow(`${at("shared")} is writable`);
+});
+
+it("refuses a missing path that another user can create", () => {
+  expect(check("sticky/missing")).toThrow(`${at("sticky")} is writable`);
+  symlinkSync(at("sticky/missing"), at("opt/bin/redis-cli"));
+  expect(check("opt/bin")).toThrow(`${at("sticky")} is writable`);
+});
+
+it("refuses a symlink loop", () => {
+  symlinkSync("loop", at("loop"));
+  expect(check("loop")).toThrow("symlink loop");
+});
+
+it.skipIf(process.geteuid?.() !== 0).each(["opt", "opt/bin/redis-server", "sticky/current"])(
+  "refuses %s if it belongs to another user",
+  (path) => {
+    symlinkSync("../opt/bin", at("sticky/current"));
+    lchownSync(at(path), OTHER_UID, OTHER_UID);
+    expect(check("sticky/current")).toThrow(`${at(path)} belongs to uid ${OTHER_UID}`);
+  },
+);
