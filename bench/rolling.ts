@@ -66,7 +66,7 @@ async function turns({ runs }: Bench, take: (turn: number) => Promise<Turn>): Pr
 
 /** Leaves the cluster with the data for all that follows. */
 async function adoption(bench: Bench, managed: Managed): Promise<Turn[]> {
-  const old = await OldServer.start();
+  const old = await OldServer.start(null, ["--maxmemory", "0"]);
   const stop = bench.scratch.onEnd(() => old.stop());
   await fillMixed(old.port, bench.quick ? GIGABYTE / 16 : GIGABYTE);
   await managed.timed("flush-all", "--yes");

@@ -57,6 +57,8 @@ export interface Options {
   /** Of `console`. */
   port?: string;
   newPassword?: boolean;
+  /** `--accept NAMES` of `adopt` and `upgrade`. */
+  accept?: string;
   /** Of `adopt`. */
   back?: boolean;
   finish?: boolean;

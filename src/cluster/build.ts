@@ -1,9 +1,9 @@
 import { allNodes, type NodeId, type Topology } from "../topology/model.ts";
+import { formatRelease, type Release } from "./compatibility.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /** A server as it tells of itself. */
-export interface Build {
-  version: string | null;
+export interface Build extends Release {
   /** Differs also between two packages of one version, as when a distribution has repaired something. */
   build: string | null;
 }
@@ -22,24 +22,20 @@ export function runsOther(
 ): (Build & { node: NodeId })[] {
   const seen = new Map([...nodes, ...sentinels].map((each) => [each.node, each]));
   return allNodes(topology).flatMap(({ id }) => {
-    const { version = null, build = null } = seen.get(id) ?? {};
+    const { product = null, version = null, build = null } = seen.get(id) ?? {};
     const [is, wanted] =
-      build === null || installed.build === null ? [version, installed.version] : [build, installed.build];
-    return is === null || wanted === null || is === wanted ? [] : [{ node: id, version, build }];
+      build === null || installed.build === null
+        ? [
+            version && `${product} ${version}`,
+            installed.version && `${installed.product} ${installed.version}`,
+          ]
+        : [build, installed.build];
+    return is === null || wanted === null || is === wanted ? [] : [{ node: id, product, version, build }];
   });
 }
 
-/** False where one does not tell. */
-export function isOlder({ version: one }: Build, { version: other }: Build): boolean {
-  return one !== null && other !== null && one.localeCompare(other, "en", { numeric: true }) < 0;
-}
-
-/** `7.0` of 7.0.15. Within one, each server reads what the others write. */
-export function featureOf({ version }: Build): string | undefined {
-  return version?.split(".").slice(0, 2).join(".");
-}
-
-/** `7.0.15`, or `7.0.15 (build d81b8ff71cfb150e)` beside another build of the same version. */
-export function buildName({ version, build }: Build, beside: Build): string {
+/** `7.0.15`; `7.0.15 (build d81b8ff71cfb150e)` next to another build of that version; `Redis 7.0.15` next to another product. */
+export function buildName({ product, version, build }: Build, beside: Build): string {
+  if (product !== beside.product) return formatRelease({ product, version });
   return version === beside.version ? `${version} (build ${build})` : `${version}`;
 }

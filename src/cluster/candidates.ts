@@ -1,5 +1,5 @@
 import { nodeAt, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
-import { isOlder } from "./build.ts";
+import { isOlder } from "./compatibility.ts";
 import { configured, listed, nameAt, sameNode, type Refusal, type View } from "./view.ts";
 import type { RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
 import { isAway } from "./stale.ts";

@@ -1,7 +1,6 @@
 import type { UpkeepSeen } from "./upkeep-seen.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { SentinelPeriods } from "../topology/failover-profiles.ts";
-import type { Engine } from "../topology/docker.ts";
 import type { CompanionKind } from "../topology/companions.ts";
 
 /** The state of the cluster now. A snapshot is taken once by `observe` and judged afterwards; a dead node is a value in it, never an exception. */
@@ -99,8 +98,8 @@ interface ServerSeen extends Address {
   /** Until when the certificate that it shows is valid: wall clock ms; null without TLS. */
   certificateUntil: number | null;
   runId: string | null;
-  /** Null or absent when the server does not answer. */
-  product?: Engine | null;
+  /** `Redis` or `Valkey`. Versions are only comparable within one product. */
+  product: string | null;
   version: string | null;
   /** Of the program: differs also between two packages of one version. */
   build: string | null;

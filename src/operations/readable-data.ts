@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { explain } from "../errors.ts";
 import type { Records } from "../runtimes/records.ts";
-import type { NodeId } from "../topology/model.ts";
+import { settingOf, type NodeId } from "../topology/model.ts";
 import type { Context } from "./context.ts";
 import { isStrange, refuseNewer, refuseUnread, type Reader } from "./plans/refuse-start.ts";
 import { runProgram } from "./programs.ts";
@@ -29,7 +29,7 @@ export async function assertReadable(
   const formats = [...new Set(held.flatMap(({ format }) => format?.rdb ?? []))].toSorted();
   const inParts = held.some(({ format }) => format?.inParts === true);
   const mark = createHash("sha256")
-    .update(JSON.stringify(["reads", stage.server, formats, inParts]))
+    .update(JSON.stringify(["loads", stage.server, formats, inParts, hasRelaxedRdbCheck(ctx)]))
     .digest("hex");
   if (stage.recall(mark) !== null) return;
   const { reader, sure } = await readerOf(ctx, formats);
@@ -70,9 +70,18 @@ async function reads(ctx: Context, dir: string, format: string): Promise<boolean
   const file = join(dir, `${format}.rdb`);
   await writeFile(file, Buffer.concat([Buffer.from(format), Buffer.from([0xff]), Buffer.alloc(8)]));
   try {
-    await runProgram(`reading ${format}`, await ctx.runtime.program("redis-check-rdb", { dir }), [file]);
-    return true;
+    const output = await runProgram(
+      `reading ${format}`,
+      await ctx.runtime.program("redis-check-rdb", { dir }),
+      [file],
+    );
+    // valkey-check-rdb exits with 0 for a Redis format that the server only loads with this setting.
+    return hasRelaxedRdbCheck(ctx) || !output.includes("rdb-version-check relaxed");
   } catch (error) {
     return /\[info\] \d+ keys read/.test(explain(error)) ? false : null;
   }
+}
+
+function hasRelaxedRdbCheck({ topology }: Context): boolean {
+  return topology.redis.nodes.every((node) => settingOf(node, "rdb-version-check") === "relaxed");
 }

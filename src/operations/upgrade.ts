@@ -1,15 +1,21 @@
-import { featureOf, isOlder, runsOther, type Build, type Installed } from "../cluster/build.ts";
+import { runsOther, type Build, type Installed } from "../cluster/build.ts";
+import { compareFeatureVersions, isOlder } from "../cluster/compatibility.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { VedetteError, untouched } from "../errors.ts";
-import { parseInfo } from "../redis/info.ts";
 import { GUEST, RAN_BEFORE } from "../runtimes/notes.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
-import { askNode, type Context } from "./context.ts";
+import type { Context } from "./context.ts";
 import { look } from "./look.ts";
 import { examineBackups } from "./examine/backups.ts";
 import { installedServer } from "./inspect/installed.ts";
 import { oneByOne, whole } from "./one-by-one.ts";
 import { restartNode } from "./one-node.ts";
+import {
+  assertPreflightPassed,
+  listPreflightWarnings,
+  type PreflightReport,
+} from "./plans/preflight-report.ts";
+import { preflightUpgrade } from "./preflight.ts";
 import { unreadable } from "./readable-data.ts";
 import { reinit } from "./reinit.ts";
 import { assertWhole, planOnWhole, type Restarted } from "./restart.ts";
@@ -27,14 +33,18 @@ export interface UpgradePlan extends Pick<RestartPlan, "order" | "handsOver" | "
   away: NodeId[];
   /** Replicas whose data it cannot read, for a newer one has written it: they copy the master's. */
   rebuilt: NodeId[];
+  /** Null if there is nothing to do. */
+  preflight: PreflightReport | null;
 }
 
 interface UpgradeRequest {
   /** It is the way back, which stays what it is: typed again after it was cut short, it must not lead forward. */
   back: boolean;
+  /** The names given to `--accept`. */
+  accept?: readonly string[];
 }
 
-export type Upgraded = Restarted & Pick<UpgradePlan, "to">;
+export type Upgraded = Restarted & Pick<UpgradePlan, "to" | "preflight">;
 
 /**
  * Has every node run the server that is installed by now, while clients go on. It keeps no record: killed half way, the next call
@@ -64,7 +74,7 @@ export const upgradeVerb: Verb<UpgradeRequest, UpgradePlan, Upgraded> = {
     const restarted = isDone ? [] : [...first, ...(await inTurns())];
     const now = await look(ctx);
     const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
-    return { restarted, master: now.master?.node ?? null, seconds, to };
+    return { restarted, master: now.master?.node ?? null, seconds, to, preflight: plan.preflight };
   },
 };
 
@@ -82,7 +92,7 @@ function doingOf({ name }: Pick<Topology, "name">): string {
   return `upgrading ${name}`;
 }
 
-async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
+async function propose(ctx: Context, { accept = [] }: UpgradeRequest): Promise<Proposal<UpgradePlan>> {
   const { topology } = ctx;
   const to = await installedServer(ctx);
   const snapshot = await look(ctx);
@@ -92,7 +102,7 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
       next: `vedette up starts it with ${to.product} ${to.version}`,
     });
   const nothing = {
-    plan: { to, from: [], away: [], rebuilt: [], order: [], handsOver: null, costs: [] },
+    plan: { to, from: [], away: [], rebuilt: [], order: [], handsOver: null, costs: [], preflight: null },
     question: null,
   };
   const isKnown = seen.every(({ version }) => version !== null);
@@ -103,6 +113,11 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
       `${doingOf(topology)}: ${guest.host}:${guest.port} is being adopted, and might not read what ${to.version} writes`,
       "vedette adopt --finish once it is needed no more, or vedette adopt --back",
     );
+  // Without a serving master, assertWhole reports why, or finds the master that did not answer at first.
+  const master = servingMaster(snapshot) ?? servingMaster(await assertWhole(ctx, doingOf(topology)));
+  if (master === undefined) throw untouched(`${doingOf(topology)}: no node is master`, "vedette status");
+  const preflight = await preflightUpgrade(ctx, master.node, to, accept);
+  assertPreflightPassed(doingOf(topology), preflight);
   const away = awayBesideMaster(snapshot);
   const rebuilt = await unreadable(ctx, aheadOfMaster(snapshot, to));
   const first = [...away, ...rebuilt];
@@ -116,9 +131,12 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
   const copied = rebuilt.map(
     (node) => `${to.version} cannot read the data of ${node}, which copies the master's anew`,
   );
-  const costs = [...gone, ...copied, ...(await wayBack(ctx, now, to))];
+  const costs = [...gone, ...copied, ...(await listWarnings(ctx, preflight))];
   const question = askWhere(costs, `Have them run ${to.version}, one after the other?`);
-  return { plan: { to, from, away, rebuilt, order: [...first, ...order], handsOver, costs }, question };
+  return {
+    plan: { to, from, away, rebuilt, order: [...first, ...order], handsOver, costs, preflight },
+    question,
+  };
 }
 
 /**
@@ -127,9 +145,9 @@ async function propose(ctx: Context): Promise<Proposal<UpgradePlan>> {
  */
 function aheadOfMaster(snapshot: Snapshot, to: Build): NodeId[] {
   const serving = servingMaster(snapshot);
-  if (serving === undefined || featureOf(serving) !== featureOf(to)) return [];
+  if (serving === undefined || compareFeatureVersions(serving, to) !== 0) return [];
   return snapshot.nodes
-    .filter((each) => each.link === "up" && featureOf(each) !== featureOf(to))
+    .filter((each) => each.link === "up" && compareFeatureVersions(each, to) !== 0)
     .map(({ node }) => node);
 }
 
@@ -141,24 +159,17 @@ function awayBesideMaster(snapshot: Snapshot): NodeId[] {
   return serves && fail && snapshot.pause === null ? silent.map(({ node }) => node) : [];
 }
 
-/** Data that another feature version has written may be closed to the master's server; Valkey 8.0 and Redis 8.0 share nothing but the number. */
-async function wayBack(ctx: Context, { nodes, master }: Snapshot, to: Installed): Promise<string[]> {
-  const now = nodes.find(({ node }) => node === master?.node);
-  if (now === undefined) return [];
-  const product = await productOf(ctx, now.node);
-  if (featureOf(now) === featureOf(to) && product === to.product) return [];
+/** If a rollback may be impossible, a backup replaces it, so the warnings include the newest verified one. */
+async function listWarnings(ctx: Context, preflight: PreflightReport): Promise<string[]> {
+  const warnings = listPreflightWarnings(preflight);
+  if (preflight.settings === null)
+    warnings.push("the settings and modules of the new server could not be compared");
+  if (preflight.rollback.possible === "yes") return warnings;
   const backups = await examineBackups(ctx);
   const last = "failed" in backups ? null : backups.newestGood;
-  const way =
+  const backup =
     last === null
       ? "there is no verified backup (vedette backup makes one)"
       : `the last verified backup is of ${new Date(last.time).toISOString().slice(0, 16)}Z`;
-  return [
-    `${product} ${now.version} may not read what ${to.product} ${to.version} writes, so that the way back is a backup, and ${way}`,
-  ];
-}
-
-async function productOf(ctx: Context, id: NodeId): Promise<string> {
-  const said = await askNode(ctx, id, "INFO", "server");
-  return parseInfo(String(said)).get("server")?.has("valkey_version") === true ? "Valkey" : "Redis";
+  return [...warnings, `a backup is the only certain rollback, and ${backup}`];
 }

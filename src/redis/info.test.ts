@@ -76,8 +76,8 @@ describe("parseInfo", () => {
       ],
     });
     expect(serverInfo(info)).toEqual({
+      product: "Redis",
       version: "7.0.15",
-      product: "redis",
       build: null,
       runId: "8c1a",
       pid: 4711,
@@ -120,7 +120,7 @@ describe("parseInfo", () => {
     const info = parseInfo(
       "# Server\r\nredis_version:7.2.4\r\nvalkey_version:8.1.0\r\n# Sentinel\r\nsentinel_tilt:1\r\n",
     );
-    expect(serverInfo(info)).toMatchObject({ product: "valkey", version: "8.1.0" });
+    expect(serverInfo(info)).toMatchObject({ product: "Valkey", version: "8.1.0" });
     expect(sentinelInfo(info).tilt).toBe(true);
   });
 

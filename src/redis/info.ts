@@ -77,14 +77,14 @@ function listedReplicas(fields: ReadonlyMap<string, string>) {
 }
 
 /** Valkey comes first, because it also reports a `redis_version`. */
-const PRODUCTS = ["valkey", "redis"] as const;
+const PRODUCTS = ["Valkey", "Redis"] as const;
 
 export type ServerInfo = ReturnType<typeof serverInfo>;
 
 export function serverInfo(info: Info) {
   const field = reader(info, "server");
   return {
-    product: PRODUCTS.find((product) => field.text(`${product}_version`) !== null) ?? null,
+    product: PRODUCTS.find((product) => field.text(`${product.toLowerCase()}_version`) !== null) ?? null,
     // Valkey reports the Redis version it is compatible with beside its own.
     version: field.text("valkey_version") ?? field.text("redis_version"),
     /** Tells two builds of one version apart, such as a distribution's repairs: `build=` of `redis-server --version`. */
@@ -126,6 +126,7 @@ export function statsInfo(info: Info) {
     opsPerSecond: field.count("instantaneous_ops_per_sec"),
     evictedKeys: field.count("evicted_keys"),
     trackedKeys: field.count("tracking_total_keys"),
+    fullResyncs: field.count("sync_full"),
   };
 }
 

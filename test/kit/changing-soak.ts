@@ -214,7 +214,7 @@ class Changing {
       await this.withoutTls();
       this.guest = await OldServer.start();
       await this.typed(["flush-all"]);
-      await this.typed(["adopt", this.guest.name]);
+      await this.typed(["adopt", this.guest.name, "--accept", "maxmemory"]);
     };
     const after = async () => {
       await this.guest?.stop();

@@ -21,12 +21,18 @@ export class OldServer {
     private readonly dir: string,
   ) {}
 
-  static async start(password: string | null = null, more: string[] = []): Promise<OldServer> {
+  static async start(
+    password: string | null = null,
+    more: string[] = [],
+    binary = "redis-server",
+  ): Promise<OldServer> {
     const port = await freePorts(1);
     const dir = mkdtempSync(join(tmpdir(), "vedette-old-"));
     const args = ["--port", `${port}`, "--dir", dir, "--save", "", "--repl-diskless-sync-delay", "0"];
     const auth = password === null ? [] : ["--requirepass", password, "--masterauth", password];
-    const child = spawn("redis-server", [...args, ...auth, "--bind", "127.0.0.1", ...more], {
+    // As in the default cluster, so that the preflight check finds no risk of eviction.
+    const memory = ["--maxmemory", "256mb", "--maxmemory-policy", "allkeys-lru"];
+    const child = spawn(binary, [...args, ...memory, ...auth, "--bind", "127.0.0.1", ...more], {
       stdio: "ignore",
     });
     const server = new OldServer(port, password, child, dir);

@@ -74,7 +74,16 @@ it("takes the place of a release of Bitnami's chart, whose Sentinels lead its cl
   const list = (pods: number[], port: number) =>
     pods.map((pod) => `${hostOf(`shop-node-${pod}`)}:${port}`).join();
   const peers = ["--sentinels", list([0, 1, 2], 26379), "--replicas", list([1, 2], 6379)];
-  const adopted = vedetteWith(env, cluster.dir, "adopt", `${await toldByOld(0)}:6379`, ...peers, "--yes");
+  const accept = ["--accept", "maxmemory,maxmemory-policy,user:default"];
+  const adopted = vedetteWith(
+    env,
+    cluster.dir,
+    "adopt",
+    `${await toldByOld(0)}:6379`,
+    ...peers,
+    ...accept,
+    "--yes",
+  );
   expect(adopted, adopted.err).toMatchObject({ code: 0 });
   // Pods that are replaced meanwhile go on with it.
   await cluster.kubectl("delete", "pod", "cache-redis-1", ...[0, 1, 2].map((at) => `cache-sentinel-${at}`));

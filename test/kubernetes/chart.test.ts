@@ -107,7 +107,15 @@ async function takeOver(): Promise<void> {
     cluster.kubectl("exec", "old", "--", "redis-cli", "--no-auth-warning", "-a", "ancient", ...command);
   await expect.poll(() => atOld("SET", "from", "before").catch(String), { timeout: 20_000 }).toBe("OK");
   const address = await cluster.kubectl("get", "pod", "old", "-o", "jsonpath={.status.podIP}");
-  const adopted = vedetteWith({ REDISCLI_AUTH: "ancient" }, dir, "adopt", `${address}:6379`, "--yes");
+  const adopted = vedetteWith(
+    { REDISCLI_AUTH: "ancient" },
+    dir,
+    "adopt",
+    `${address}:6379`,
+    "--accept",
+    "maxmemory,maxmemory-policy",
+    "--yes",
+  );
   expect(adopted, adopted.err).toMatchObject({
     code: 0,
     out: expect.stringContaining("1 key there, 1 here"),

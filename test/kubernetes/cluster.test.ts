@@ -211,8 +211,12 @@ describe("on Kubernetes", () => {
     );
     expect(moves?.slice(-2)).toEqual([`${first} → redis-0`, `redis-0 → ${await cluster.master()}`]);
     expect(await cluster.vedette("connect-master", "--", "INFO", "server")).toContain("redis_version:8.8.0");
-    const back = await cluster.vedette("upgrade", "--back", "--dry-run", "--json");
-    expect(JSON.parse(back)).toMatchObject({ images: { from: NEXT_IMAGE, to: before } });
+    const back = vedette(cluster.dir, "upgrade", "--back", "--dry-run", "--json");
+    expect(back.code).toBe(1);
+    expect(JSON.parse(back.out).preflight).toMatchObject({
+      source: { version: "8.8.0" },
+      rdbCompatible: false,
+    });
   });
 
   it("pods start and a master is replaced while no name is resolved", async () => {

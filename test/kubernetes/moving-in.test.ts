@@ -41,7 +41,17 @@ it.runIf(HERE !== undefined)(
       process.env["REDISCLI_AUTH"] = from.ctx.access.password ?? "";
       const sentinels = ["--sentinels", listAddresses(from.topology.sentinel.nodes)];
       const replicas = ["--replicas", listAddresses(from.topology.redis.nodes.slice(1))];
-      await to.vedette("adopt", `${host}:${port}`, ...sentinels, ...replicas, "--user", "operator", "--yes");
+      await to.vedette(
+        "adopt",
+        `${host}:${port}`,
+        ...sentinels,
+        ...replicas,
+        "--user",
+        "operator",
+        "--accept",
+        "user:app",
+        "--yes",
+      );
       delete process.env["REDISCLI_AUTH"];
       for (const replica of from.redis().slice(1)) await type(from.dir, "stop", replica);
       await writer.wroteAgain();

@@ -231,7 +231,7 @@ describe("a node without another to copy from", () => {
     for (const command of [["up"], ["start", "redis-master"], ["restart"]]) {
       const { code, err } = await vedetteInline(cluster.dir, ...command);
       expect(code, err).toBe(1);
-      expect(err).toContain("written by a newer Redis than");
+      expect(err).toContain("its data has a format that the server");
       expect(err).toContain("nothing was touched");
     }
     reversion(base, "0010"); // as if the newer one were there, for which this is nothing strange

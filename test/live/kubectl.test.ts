@@ -102,6 +102,19 @@ it.each([
   expect(said.calls().trim().split("\n")).toHaveLength(2);
 });
 
+it.each([["upgrade", "--to", "valkey/valkey:9.1", "--yes"], ["up"]])(
+  "%s refuses an image that cannot load the running image's data",
+  (...args) => {
+    const running = dataNodes("redis:8.8.0", 4);
+    const result = typed(changing(running, running), ...args);
+    expect(result).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("cannot load the data of Redis 8.8.0"),
+    });
+    expect(result.calls()).not.toMatch(/apply|annotate|switchover/);
+  },
+);
+
 it.each([
   ["1.20", "Error from server: error dialing backend: dial tcp 10.0.0.1:10250: i/o timeout"],
   [

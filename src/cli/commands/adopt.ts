@@ -7,6 +7,7 @@ import { UsageError } from "../../errors.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { open } from "../open.ts";
+import { formatPreflight, parseAccepted, reportPreflightRefusal } from "../preflight.ts";
 import { printSteps } from "../print/steps.ts";
 import type { Colours } from "../print/colours.ts";
 
@@ -36,9 +37,21 @@ export async function run(invocation: Invocation): Promise<number> {
   if (way !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
     throw new UsageError("--sentinels and --replicas apply only to vedette adopt HOST:PORT");
   const reopen = () => open(io, options);
-  const request = { do: way, server, login: { username, password }, peers, reopen };
-  return carryOut(invocation, reopen(), adoptVerb, request, {
-    ...(options.dryRun === true && { plan: printPlan }),
+  const request = {
+    do: way,
+    server,
+    login: { username, password },
+    peers,
+    reopen,
+    accept: parseAccepted(options),
+  };
+  const ctx = reopen();
+  const command = carryOut(invocation, ctx, adoptVerb, request, {
+    plan: (plan, colours) =>
+      [
+        ...(plan.preflight === undefined ? [] : [formatPreflight(plan.preflight)]),
+        ...(options.dryRun === true ? [printPlan(plan, colours)] : []),
+      ].join("\n"),
     result: (done) =>
       [
         tell(done, way),
@@ -47,6 +60,7 @@ export async function run(invocation: Invocation): Promise<number> {
       ].join("\n"),
     failed: ({ problems }) => problems.length > 0,
   });
+  return reportPreflightRefusal(invocation, ctx.topology.name, command);
 }
 
 function printPlan({ server, keys, bytes, steps }: AdoptPlan, colours: Colours): string {

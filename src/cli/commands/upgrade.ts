@@ -7,11 +7,13 @@ import { imageOf, VERSION, withServer } from "../../operations/named-server.ts";
 import { upgradeVerb, type Upgraded, type UpgradePlan } from "../../operations/upgrade.ts";
 import { RAN_BEFORE } from "../../runtimes/notes.ts";
 import { lookUp } from "../../runtimes/state/binaries.ts";
+import { assertTrustedPrograms } from "../../runtimes/state/trusted-programs.ts";
 import { carryOut } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { contextOf, openToStart } from "../open.ts";
 import type { Options } from "../options.ts";
 import { interruptible } from "../io.ts";
+import { formatPreflight, parseAccepted, reportPreflightRefusal } from "../preflight.ts";
 
 export async function run(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
@@ -22,9 +24,13 @@ export async function run(invocation: Invocation): Promise<number> {
     result,
     interrupt: () => interruptible(io, `upgrading ${ctx.topology.name}`, first),
   };
-  const request = { back: options.back === true };
+  const request = { back: options.back === true, accept: parseAccepted(options) };
   if (options.to === undefined && !request.back)
-    return carryOut(invocation, ctx, upgradeVerb, request, screens);
+    return reportPreflightRefusal(
+      invocation,
+      ctx.topology.name,
+      carryOut(invocation, ctx, upgradeVerb, request, screens),
+    );
   refuseBoth(options);
   const { topology, write } = withServer(ctx.topology, await programs(ctx, options));
   const verb: typeof upgradeVerb = {
@@ -35,7 +41,8 @@ export async function run(invocation: Invocation): Promise<number> {
       return upgradeVerb.run(...given);
     },
   };
-  return carryOut(invocation, contextOf(io, options, topology), verb, request, screens);
+  const command = carryOut(invocation, contextOf(io, options, topology), verb, request, screens);
+  return reportPreflightRefusal(invocation, topology.name, command);
 }
 
 export function refuseBoth({ to, back }: Options): void {
@@ -64,14 +71,19 @@ function directoryOf(to: string): string {
   const path = resolve(to);
   const stat = statSync(path, { throwIfNoEntry: false });
   const directory = stat?.isDirectory() === false ? dirname(path) : path;
-  if (lookUp("redis-server", { PATH: directory }) !== null) return directory;
+  if (lookUp("redis-server", { PATH: directory }) !== null) {
+    // A directory that is also on PATH is not written to `programs`, so that key's check would miss it.
+    assertTrustedPrograms(directory);
+    return directory;
+  }
   throw new UsageError(`upgrading to ${to}: there is no redis-server`, {
     next: `${VERSION.test(to) ? "install that version, then vedette upgrade; or " : ""}name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to`,
   });
 }
 
-function plan({ from, to, away, handsOver }: UpgradePlan): string {
+function plan({ from, to, away, handsOver, preflight }: UpgradePlan): string {
   const lines = [
+    ...(preflight === null ? [] : [formatPreflight(preflight)]),
     ...away.map((node) => `${node}  does not run → ${to.version}`),
     ...from.map((each) => `${each.node}  ${buildName(each, to)} → ${buildName(to, each)}`),
   ];

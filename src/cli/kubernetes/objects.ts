@@ -5,6 +5,7 @@ import { carryOut } from "../carry-out.ts";
 import { printRestarted, printRestartPlan, restartRequestOf } from "../commands/restart.ts";
 import { refuseBoth } from "../commands/upgrade.ts";
 import { json } from "../io.ts";
+import { formatPreflight, reportPreflightRefusal } from "../preflight.ts";
 import { inPod, notThere, type FromOutside } from "./in-pod.ts";
 
 /** The commands that make, replace and end the objects of a cluster. */
@@ -33,10 +34,16 @@ export function upgrade(outside: FromOutside): Promise<number> {
   const { options } = outside;
   refuseBoth(options);
   const request = { to: options.to ?? null, back: options.back === true };
-  return carryOut(outside, contextOf(outside), upgradePodsVerb, request, {
+  const command = carryOut(outside, contextOf(outside), upgradePodsVerb, request, {
+    plan: ({ images, preflight }) =>
+      [
+        ...(preflight === null ? [] : [formatPreflight(preflight)]),
+        ...(images.from === images.to ? [] : [`${images.from} → ${images.to}`]),
+      ].join("\n"),
     result: ({ images, healthy }) => `all pods run ${images.to}${unlessWell(healthy)}`,
     failed: ({ healthy }) => !healthy,
   });
+  return reportPreflightRefusal(outside, outside.topology.name, command);
 }
 
 export function restart(outside: FromOutside): Promise<number> {

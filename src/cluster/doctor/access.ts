@@ -106,7 +106,7 @@ export function judgeUsers(given: Case): Symptom[] {
   const { topology, snapshot, nodes } = given;
   // While passwords are rotated nodes take turns; and each version has its own words for the same rules.
   const busy = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
-  const versions = new Set(nodes.map(({ seen }) => seen.version));
+  const versions = new Set(nodes.map(({ seen }) => `${seen.product} ${seen.version}`));
   if (topology.security.auth !== "acl" || busy) return [];
   const comparable = (node: NodeCase) => (versions.size > 1 ? [node] : nodes);
   const differing = nodes.flatMap((node) => usersDiffer({ ...given, nodes: comparable(node) }, node) ?? []);

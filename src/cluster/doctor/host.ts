@@ -59,7 +59,7 @@ function upgradeDue({ topology, snapshot, examination: { installed } }: Case): S
   if (installed === null || first === undefined) return null;
   const more = others.length === 1 ? "" : ` and ${others.length - 1} more`;
   return symptom("UPGRADE_DUE", "info", null, {
-    message: `${installed.product} ${buildName(installed, first)} is installed, ${first.node}${more} run${others.length === 1 ? "s" : ""} ${buildName(first, installed)}`,
+    message: `${installed.product} ${installed.product === first.product ? buildName(installed, first) : installed.version} is installed, ${first.node}${more} run${others.length === 1 ? "s" : ""} ${buildName(first, installed)}`,
     action: "vedette upgrade",
     risk: "at its next start a node runs another server than the others; what that one repairs, such as a security hole, is open until then",
     evidence: { installed: installed.version ?? "", running: first.version ?? "", nodes: others.length },

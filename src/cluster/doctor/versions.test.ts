@@ -10,7 +10,8 @@ import { productionChecklist } from "./production.ts";
 /** Runs the doctor on a cluster whose servers come from `origin`: the path of a binary, or an image. */
 function examineServers(product: Engine, version: string, origin: string) {
   const { topology, snapshot } = seedCluster();
-  for (const node of [...snapshot.nodes, ...snapshot.sentinels]) Object.assign(node, { product, version });
+  for (const node of [...snapshot.nodes, ...snapshot.sentinels])
+    Object.assign(node, { product: product === "redis" ? "Redis" : "Valkey", version });
   const isLocal = origin.startsWith("/");
   if (!isLocal) {
     topology.runtime = "docker";

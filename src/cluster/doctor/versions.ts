@@ -1,5 +1,6 @@
 import type { Engine } from "../../topology/docker.ts";
-import { featureOf, isOlder, type Build } from "../build.ts";
+import type { Build } from "../build.ts";
+import { compareFeatureVersions, isOlder } from "../compatibility.ts";
 import { listed } from "../view.ts";
 import { symptom, type Case, type Symptom } from "./diagnosis.ts";
 
@@ -30,8 +31,12 @@ interface Server extends Build {
 /** Checks the versions of all nodes and Sentinels that answer. Returns at most one diagnosis per product and version. */
 export function checkVersions(inputs: Inputs): Symptom[] {
   const groups = new Map<string, { server: Server; nodes: string[] }>();
-  for (const { node, product, version, build } of [...inputs.snapshot.nodes, ...inputs.snapshot.sentinels]) {
-    if (!product || version === null) continue;
+  for (const { node, product: name, version, build } of [
+    ...inputs.snapshot.nodes,
+    ...inputs.snapshot.sentinels,
+  ]) {
+    const product = (["redis", "valkey"] as const).find((each) => PRODUCT_NAMES[each] === name);
+    if (product === undefined || version === null) continue;
     const key = `${product} ${version}`;
     groups.set(key, {
       server: { product, version, build },
@@ -43,8 +48,8 @@ export function checkVersions(inputs: Inputs): Symptom[] {
 
 function checkServer(inputs: Inputs, server: Server, nodes: string[]): Symptom | null {
   const { product, version } = server;
-  const minimums = MINIMUM_VERSIONS[product].map((each): Build => ({ version: each, build: null }));
-  const ownLine = minimums.find((each) => featureOf(each) === featureOf(server));
+  const minimums = MINIMUM_VERSIONS[product].map((each): Build => ({ product, version: each, build: null }));
+  const ownLine = minimums.find((each) => compareFeatureVersions(each, server) === 0);
   if (ownLine !== undefined && !isOlder(server, ownLine)) return null;
   // A line that is missing from the table but older than another one is no longer maintained.
   const target = ownLine ?? minimums.find((each) => isOlder(server, each));
@@ -88,6 +93,8 @@ function explainUnknownOrigin(
   const image = topology.docker.images.redis;
   const official = OFFICIAL_IMAGE.exec(image);
   if (official === null) return `${image} is not an official image, and may contain backported fixes`;
-  const [, line = featureOf(server)] = official;
-  return line === featureOf(server) ? null : `it does not come from the configured image ${image}`;
+  const [, line = server.version] = official;
+  return compareFeatureVersions({ ...server, version: line }, server) === 0
+    ? null
+    : `it does not come from the configured image ${image}`;
 }

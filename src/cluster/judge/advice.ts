@@ -1,3 +1,4 @@
+import { formatRelease } from "../compatibility.ts";
 import { finding, type Finding } from "../finding.ts";
 import { majority, keepsNothing } from "../../topology/model.ts";
 import { pauseSentence } from "../pause.ts";
@@ -41,8 +42,9 @@ function paused({ snapshot: { pause, observedAt } }: View): Finding | null {
 /** A replica that is older than its master may not be able to read what it sends. */
 function versionMix({ snapshot }: View): Finding | null {
   const byVersion = new Map<string, string[]>();
-  for (const { node, version } of snapshot.nodes) {
-    if (version !== null) byVersion.set(version, [...(byVersion.get(version) ?? []), node]);
+  for (const { node, product, version } of snapshot.nodes) {
+    const release = formatRelease({ product, version });
+    if (version !== null) byVersion.set(release, [...(byVersion.get(release) ?? []), node]);
   }
   if (byVersion.size < 2) return null;
   const groups = [...byVersion].map(([version, nodes]) => `${version} on ${listed(nodes)}`);

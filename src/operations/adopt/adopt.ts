@@ -12,11 +12,18 @@ import { renewProxy } from "../actions/companions.ts";
 import { underLease, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import type { AdoptPlan } from "../plans/plan-adopt.ts";
+import {
+  assertPreflightPassed,
+  listPreflightWarnings,
+  type PreflightReport,
+} from "../plans/preflight-report.ts";
+import { preflightAdoption } from "../preflight.ts";
 import { assertCan, assertOurs, withoutOwnOperation } from "../preconditions.ts";
 import { assertFits } from "../restore/fit.ts";
 import { run } from "../run/runner.ts";
-import type { Proposal, Verb } from "../verb.ts";
+import { askWhere, type Proposal, type Verb } from "../verb.ts";
 import { finish, goBack, proposeBack, proposeFinish, stepsTo, type Outcome } from "./go-back.ts";
+import { awaitInitialSync, countFullResyncs, InitialSyncFailed } from "./initial-sync.ts";
 import { readReplicas } from "./old-replicas.ts";
 import {
   admissionsTo,
@@ -61,6 +68,8 @@ export interface AdoptRequest {
   peers: Peers;
   /** Returns a context with the current secrets: ending an adoption rotates the internal passwords. */
   reopen: () => Context;
+  /** The names given to `--accept`. */
+  accept?: readonly string[];
 }
 
 export interface Adopted extends EndReport {
@@ -70,6 +79,7 @@ export interface Adopted extends EndReport {
   /** Null where neither copies the other any more. */
   keys: KeysOfBoth | null;
   seconds: number;
+  preflight: PreflightReport | null;
 }
 
 /**
@@ -81,7 +91,7 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
     if (request.do === "copy") return proposeCopy(ctx, request);
     return request.do === "back" ? proposeBack(ctx) : proposeFinish(ctx);
   },
-  run: async (ctx, request, { server, leaves }) => {
+  run: async (ctx, request, { server, leaves, preflight = null }) => {
     const begun = ctx.clock.monotonic();
     const work = (lease: Lease) =>
       request.do === "copy" ? copy(ctx, request, lease) : goBack(ctx, lease, request.login, leaves);
@@ -100,6 +110,7 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
       server,
       keys: outcome.keys,
       seconds,
+      preflight,
       problems: [...outcome.problems, ...revoked.problems],
       warnings: [...outcome.warnings, ...revoked.warnings],
     };
@@ -115,9 +126,13 @@ async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposa
   const told = security.auth === "off" ? "" : " It is told the users and passwords of this cluster.";
   const text = `Copy ${nameOf(server)} (${keysOf(keys)}) into ${name}, and have the Sentinels lead there?${told}`;
   const steps = await stepsTo(ctx, snapshot, server);
+  const { preflight } = seen;
   return {
-    plan: { server: nameOf(server), keys, bytes: seen.bytes, steps },
-    question: { text, answer: "yes" },
+    plan: { server: nameOf(server), keys, bytes: seen.bytes, ...(preflight && { preflight }), steps },
+    question: askWhere(preflight === null ? [] : listPreflightWarnings(preflight), text) ?? {
+      text,
+      answer: "yes",
+    },
   };
 }
 
@@ -127,7 +142,7 @@ async function assertAdoptable(
   snapshot: Snapshot,
   server: Address,
   request: AdoptRequest,
-): Promise<Asked> {
+): Promise<Asked & { preflight: PreflightReport | null }> {
   const doing = `adopting ${request.server}`;
   const known = await ctx.runtime.store.read(GUEST);
   if (known !== null && (known.copied || nameOf(known) !== nameOf(server))) {
@@ -162,7 +177,14 @@ async function assertAdoptable(
   const bytes = seen.bytes ?? 0;
   const last = Math.max(0, ...Object.keys(seen.keys).map((database) => Number(database.slice(2))));
   await assertFits(ctx, snapshot, { memoryBytes: bytes, rdbBytes: bytes, databases: last + 1 }, doing);
-  return { ...seen, replicas };
+  // An interrupted adoption has passed this check, and a refusal now could leave the Sentinels stopped.
+  if (known !== null) return { ...seen, replicas, preflight: null };
+  const redis = await connectTo(server, request.login);
+  const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? []).finally(() =>
+    redis.close(),
+  );
+  assertPreflightPassed(doing, preflight);
+  return { ...seen, replicas, preflight };
 }
 
 /**
@@ -269,15 +291,39 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
   try {
     // Of two groups of Sentinels the one with the higher epoch is believed.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
-    await run(ctx, "adopt", lease, await stepsTo(ctx, snapshot, server, epoch));
+    const baseline = await countFullResyncs(ctx, guest);
+    await run(ctx, "adopt", lease, await stepsTo(ctx, snapshot, server, epoch), async (step) => {
+      if (step.do === "await" && step.condition === "settled")
+        await lease.waiting(() => awaitInitialSync(ctx, guest, baseline, step.patienceMs));
+    });
     await store.write(GUEST, { ...guest, copied: true, leaving: false });
   } catch (error) {
+    if (error instanceof InitialSyncFailed) throw await rollBackFailedSync(ctx, lease, request.login, error);
     throw new VedetteError(explain(error), {
       cause: error,
       next: "type it again, and it goes on; vedette adopt --back leaves that server as it was",
     });
   }
   return { keys: await countKeys(ctx, guest), problems: [], warnings: [] };
+}
+
+/** Detaches the nodes, which would otherwise request full resyncs forever. Returns the error to report. */
+async function rollBackFailedSync(
+  ctx: Context,
+  lease: Lease,
+  login: Login,
+  cause: InitialSyncFailed,
+): Promise<VedetteError> {
+  try {
+    const { problems } = await goBack(ctx, lease, login, true);
+    for (const problem of problems) ctx.report(`action required: ${problem}`);
+    return new VedetteError(`${cause.message}; the adoption was rolled back`, { cause, next: cause.next });
+  } catch (error) {
+    return new VedetteError(`${cause.message}; the rollback failed`, {
+      cause: error,
+      next: "the nodes may still request full resyncs: run vedette adopt --back, or vedette down",
+    });
+  }
 }
 
 /** Whether our servers get in there, as they would say who they are. */

@@ -3,7 +3,7 @@ import type { Address } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { Access } from "../../redis/access.ts";
 import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
-import { keyspaceInfo, memoryInfo, replicationInfo, serverInfo } from "../../redis/info.ts";
+import { keyspaceInfo, memoryInfo, replicationInfo } from "../../redis/info.ts";
 import { userBehind } from "../../redis/peer.ts";
 import { authLines } from "../../runtimes/auth-lines.ts";
 import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
@@ -68,7 +68,6 @@ export async function examineServer(
   const info = await askInfo(redis, "everything");
   const { masterHost, masterPort } = replicationInfo(info);
   return {
-    version: serverInfo(info).version,
     isCluster: info.get("cluster")?.get("cluster_enabled") === "1",
     follows: masterHost === null || masterPort === null ? null : { host: masterHost, port: masterPort },
     keys: keyspaceInfo(info),

@@ -5,7 +5,6 @@ import { whyNot, type ServerSeen } from "./why-not.ts";
 const { topology, snapshot } = cluster().master("redis-master", { keys: {} }).sentinels(3);
 const SERVER = { host: "127.0.0.1", port: 7000 };
 const SEEN: ServerSeen = {
-  version: snapshot.nodes[0]?.version ?? null,
   isCluster: false,
   follows: null,
   watchedAs: null,
@@ -27,7 +26,6 @@ it.each<[string, Partial<ServerSeen>, string]>([
   ["a node of Redis Cluster", { isCluster: true }, "vedette restore"],
   ["one that Sentinels watch under another name", { watchedAs: "shop" }, "name: shop in vedette.yaml"],
   ["one with more Sentinels than the cluster has", { watchers: 5 }, "sentinel.count: 5"],
-  ["one that is newer", { version: "99.1.0" }, "vedette upgrade"],
 ])("refuses %s", (_, change, next) => {
   expect(whyNot(topology, snapshot, SERVER, { ...SEEN, ...change }, false)?.next).toContain(next);
 });

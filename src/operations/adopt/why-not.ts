@@ -6,7 +6,6 @@ import { totalOf } from "../backup/manifest.ts";
 
 /** A Redis that is to be adopted, as it tells of itself. */
 export interface ServerSeen {
-  version: string | null;
   isCluster: boolean;
   /** The server that it copies; null for a master. */
   follows: Address | null;
@@ -61,11 +60,6 @@ export function whyNot(
       reason: `${seen.watchers} Sentinels watch it, and would outvote the ${sentinel.nodes.length} of ${name}`,
       next: `sentinel.count: ${seen.watchers} in vedette.yaml, vedette up, and this again`,
     };
-  if (isNewer(seen.version, own?.version ?? null))
-    return {
-      reason: `it is Redis ${seen.version}, and the nodes run ${own?.version}, which cannot read what a newer one writes`,
-      next: "install the newer one, then vedette upgrade",
-    };
   if (security.tls !== null)
     return {
       reason: "the nodes speak TLS alone, and it could not copy them",
@@ -82,10 +76,4 @@ export function whyNot(
       next: "put the machine's address into vedette.yaml (bind, announce), vedette up, and this again",
     };
   return null;
-}
-
-function isNewer(one: string | null, other: string | null): boolean {
-  const [a, b] = [one, other].map((version) => (version ?? "").split(".").map(Number));
-  const at = a?.findIndex((part, place) => part !== b?.[place]) ?? -1;
-  return one !== null && other !== null && at !== -1 && at < 2 && (a?.[at] ?? 0) > (b?.[at] ?? 0);
 }

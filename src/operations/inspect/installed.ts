@@ -8,5 +8,7 @@ export async function installedServer({ runtime }: Context, doing?: string): Pro
   const program = await runtime.program("redis-server");
   const said = await runProgram(doing === undefined ? asking : `${doing}: ${asking}`, program, ["--version"]);
   const word = (name: string) => new RegExp(`\\b${name}=(\\S+)`).exec(said)?.[1] ?? null;
-  return { product: /^\w+/.exec(said)?.[0] ?? "Redis", version: word("v"), build: word("build") };
+  const name = /^\w+/.exec(said)?.[0] ?? "Redis";
+  // Valkey 7.2 prints "Server v=7.2.5".
+  return { product: name === "Server" ? "Valkey" : name, version: word("v"), build: word("build") };
 }

@@ -1,3 +1,4 @@
+import { parseImageRelease } from "../../cluster/compatibility.ts";
 import { untouched, VedetteError } from "../../errors.ts";
 import {
   assertMayChange,
@@ -11,6 +12,11 @@ import { saidInPod, succeedsInPod } from "../../runtimes/kubernetes/steward-pod.
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import { imageOf, withServer } from "../named-server.ts";
+import {
+  assertPreflightPassed,
+  buildPreflightReport,
+  type PreflightReport,
+} from "../plans/preflight-report.ts";
 import { askWhere, type Verb } from "../verb.ts";
 
 /** All that a verb has where nothing but kubectl reaches the cluster. */
@@ -63,6 +69,7 @@ async function beforeUpgrade(
   images: Images | null,
   isWayBack: boolean,
 ): Promise<void> {
+  if (images !== null) checkImageChange(topology, images, topology.docker.images.redis);
   if (images?.isWhole !== true || images.now === topology.docker.images.redis) return;
   const [{ id }] = topology.redis.nodes;
   const doing = `making ${id} master before the upgrade`;
@@ -72,6 +79,37 @@ async function beforeUpgrade(
     await saidInPod(topology, doing, "switchover", "--to", id, "--yes");
   }
   if (!isWayBack) await noteWayBack(topology, images.now);
+}
+
+/**
+ * Compares two images by their tags, because the new server cannot be inspected from outside the cluster.
+ *
+ * @returns null if the image stays the same
+ * @throws {PreflightRefusal} if the tags show that the new image cannot load the data
+ */
+function checkImageChange(
+  { name }: Topology,
+  { now, before, isWhole }: Images,
+  to: string,
+): PreflightReport | null {
+  // After an interrupted upgrade the master, which is replaced last, can still run the previous image.
+  if (to === now || (!isWhole && to === before)) return null;
+  const describe = (image: string) => ({
+    ...parseImageRelease(image),
+    settings: null,
+    modules: null,
+    users: null,
+  });
+  const report = buildPreflightReport({
+    kind: "upgrade",
+    source: describe(now),
+    clients: [],
+    targets: [describe(to)],
+    // Private images and tags such as `latest` name no release. The report shows their compatibility as unknown.
+    accepted: ["rdb-version"],
+  });
+  assertPreflightPassed(`upgrading ${name}`, report);
+  return report;
 }
 
 /** Pods that are too many end together, so that a master among them might hand over to one that leaves as well. */
@@ -95,6 +133,7 @@ interface UpgradeRequest {
 
 interface Upgrade {
   images: { from: string; to: string };
+  preflight: PreflightReport | null;
 }
 
 const NOT_WHOLE = "not all pods are ready, so that the master may not be the last";
@@ -110,15 +149,16 @@ export const upgradePodsVerb: Verb<
     const images = await runningImages(topology);
     const [from, to] = [images.now, imageMeant(topology, request, images)];
     withServer(topology, to); // refuses what is no image's name
+    const preflight = checkImageChange(topology, images, to);
     const ofChange = [
       "an older feature version may not read what a newer one has written, so that the way back may be a backup (vedette backup)",
       ...(images.isWhole ? [] : [NOT_WHOLE]),
     ];
     const costs = from === to ? [] : ofChange;
     const question = askWhere(costs, `Have all pods run ${to} in place of ${from}, one after the other?`);
-    return { plan: { images: { from, to }, costs }, question };
+    return { plan: { images: { from, to }, costs, preflight }, question };
   },
-  run: async (outside, { back }, { images, costs }) => {
+  run: async (outside, { back }, { images, costs, preflight }) => {
     const { now, isWhole } = await runningImages(outside.topology);
     const refusal = (why: string) =>
       untouched(`upgrading ${outside.topology.name}: ${why}`, "vedette status, then type it again");
@@ -126,7 +166,7 @@ export const upgradePodsVerb: Verb<
     if (now !== images.to && !isWhole && !costs.includes(NOT_WHOLE)) throw refusal(`by now ${NOT_WHOLE}`);
     const { topology, write } = withServer(outside.topology, images.to);
     if (images.to !== outside.topology.docker.images.redis) write();
-    return { images, healthy: await bringUp({ ...outside, topology }, back) };
+    return { images, preflight, healthy: await bringUp({ ...outside, topology }, back) };
   },
 };
 

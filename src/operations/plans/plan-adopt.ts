@@ -1,6 +1,7 @@
 import type { Address } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { Step } from "../steps.ts";
+import type { PreflightReport } from "./preflight-report.ts";
 
 export interface AdoptPlan {
   server: string;
@@ -9,6 +10,8 @@ export interface AdoptPlan {
   bytes: number | null;
   /** Of a step back: the old server is left alone (true), or becomes master again (false). */
   leaves?: boolean;
+  /** Only at the start of an adoption. */
+  preflight?: PreflightReport;
   steps: Step[];
 }
 

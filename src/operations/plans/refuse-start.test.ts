@@ -19,7 +19,7 @@ function refused(format: Partial<DataFormat>, reader: Reader = HERE, of = topolo
 
 it("says who has written data that the server cannot read, and to install that one again", () => {
   const said = refused({ rdb: "REDIS0012", by: "7.4.1" });
-  expect(said).toContain("written by a newer Redis than 7.0.15; nothing was touched");
+  expect(said).toContain("a format that the server (7.0.15) cannot load; nothing was touched");
   expect(said).toContain("redis-master: it has the format REDIS0012, by Redis 7.4.1");
   expect(said).toContain("install Redis 7.4.1 again, then vedette up: the data is well");
   expect(refused({ rdb: "VALKEY080", by: "9.0.0" })).toContain("install Valkey 9.0.0 again");

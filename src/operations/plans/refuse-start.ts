@@ -90,7 +90,7 @@ export function refuseNewer(
       ? `set docker.images.redis to ${wanted ?? "the newer one"} again`
       : `install ${wanted ?? "the newer one"} again`;
   throw new VedetteError(
-    `starting cluster ${name}: its data was written by a newer Redis than ${here}; nothing was touched\n${lines.join("\n")}`,
+    `starting cluster ${name}: its data has a format that the server (${here}) cannot load; nothing was touched\n${lines.join("\n")}`,
     { next: `${again}, then vedette up: the data is well` },
   );
 }

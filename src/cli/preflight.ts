@@ -1,0 +1,58 @@
+import {
+  formatRdbVersion,
+  PreflightRefusal,
+  type PreflightReport,
+} from "../operations/plans/preflight-report.ts";
+import type { SettingDifference } from "../operations/plans/preflight-settings.ts";
+import { formatClients, type UserReport } from "../operations/plans/preflight-users.ts";
+import type { Invocation } from "./command.ts";
+import { json } from "./io.ts";
+import type { Options } from "./options.ts";
+
+/** Returns the names in `--accept`. */
+export function parseAccepted({ accept }: Options): string[] {
+  return accept?.split(",").map((name) => name.trim()) ?? [];
+}
+
+/** Returns the report as text. */
+export function formatPreflight(report: PreflightReport): string {
+  const { source, target, rdbCompatible, settings, users, rollback } = report;
+  const compatibility = rdbCompatible === null ? "unknown" : rdbCompatible ? "compatible" : "incompatible";
+  const rows: [string, string[]][] = [
+    ["source", [formatRdbVersion(source)]],
+    ["target", [formatRdbVersion(target)]],
+    ["RDB", [compatibility]],
+    ["settings", settings?.length === 0 ? ["no differences"] : (settings?.map(formatSetting) ?? ["unknown"])],
+    ["users", users?.map(formatUser) ?? ["unknown"]],
+    ["rollback", [`${rollback.possible}: ${rollback.reason}`]],
+  ];
+  const lines = rows.flatMap(([label, values]) =>
+    values.map((value, i) => `  ${(i === 0 ? label : "").padEnd(8)}  ${value}`),
+  );
+  return ["Preflight report", ...lines].join("\n");
+}
+
+function formatSetting({ name, source, target, risk }: SettingDifference): string {
+  return `${name}: "${source}" → "${target}"${risk === null ? "" : ` (RISK: ${risk})`}`;
+}
+
+function formatUser(user: UserReport): string {
+  return `${user.name}: ${user.canAuthenticate ? "kept" : "REJECTED by the target"}; clients: ${formatClients(user)}`;
+}
+
+/** Waits for a migration command. If the preflight check refuses it, prints the report and rethrows. */
+export async function reportPreflightRefusal(
+  { io, options }: Pick<Invocation, "io" | "options">,
+  cluster: string,
+  command: Promise<number>,
+): Promise<number> {
+  try {
+    return await command;
+  } catch (error) {
+    if (!(error instanceof PreflightRefusal)) throw error;
+    if (options.json === true) json(io, { schema: 1, cluster, preflight: error.report });
+    else if (options.dryRun === true) io.out(formatPreflight(error.report));
+    else io.note(formatPreflight(error.report));
+    throw error;
+  }
+}

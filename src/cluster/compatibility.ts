@@ -1,0 +1,94 @@
+/** A server release. `product` is `Redis` or `Valkey`; null means that the server did not report the value. */
+export interface Release {
+  product: string | null;
+  version: string | null;
+}
+
+/** `RDB_VERSION` in each product's rdb.h: the last feature release that writes each version, in ascending order. */
+const RDB_VERSIONS = new Map<string | null, { through: string; rdb: number }[]>([
+  [
+    "Redis",
+    [
+      { through: "6.2", rdb: 9 },
+      { through: "7.0", rdb: 10 },
+      { through: "7.2", rdb: 11 },
+      { through: "8.4", rdb: 12 },
+      { through: "8.6", rdb: 13 },
+      { through: "8.8", rdb: 14 },
+    ],
+  ],
+  [
+    "Valkey",
+    [
+      { through: "8.1", rdb: 11 },
+      { through: "9.1", rdb: 80 },
+    ],
+  ],
+]);
+
+/** The products forked at this RDB version. Each rejects the other's later versions, whatever their number. */
+const LAST_SHARED_RDB_VERSION = 11;
+
+/** Returns the RDB version that a release writes, or null for a release that is not in the table. */
+export function getRdbVersion({ product, version }: Release): number | null {
+  const feature = parseFeatureVersion(version);
+  if (feature === null) return null;
+  return RDB_VERSIONS.get(product)?.find(({ through }) => compareNumbers(feature, through) <= 0)?.rdb ?? null;
+}
+
+/** Returns whether `reader` can load the RDB of `writer`, as a full resync requires, or null if that is unknown. */
+export function canLoadRdb(reader: Release, writer: Release): boolean | null {
+  if ((compareFeatureVersions(reader, writer) ?? -1) >= 0) return true;
+  const [readable, written] = [getRdbVersion(reader), getRdbVersion(writer)];
+  const isForeign = reader.product !== writer.product && isKnown(reader) && isKnown(writer);
+  // A release that is newer than the table writes a version that is not shared.
+  if (isForeign && (written ?? Infinity) > LAST_SHARED_RDB_VERSION) return false;
+  if (written === null) return null;
+  if (readable !== null) return written <= readable;
+  // A release that is newer than the table still loads the versions that both products share.
+  return isKnown(reader) ? true : null;
+}
+
+/**
+ * Compares the feature versions (7.0 of 7.0.15) of two releases of one product.
+ *
+ * @returns a negative number if `one` is older, 0, or a positive number; null for different products or an unknown version
+ */
+export function compareFeatureVersions(one: Release, other: Release): number | null {
+  const [a, b] = [parseFeatureVersion(one.version), parseFeatureVersion(other.version)];
+  if (a === null || b === null || one.product === null || one.product !== other.product) return null;
+  return compareNumbers(a, b);
+}
+
+/**
+ * Returns whether `one` should be the master when the two replicate: it has a lower version of the same product, or only
+ * its RDB can be loaded by both. False if that is unknown.
+ */
+export function isOlder(one: Release, other: Release): boolean {
+  if (one.product !== other.product)
+    return canLoadRdb(other, one) === true && canLoadRdb(one, other) !== true;
+  return one.version !== null && other.version !== null && compareNumbers(one.version, other.version) < 0;
+}
+
+/** Returns a name such as `Valkey 9.1.0`. */
+export function formatRelease({ product, version }: Release): string {
+  return `${product ?? "an unknown server"} ${version ?? "(unknown version)"}`;
+}
+
+/** Reads the release from the tag of an official image, such as `valkey/valkey:9.1-alpine`. Other images are unknown. */
+export function parseImageRelease(image: string): Release {
+  const [, name, version = null] = /(?:^|\/)(redis|valkey):(\d+\.\d+(?:\.\d+)?)(?:$|[-@])/.exec(image) ?? [];
+  return { product: name === undefined ? null : name === "redis" ? "Redis" : "Valkey", version };
+}
+
+function isKnown({ product, version }: Release): boolean {
+  return RDB_VERSIONS.has(product) && parseFeatureVersion(version) !== null;
+}
+
+function parseFeatureVersion(version: string | null): string | null {
+  return /^\d+\.\d+/.exec(version ?? "")?.[0] ?? null;
+}
+
+function compareNumbers(one: string, other: string): number {
+  return one.localeCompare(other, "en", { numeric: true });
+}

@@ -1,0 +1,73 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { VedetteError } from "../../errors.ts";
+import { askInfo } from "../../redis/client.ts";
+import { statsInfo } from "../../redis/info.ts";
+import type { Guest } from "../../runtimes/notes.ts";
+import { awaitCluster } from "../actions/await-cluster.ts";
+import type { Context } from "../context.ts";
+import { enter } from "./server.ts";
+import { nameOf } from "./why-not.ts";
+
+/** Each full resync can fork the source and transfers all its data. */
+const MAX_FULL_RESYNCS_PER_NODE = 3;
+const POLL_MS = 500;
+
+/** The nodes cannot synchronize with the adopted server, and retry until they are detached from it. */
+export class InitialSyncFailed extends VedetteError {}
+
+/** Returns how many full resyncs the adopted server has served since it started. */
+export async function countFullResyncs(ctx: Context, guest: Guest): Promise<number> {
+  const redis = await enter(ctx, guest);
+  return statsInfo(await askInfo(redis, "stats").finally(() => redis.close())).fullResyncs ?? 0;
+}
+
+/**
+ * Waits until every node replicates from the adopted server.
+ *
+ * @param baseline the result of `countFullResyncs` before the nodes were attached
+ * @param timeoutMs how long the synchronization may make no progress
+ * @throws {InitialSyncFailed} after the timeout, or after three full resyncs per node
+ */
+export async function awaitInitialSync(
+  ctx: Context,
+  guest: Guest,
+  baseline: number,
+  timeoutMs: number,
+): Promise<void> {
+  const limit = MAX_FULL_RESYNCS_PER_NODE * ctx.topology.redis.nodes.length;
+  const done = new AbortController();
+  let resyncs = 0;
+  const poll = async () => {
+    while (!done.signal.aborted) {
+      // A source that is too busy to answer is covered by the timeout.
+      resyncs = await countFullResyncs(ctx, guest).then(
+        (count) => count - baseline,
+        () => resyncs,
+      );
+      await ctx.clock.sleep(POLL_MS, done.signal);
+    }
+  };
+  const polling = poll();
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (seen) => listUnsynchronized(seen).map((node) => `${node} is not in sync`),
+    patienceMs: timeoutMs,
+    hopeless: () => resyncs > limit,
+    tell: true,
+  }).finally(() => done.abort());
+  await polling;
+  if (missing.length === 0) return;
+  const nodes = listUnsynchronized(snapshot);
+  throw new InitialSyncFailed(
+    `${nodes.join(", ")} did not synchronize with ${nameOf(guest)} in ${resyncs} full resyncs (limit: ${limit})`,
+    {
+      next: `find the cause with vedette logs ${nodes[0]} and in the server's log, then run vedette adopt again`,
+    },
+  );
+}
+
+/** A node that the operator stopped causes no resyncs, and one that the Sentinels promoted needs none. */
+function listUnsynchronized({ nodes }: Snapshot): string[] {
+  return nodes
+    .filter(({ wanted, role, link }) => wanted && role !== "master" && link !== "up")
+    .map(({ node }) => node);
+}

@@ -1,0 +1,135 @@
+import { describe, expect, it } from "vitest";
+import { USERS } from "../../topology/users.ts";
+import {
+  buildPreflightReport,
+  listPreflightWarnings,
+  type Migration,
+  type ServerFacts,
+} from "./preflight-report.ts";
+import { parseAclUsers } from "./preflight-users.ts";
+
+const SETTINGS = {
+  maxmemory: "1000",
+  "maxmemory-policy": "volatile-lru",
+  appendonly: "yes",
+  appendfsync: "everysec",
+  save: "3600 1",
+  "min-replicas-to-write": "1",
+  "notify-keyspace-events": "xE",
+  timeout: "0",
+};
+
+function server(facts: Partial<ServerFacts> = {}): ServerFacts {
+  return { product: "Redis", version: "7.0.15", settings: new Map(), modules: [], users: [], ...facts };
+}
+
+const withSettings = (changes: object = {}) =>
+  server({ settings: new Map(Object.entries({ ...SETTINGS, ...changes })) });
+const withUsers = (...lines: string[]) =>
+  server({ users: parseAclUsers(lines.map((line) => `user ${line}`)) });
+
+function check(source: ServerFacts, target: ServerFacts, more: Partial<Migration> = {}) {
+  return buildPreflightReport({
+    kind: "adopt",
+    source,
+    clients: [],
+    targets: [target],
+    accepted: [],
+    ...more,
+  });
+}
+
+const listBlockers = (...args: Parameters<typeof check>) =>
+  check(...args).blockers.map(({ accept }) => accept);
+
+describe("settings", () => {
+  it.each([
+    [{ "maxmemory-policy": "allkeys-lru" }, ["maxmemory-policy"]],
+    [{ "maxmemory-policy": "allkeys-lru", maxmemory: "0" }, []],
+    [{ "maxmemory-policy": "volatile-ttl" }, []],
+    [{ maxmemory: "999" }, ["maxmemory"]],
+    [{ maxmemory: "999", "maxmemory-policy": "noeviction" }, []],
+    [{ appendonly: "no", save: "" }, ["appendonly", "save"]],
+    [{ save: "" }, []],
+    [{ appendfsync: "no" }, ["appendfsync"]],
+    [{ appendfsync: "always" }, []],
+    [{ "min-replicas-to-write": "0" }, ["min-replicas-to-write"]],
+    [{ "notify-keyspace-events": "" }, ["notify-keyspace-events"]],
+    [{ "notify-keyspace-events": "AK" }, ["notify-keyspace-events"]],
+    [{ "notify-keyspace-events": "AKE" }, []],
+    [{ timeout: "30" }, []],
+  ])("a change to %j is reported and needs --accept for %j", (changes, names) => {
+    const [source, target] = [withSettings(), withSettings(changes)];
+    expect(check(source, target).settings).toHaveLength(Object.keys(changes).length);
+    expect(listBlockers(source, target)).toEqual(names);
+    expect(listBlockers(source, target, { accepted: names })).toEqual([]);
+  });
+
+  it("finds a risk that only one node has", () => {
+    const targets = [withSettings(), withSettings({ appendonly: "no" })] as const;
+    expect(listBlockers(withSettings(), targets[0], { targets })).toEqual(["appendonly"]);
+  });
+
+  it("reports settings that could not be read as unknown", () => {
+    expect(check(withSettings(), server({ settings: null })).settings).toBeNull();
+  });
+});
+
+describe("users", () => {
+  it.each([
+    ["shop on #a", "shop on #a #b", []],
+    ["shop on #a #b", "shop on #a", ["user:shop"]],
+    ["shop on #a", "shop off #a", ["user:shop"]],
+    ["shop on #a", "app on #a", ["user:shop"]],
+    ["shop on nopass", "shop on #a", ["user:shop"]],
+    ["shop off #a", "app on #a", []],
+  ])("from '%s' to '%s' blocks %j", (source, target, names) => {
+    expect(listBlockers(withUsers(source), withUsers(target))).toEqual(names);
+  });
+
+  it("blocks for the default user if it has clients, and otherwise warns", () => {
+    const [source, target] = [withUsers("default on #a"), withUsers("default off")];
+    const client = { user: "default", host: "10.0.0.7", name: "cart" };
+    expect(check(source, target, { clients: [client, client] }).blockers).toMatchObject([
+      { accept: "user:default", reason: expect.stringContaining("2 from 10.0.0.7 (cart)") },
+    ]);
+    expect(listBlockers(source, target)).toEqual([]);
+    expect(listPreflightWarnings(check(source, target))).toEqual([expect.stringContaining("user default")]);
+  });
+
+  it("ignores the internal users of a Vedette cluster, but not its application's user", () => {
+    const withPassword = (hash: string) => withUsers(...USERS.map((name) => `${name} on ${hash}`));
+    expect(listBlockers(withPassword("#a"), withPassword("#b"))).toEqual(["user:application"]);
+  });
+});
+
+describe("releases", () => {
+  const [redis8, valkey9] = [server({ version: "8.8.0" }), server({ product: "Valkey", version: "9.1.0" })];
+
+  it("refuses an RDB version that the target cannot load, without an override", () => {
+    expect(listBlockers(redis8, valkey9, { accepted: ["rdb-version"] })).toEqual([null]);
+    expect(listBlockers(redis8, redis8, { targets: [redis8, server()] })).toEqual([null]);
+  });
+
+  it("needs --accept for an unknown RDB version and for a missing module", () => {
+    expect(listBlockers(server({ version: "99.0.0" }), redis8)).toEqual(["rdb-version"]);
+    expect(listBlockers(server({ modules: ["lua", "ReJSON"] }), redis8)).toEqual(["module:ReJSON"]);
+  });
+
+  it("allows a downgrade within one RDB version, but not an adoption into an older release", () => {
+    const [newer, older] = [server({ version: "8.2.0" }), server({ version: "8.0.0" })];
+    expect(listBlockers(newer, older, { kind: "upgrade" })).toEqual([]);
+    expect(listBlockers(newer, older)).toEqual([null]);
+  });
+
+  it.each([
+    ["adopt", "7.0.2", "yes"],
+    ["adopt", "8.8.0", "uncertain"],
+    ["upgrade", "7.0.16", "yes"],
+    ["upgrade", "8.8.0", "no"],
+  ] as const)("the rollback of %s from 7.0.15 to %s is possible: %s", (kind, version, possible) => {
+    const report = check(server(), server({ version }), { kind });
+    expect(report.rollback.possible).toBe(possible);
+    expect(listPreflightWarnings(report)).toHaveLength(possible === "yes" ? 0 : 1);
+  });
+});

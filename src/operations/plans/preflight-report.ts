@@ -1,0 +1,202 @@
+import {
+  canLoadRdb,
+  compareFeatureVersions,
+  formatRelease,
+  getRdbVersion,
+  type Release,
+} from "../../cluster/compatibility.ts";
+import { VedetteError } from "../../errors.ts";
+import { compareSettings, type SettingDifference, type Settings } from "./preflight-settings.ts";
+import {
+  compareUsers,
+  formatClients,
+  type AclUser,
+  type ConnectedClient,
+  type UserReport,
+} from "./preflight-users.ts";
+
+/** One side of a migration. A null field could not be read. */
+export interface ServerFacts extends Release {
+  settings: Settings | null;
+  modules: string[] | null;
+  users: AclUser[] | null;
+}
+
+export interface Migration {
+  kind: "adopt" | "upgrade";
+  /** The current master. */
+  source: ServerFacts;
+  clients: ConnectedClient[];
+  /** Each server that can become master. */
+  targets: readonly [ServerFacts, ...ServerFacts[]];
+  /** The names given to `--accept`. */
+  accepted: readonly string[];
+}
+
+/** A reason to refuse the migration. */
+export interface Blocker {
+  /** The name with which `--accept` overrides it; null if it cannot be overridden. */
+  accept: string | null;
+  reason: string;
+  fix: string;
+}
+
+/** The report that precedes a migration: see docs/json-output.md. */
+export interface PreflightReport {
+  source: Release & { rdbVersion: number | null };
+  target: Release & { rdbVersion: number | null };
+  /** Whether the target can load the source's RDB; null if unknown. */
+  rdbCompatible: boolean | null;
+  /** Null if they could not be compared. */
+  settings: SettingDifference[] | null;
+  users: UserReport[] | null;
+  /** Whether a rollback is possible once the target has been master. */
+  rollback: { possible: "yes" | "uncertain" | "no"; reason: string };
+  blockers: Blocker[];
+}
+
+/** Compares the two sides of a migration and decides what blocks it. */
+export function buildPreflightReport(migration: Migration): PreflightReport {
+  const { kind, source, clients, targets, accepted } = migration;
+  // During an upgrade the nodes differ: report the one that is least compatible.
+  const target =
+    targets.find((each) => findReleaseBlocker(kind, source, each) !== null) ??
+    targets.find((each) => compareFeatureVersions(source, each) !== 0) ??
+    targets[0];
+  const [targetSettings, targetUsers] = [
+    allKnown(targets.map((each) => each.settings)),
+    allKnown(targets.map((each) => each.users)),
+  ];
+  const settings = source.settings && targetSettings && compareSettings(source.settings, targetSettings);
+  const users = source.users && targetUsers && compareUsers(source.users, clients, targetUsers);
+  const blockers = [
+    findReleaseBlocker(kind, source, target),
+    ...findModuleBlockers(source, targets),
+    ...(settings ?? []).map(findSettingBlocker),
+    ...(kind === "adopt" ? (users ?? []) : []).map(findUserBlocker),
+  ].filter((blocker) => blocker !== null);
+  return {
+    source: describeRelease(source),
+    target: describeRelease(target),
+    rdbCompatible: canLoadRdb(target, source),
+    settings,
+    users,
+    rollback: assessRollback(kind, source, target),
+    blockers: blockers.filter(({ accept }) => accept === null || !accepted.includes(accept)),
+  };
+}
+
+function allKnown<T>(values: readonly (T | null)[]): T[] | null {
+  const known = values.filter((value) => value !== null);
+  return known.length === values.length ? known : null;
+}
+
+function describeRelease({ product, version }: Release): PreflightReport["source"] {
+  return { product, version, rdbVersion: getRdbVersion({ product, version }) };
+}
+
+/** Returns text such as `Redis 8.8.0 (RDB version 14)`. */
+export function formatRdbVersion(release: Release): string {
+  return `${formatRelease(release)} (RDB version ${getRdbVersion(release) ?? "unknown"})`;
+}
+
+function findReleaseBlocker(kind: Migration["kind"], source: Release, target: Release): Blocker | null {
+  const canLoad = canLoadRdb(target, source);
+  const [from, to] = [formatRdbVersion(source), formatRdbVersion(target)];
+  const fix =
+    kind === "adopt"
+      ? `run ${formatRelease(source)} or a later release in the cluster first: vedette upgrade --to, or vedette clean and then vedette up`
+      : `stay on ${formatRelease(source)} or a later release, or restore a backup that ${formatRelease(target)} can load into a new cluster`;
+  if (canLoad === false) return { accept: null, reason: `${to} cannot load the data of ${from}`, fix };
+  if (canLoad === null)
+    return { accept: "rdb-version", reason: `it is unknown whether ${to} can load the data of ${from}`, fix };
+  // A downgrade moves the master first, but an adopted server stays master until the operator switches over.
+  if (kind === "adopt" && (compareFeatureVersions(target, source) ?? 0) < 0)
+    return { accept: null, reason: `${to} may reject commands that ${from} replicates`, fix };
+  return null;
+}
+
+function findModuleBlockers(source: ServerFacts, targets: readonly ServerFacts[]): Blocker[] {
+  // Valkey lists its scripting engine as a module. It stores no data.
+  const isMissing = (name: string) =>
+    name !== "lua" && targets.some(({ modules }) => modules?.includes(name) === false);
+  return (source.modules ?? []).filter(isMissing).map((name) => ({
+    accept: `module:${name}`,
+    reason: `the target does not have the module ${name} and cannot load its keys`,
+    fix: "load the module with redis.config.loadmodule in vedette.yaml",
+  }));
+}
+
+function findSettingBlocker({ name, source, target, risk }: SettingDifference): Blocker | null {
+  if (risk === null) return null;
+  return {
+    accept: name,
+    reason: `${name} changes from "${source}" to "${target}": ${risk}`,
+    fix: `set redis.config.${name}: "${source}" in vedette.yaml, then run vedette up`,
+  };
+}
+
+/** A named user blocks even without a connection: its clients may connect only briefly. Every server has a default user. */
+function findUserBlocker(user: UserReport): Blocker | null {
+  const { name, canAuthenticate, clients } = user;
+  if (canAuthenticate || (name === "default" && clients.length === 0)) return null;
+  return {
+    accept: `user:${name}`,
+    reason: `the clients of user ${name} cannot authenticate after the switchover (${formatClients(user)})`,
+    fix:
+      name === "default"
+        ? "give the cluster the same password (security.auth: password, security.passwordFile), or accept this and move the clients to the credentials in vedette connect-info before the switchover"
+        : `add "${name} RULES" to redis.config.user in vedette.yaml, with its rules from ACL LIST on the server (for the application's user, set security.passwordFile), then run vedette up`,
+  };
+}
+
+function assessRollback(
+  kind: Migration["kind"],
+  source: Release,
+  target: Release,
+): PreflightReport["rollback"] {
+  const [from, to] = [formatRelease(source), formatRelease(target)];
+  if (compareFeatureVersions(source, target) === 0)
+    return { possible: "yes", reason: "both sides run the same feature release" };
+  const canLoad = canLoadRdb(source, target);
+  const commands = `${from} may reject commands that ${to} replicates, and then lacks those writes`;
+  if (canLoad === true) return { possible: "uncertain", reason: commands };
+  const data = `${from} ${canLoad === false ? "cannot" : "may not"} load the data of ${to}`;
+  // After a switchover the adopted server continues with a partial resync, which needs no RDB.
+  if (kind === "adopt")
+    return { possible: "uncertain", reason: `${commands}; a full resync is no remedy, because ${data}` };
+  return { possible: canLoad === false ? "no" : "uncertain", reason: data };
+}
+
+/** Returns what the operator must confirm in addition to the migration itself, as clauses for `askWhere`. */
+export function listPreflightWarnings({ rollback, users }: PreflightReport): string[] {
+  const outlook = rollback.possible === "no" ? "is impossible" : "may be impossible";
+  return [
+    ...(rollback.possible === "yes"
+      ? []
+      : [`a rollback ${outlook} once the master has moved: ${rollback.reason}`]),
+    ...(users ?? [])
+      .filter(({ canAuthenticate }) => !canAuthenticate)
+      .map(({ name }) => `the clients of user ${name} need new credentials before the master moves`),
+  ];
+}
+
+/** The refusal of a migration, with the report that explains it. */
+export class PreflightRefusal extends VedetteError {
+  readonly report: PreflightReport;
+
+  constructor(doing: string, report: PreflightReport) {
+    const { blockers } = report;
+    const lines = blockers.map(({ reason, fix }) => `\n  ${reason}\n    fix: ${fix}`).join("");
+    const names = allKnown(blockers.map(({ accept }) => accept));
+    super(`${doing}: the preflight check failed; nothing was touched${lines}`, {
+      next: names && `to continue despite these risks, add --accept ${[...new Set(names)].join(",")}`,
+    });
+    this.report = report;
+  }
+}
+
+/** Throws a `PreflightRefusal` if the report has a blocker. */
+export function assertPreflightPassed(doing: string, report: PreflightReport): void {
+  if (report.blockers.length > 0) throw new PreflightRefusal(doing, report);
+}

@@ -1,0 +1,130 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Release } from "../cluster/compatibility.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { explain, untouched, VedetteError } from "../errors.ts";
+import { askInfo, type RedisConnection } from "../redis/client.ts";
+import { serverInfo } from "../redis/info.ts";
+import { maxMemoryOf, settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
+import { PROXY_CLIENT } from "../topology/proxy.ts";
+import { withScratch } from "./backup/proof/scratch-server.ts";
+import { PATIENT_MS, withNode, type Context } from "./context.ts";
+import { clientsIn, pairs } from "./examine/replies.ts";
+import { databasesOf, loadSettings } from "./plans/load-settings.ts";
+import { buildPreflightReport, type PreflightReport, type ServerFacts } from "./plans/preflight-report.ts";
+import { COMPARED_SETTINGS } from "./plans/preflight-settings.ts";
+import { parseAclUsers, type ConnectedClient } from "./plans/preflight-users.ts";
+
+const TARGET_START_TIMEOUT_MS = 30_000;
+
+/**
+ * Compares the server behind `redis` with the running nodes. Changes nothing.
+ *
+ * @throws {VedetteError} if either side cannot be inspected
+ */
+export async function preflightAdoption(
+  ctx: Context,
+  snapshot: Snapshot,
+  redis: RedisConnection,
+  accepted: readonly string[],
+): Promise<PreflightReport> {
+  const { source, clients } = await inspectSource(redis).catch((cause: unknown) => {
+    throw new VedetteError(`inspecting ${redis.host}:${redis.port}: ${explain(cause)}; nothing was touched`, {
+      cause,
+      next: "give --user the name of a user who can run CONFIG, ACL, CLIENT and MODULE LIST",
+    });
+  });
+  const running = snapshot.nodes.filter(({ state }) => state === "up");
+  const [first, ...others] = await Promise.all(
+    running.map(({ node }) => withNode(ctx, node, inspectServer, PATIENT_MS)),
+  );
+  if (first === undefined)
+    throw untouched(`inspecting ${ctx.topology.name}: no node is running`, "vedette up");
+  return buildPreflightReport({ kind: "adopt", source, clients, targets: [first, ...others], accepted });
+}
+
+/** Compares the master with the server that its next start would run, which is release `to`. Changes nothing. */
+export async function preflightUpgrade(
+  ctx: Context,
+  master: NodeId,
+  to: Release,
+  accepted: readonly string[],
+): Promise<PreflightReport> {
+  const { source, clients } = await withNode(ctx, master, inspectSource, PATIENT_MS);
+  const { nodes } = ctx.topology.redis;
+  // The report shows the settings as unknown: a failure here must not block a rollback.
+  const next = await inspectNextStart(ctx, nodes.find(({ id }) => id === master) ?? nodes[0]).catch(
+    (error: unknown) => {
+      ctx.report(explain(error));
+      return { ...to, settings: null, modules: null };
+    },
+  );
+  // A restart keeps the users.
+  const targets = [{ ...next, users: source.users }] as const;
+  return buildPreflightReport({ kind: "upgrade", source, clients, targets, accepted });
+}
+
+/** Starts the installed server without data or a port, to read the node's settings with that release's defaults. */
+async function inspectNextStart(ctx: Context, node: RedisNode): Promise<ServerFacts> {
+  const dir = await mkdtemp(join(tmpdir(), "vedette-preflight-"));
+  const use = {
+    rdb: join(dir, "empty.rdb"),
+    databases: databasesOf(node),
+    settings: [
+      ...loadSettings(node.directives),
+      ...node.directives.filter(({ name }) => COMPARED_SETTINGS.includes(name)),
+    ],
+    doing: "reading the settings of the new server",
+    signal: AbortSignal.timeout(TARGET_START_TIMEOUT_MS),
+  };
+  try {
+    const facts = await withScratch(ctx, use, inspectServer);
+    // The temporary server overrides the following settings, so they come from the topology.
+    const settings = new Map(facts.settings);
+    settings.set("maxmemory", String(maxMemoryOf(node)));
+    settings.set("appendonly", settingOf(node, "appendonly")?.toLowerCase() ?? "no");
+    settings.set(
+      "replica-serve-stale-data",
+      settingOf(node, "replica-serve-stale-data")?.toLowerCase() ?? "yes",
+    );
+    const save = node.directives.filter(({ name }) => name === "save").flatMap(({ args }) => args);
+    if (save.length === 0) settings.delete("save");
+    else settings.set("save", save.join(" "));
+    return { ...facts, settings };
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+}
+
+async function inspectSource(
+  redis: RedisConnection,
+): Promise<{ source: ServerFacts; clients: ConnectedClient[] }> {
+  return { source: await inspectServer(redis), clients: await listClients(redis) };
+}
+
+async function inspectServer(redis: RedisConnection): Promise<ServerFacts> {
+  const { product, version } = serverInfo(await askInfo(redis, "server"));
+  const settings = pairs(await redis.call("CONFIG", "GET", "*"));
+  const modules = (await redis.call("MODULE", "LIST")) as unknown[];
+  const users = (await redis.call("ACL", "LIST")) as unknown[];
+  return {
+    product,
+    version,
+    settings: new Map([...settings].filter(([name]) => COMPARED_SETTINGS.includes(name))),
+    modules: modules.flatMap((module) => pairs(module).get("name") ?? []),
+    users: parseAclUsers(users.map(String)),
+  };
+}
+
+/** Leaves out this connection, replication links (flags S and M), Sentinels and the proxy's health checks. */
+async function listClients(redis: RedisConnection): Promise<ConnectedClient[]> {
+  const ownId = String(await redis.call("CLIENT", "ID"));
+  return clientsIn(await redis.call("CLIENT", "LIST")).flatMap(
+    ({ id, flags = "", name = "", addr = "", user = "default" }) => {
+      const isInternal = /[SM]/.test(flags) || /^sentinel-[0-9a-f]+-(?:cmd|pubsub)$/.test(name);
+      if (id === ownId || isInternal || name === PROXY_CLIENT) return [];
+      return [{ user, host: addr.replace(/:\d+$/, ""), name }];
+    },
+  );
+}

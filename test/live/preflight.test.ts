@@ -1,0 +1,221 @@
+import { appendFileSync, chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { until } from "../../src/clock.ts";
+import { connect } from "../../src/redis/client.ts";
+import { passwordHash } from "../../src/runtimes/auth-lines.ts";
+import { GUEST } from "../../src/runtimes/notes.ts";
+import { findBinary } from "../../src/runtimes/state/binaries.ts";
+import { readAllTypes, writeAllTypes } from "../kit/all-types.ts";
+import { vedetteInline } from "../kit/cli.ts";
+import { CURRENT_SERVERS, REDIS_8, VALKEY_9, type CurrentServer } from "../kit/current-servers.ts";
+import { LiveCluster, ONE_SENTINEL, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { installNextVersion } from "../kit/next-version.ts";
+import { OldServer } from "../kit/old-server.ts";
+import { answerTo } from "../kit/secured.ts";
+import { seldom } from "../kit/seldom.ts";
+
+const TWO_NODES = "redis: { port: BASE, replicas: 1 }\n";
+
+async function startSource(args: string[] = [], binary?: string): Promise<OldServer> {
+  const source = await OldServer.start(null, args, binary);
+  onTestFinished(() => source.stop());
+  return source;
+}
+
+async function startCluster(yaml: string): Promise<LiveCluster> {
+  const cluster = await LiveCluster.started(yaml);
+  onTestFinished(() => cluster.destroy());
+  await cluster.settled();
+  return cluster;
+}
+
+async function countFullResyncs(source: OldServer): Promise<number> {
+  return Number(/sync_full:(\d+)/.exec(String(await source.call("INFO", "stats")))?.[1]);
+}
+
+async function expectRefusedAdoption(cluster: LiveCluster, source: OldServer, ...args: string[]) {
+  const result = await vedetteInline(cluster.dir, "adopt", source.name, "--yes", ...args);
+  expect(result.code, result.err).toBe(1);
+  expect(await countFullResyncs(source)).toBe(0);
+  expect(await cluster.runtime.store.read(GUEST)).toBeNull();
+  return result;
+}
+
+describe("on a cluster with ACL users", () => {
+  const SHOP = ["shop", "on", passwordHash("shop-secret"), "~*", "+@all"];
+  let cluster: LiveCluster;
+
+  beforeAll(async () => {
+    const redis = `redis: { port: BASE, replicas: 1, config: { user: "${SHOP.join(" ")}" } }\n`;
+    cluster = await LiveCluster.started(`${redis}${ONE_SENTINEL}security: { auth: acl }\n`);
+    await cluster.settled();
+  }, 60_000);
+
+  afterAll(() => cluster?.destroy());
+
+  it("adopt refuses settings that can lose data until each is accepted by name", async () => {
+    const source = await startSource(["--maxmemory-policy", "noeviction", "--notify-keyspace-events", "Ex"]);
+    const { err } = await expectRefusedAdoption(cluster, source);
+    expect(err).toContain('maxmemory-policy: "noeviction" → "allkeys-lru"');
+    expect(err).toContain("--accept maxmemory-policy,notify-keyspace-events");
+
+    const dryRun = (...args: string[]) =>
+      vedetteInline(cluster.dir, "adopt", source.name, "--dry-run", ...args);
+    const refused = await dryRun();
+    expect(refused).toMatchObject({ code: 1, out: expect.stringContaining("Preflight report") });
+    expect(err).toContain(refused.out);
+    const partly = await dryRun("--json", "--accept", "maxmemory-policy");
+    expect(JSON.parse(partly.out).preflight.blockers).toMatchObject([{ accept: "notify-keyspace-events" }]);
+    const accepted = await dryRun("--accept", "maxmemory-policy,notify-keyspace-events");
+    expect(accepted).toMatchObject({ code: 0, out: expect.stringContaining(refused.out) });
+  });
+
+  it("upgrade refuses to lose a setting that exists only in the running master", async () => {
+    const next = join(cluster.dir, "next");
+    installNextVersion(next);
+    const upgrade = () => vedetteInline(cluster.dir, "upgrade", "--to", next, "--dry-run", "--json");
+    expect(JSON.parse((await upgrade()).out).preflight).toMatchObject({
+      rdbCompatible: true,
+      settings: [],
+      rollback: { possible: "yes" },
+    });
+    await cluster.call("redis-master", "CONFIG", "SET", "maxmemory-policy", "noeviction");
+    const refused = await upgrade();
+    await cluster.call("redis-master", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
+    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("--accept maxmemory-policy") });
+  });
+
+  it("no command runs a binary from a world-writable directory", async () => {
+    const [dir, marker] = [join(cluster.dir, "shared"), join(cluster.dir, "executed")];
+    mkdirSync(dir);
+    chmodSync(dir, 0o777);
+    for (const name of ["redis-server", "redis-cli"])
+      writeFileSync(join(dir, name), `#!/bin/sh\n: >${marker}\n`, { mode: 0o755 });
+    const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+    const results = [await run("upgrade", "--to", dir, "--dry-run")];
+
+    const file = join(cluster.dir, "vedette.yaml");
+    const original = readFileSync(file, "utf8");
+    onTestFinished(() => writeFileSync(file, original));
+    appendFileSync(file, `programs: ${dir}\n`);
+    results.push(await run("validate"), await run("restart", "--yes"), await run("upgrade", "--yes"));
+    await run("doctor");
+    await run("support-bundle");
+    expect(existsSync(marker)).toBe(false);
+    for (const { code, out, err } of results)
+      expect([code, out + err]).toEqual([2, expect.stringContaining(`${dir} is writable`)]);
+    expect((await run("status")).out).toContain("writes OK");
+  });
+
+  it("adopt lists the clients of an undeclared user, and a declared user works after the switchover", async () => {
+    const source = await startSource();
+    await source.call("ACL", "SETUSER", ...SHOP);
+    await source.call("ACL", "SETUSER", "billing", "on", ">billing-secret", "+@all");
+    const login = { username: "billing", password: "billing-secret" };
+    const client = await connect({ host: "127.0.0.1", port: source.port, ...login, deadlineMs: 2_000 });
+    onTestFinished(() => client.close());
+    await client.call("CLIENT", "SETNAME", "invoices");
+    const { out, err } = await expectRefusedAdoption(cluster, source, "--json");
+    expect(err).toMatch(/user billing .*1 from 127.0.0.1 \(invoices\)[^]*redis.config.user/);
+    expect(out + err).not.toContain(passwordHash(login.password).slice(1));
+    expect(JSON.parse(out).preflight.blockers).toMatchObject([{ accept: "user:billing" }]);
+
+    for (const args of [["adopt", source.name, "--accept", "user:billing"], ["switchover"]]) {
+      const result = await vedetteInline(cluster.dir, ...args, "--yes");
+      expect(result.code, result.err).toBe(0);
+    }
+    const shop = { ...cluster.ctx.access, username: "shop", password: "shop-secret" };
+    for (const node of cluster.topology.redis.nodes) expect(await answerTo(node, shop)).toBe("PONG");
+  });
+});
+
+seldom(
+  "adopt rolls back after three full resyncs per node if the nodes cannot load the source's RDB",
+  async () => {
+    const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS);
+    // This server reports a compatible version, but writes an RDB header that no server accepts.
+    const binary = join(cluster.dir, "redis-server");
+    const original = readFileSync(findBinary("redis-server", process.env), "latin1");
+    writeFileSync(binary, original.replaceAll("REDIS%04d", "OTHER%04d"), { encoding: "latin1", mode: 0o755 });
+    const source = await startSource([], binary);
+    const result = await vedetteInline(cluster.dir, "adopt", source.name, "--yes");
+    expect(result).toMatchObject({ code: 1, err: expect.stringMatching(/full resyncs.*was rolled back/) });
+    const resyncs = await countFullResyncs(source);
+    expect(resyncs).toBeLessThan(20);
+    expect(
+      await until(async () => (await countFullResyncs(source)) > resyncs, { deadlineMs: 3_000 }),
+    ).toBeNull();
+    expect(await cluster.runtime.store.read(GUEST)).toBeNull();
+    await cluster.settled();
+  },
+);
+
+const binaryOf = (server: CurrentServer) => join(server.binDir, "redis-server");
+
+describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
+  it.skipIf(server.isSkipped).each([
+    { from: "the Redis on PATH", binary: "redis-server", rollback: "uncertain" },
+    { from: "the same release", binary: binaryOf(server), rollback: "yes" },
+  ])(
+    "from $from keeps every data type and reports the rollback as $rollback",
+    async ({ binary, rollback }) => {
+      const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS + server.yaml);
+      const source = await startSource([], binary);
+      const client = await source.connect();
+      onTestFinished(() => client.close());
+      await writeAllTypes(client);
+
+      const plan = JSON.parse(
+        (await vedetteInline(cluster.dir, "adopt", source.name, "--dry-run", "--json")).out,
+      );
+      expect(plan.question.text.includes("may reject commands")).toBe(rollback === "uncertain");
+      await source.call("SAVE");
+      const [, dir = ""] = (await source.call("CONFIG", "GET", "dir")) as string[];
+      const header = readFileSync(join(dir, "dump.rdb"), "latin1").slice(0, 9);
+      expect(plan.preflight.source.rdbVersion).toBe(Number(header.replace(/^\D+/, "")));
+
+      const adopted = await vedetteInline(cluster.dir, "adopt", source.name, "--yes", "--json");
+      expect(adopted.code, adopted.err).toBe(0);
+      expect(JSON.parse(adopted.out).preflight).toMatchObject({
+        rdbCompatible: true,
+        rollback: { possible: rollback },
+      });
+      // The first values arrived in the RDB; these arrive in the replication stream.
+      await writeAllTypes(client, "two", "streamed:");
+      const expected = [await readAllTypes(client), await readAllTypes(client, "streamed:")];
+      const switched = await vedetteInline(cluster.dir, "switchover", "--yes");
+      expect(switched.code, switched.err).toBe(0);
+      await cluster.settled();
+      for (const node of cluster.redis()) {
+        const reader = {
+          call: (command: string, ...args: unknown[]) => cluster.call(node, command, ...args.map(String)),
+        };
+        expect([await readAllTypes(reader), await readAllTypes(reader, "streamed:")]).toMatchObject(expected);
+      }
+    },
+  );
+});
+
+it.skipIf(REDIS_8.isSkipped || VALKEY_9.isSkipped).each([
+  { from: REDIS_8, to: VALKEY_9 },
+  { from: VALKEY_9, to: REDIS_8 },
+])("adopt, upgrade and up refuse to move from $from.name to $to.name", async ({ from, to }) => {
+  const reason = /RDB version \d+\) cannot load the data of/;
+  const target = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS + to.yaml);
+  expect((await expectRefusedAdoption(target, await startSource([], binaryOf(from)))).err).toMatch(reason);
+
+  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS + from.yaml);
+  const file = join(cluster.dir, "vedette.yaml");
+  const original = readFileSync(file, "utf8");
+  const listPids = async () => (await cluster.runtime.inspect()).map(({ pid }) => pid);
+  const pids = await listPids();
+  const refused = await vedetteInline(cluster.dir, "upgrade", "--to", to.binDir, "--yes");
+  expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(reason) });
+  expect([await listPids(), readFileSync(file, "utf8")]).toEqual([pids, original]);
+
+  await vedetteInline(cluster.dir, "down");
+  writeFileSync(file, original.replace(from.yaml, to.yaml));
+  const started = await vedetteInline(cluster.dir, "up", "--no-steward");
+  expect(started).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
+});
