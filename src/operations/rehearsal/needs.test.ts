@@ -15,7 +15,7 @@ it("names what does not work for want of a command, each once", () => {
 });
 
 /** Files whose commands go to servers of our own, to somebody else's, to Sentinels alone, or to nobody. */
-const ELSEWHERE = /\/(?:restore|rehearsal|proof|adopt)\/|security\/acl\.ts$/;
+const ELSEWHERE = /\/(?:restore|rehearsal|proof|adopt)\/|security\/acl\.ts$|replication-errors\.ts$/;
 /** Tried where there is a password, or a node that keeps nothing by itself. */
 const AT_TIMES = ["AUTH", "SAVE"];
 
