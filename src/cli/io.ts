@@ -52,8 +52,10 @@ function becomeUser(uid: number): string {
   process.setgid?.(gid);
   process.setuid?.(uid);
   for (const name of Object.keys(process.env)) if (!PRESERVED_VARIABLES.test(name)) delete process.env[name];
+  // Without an account and without HOME, os.homedir() throws.
+  process.env["HOME"] = account?.homedir ?? "/nonexistent";
   if (account === null) return `user ${uid}`;
-  Object.assign(process.env, { USER: account.username, LOGNAME: account.username, HOME: account.homedir });
+  Object.assign(process.env, { USER: account.username, LOGNAME: account.username });
   return account.username;
 }
 

@@ -38,7 +38,13 @@ async function runAsOwner(run: Run, invocation: Invocation, typed: readonly stri
     const { io, options } = invocation;
     const name = io.becomeUser(error.uid);
     if (options.json !== true) io.note(`acting as ${name}, who owns this cluster`);
-    return hereOrThere(run, invocation, typed);
+    return hereOrThere(run, invocation, typed).catch((failure: unknown) => {
+      if (explain(failure).includes("EACCES"))
+        io.note(
+          `${name} lacks a permission. To run as root instead, review the project directory and give it to root: chown -R root DIRECTORY`,
+        );
+      throw failure;
+    });
   }
 }
 

@@ -1,4 +1,5 @@
 import { closeSync, existsSync, fstatSync, lstatSync, openSync, readFileSync, statSync } from "node:fs";
+import { devNull } from "node:os";
 import path from "node:path";
 import { errorCode, orNull, UsageError } from "../errors.ts";
 import { parseTopologyText } from "./document.ts";
@@ -12,6 +13,9 @@ import { checkShape } from "./schema.ts";
 const DEFAULT_FILE = "vedette.yaml";
 /** The name that others give such a file; the defaults in its place would be another cluster than the one that was meant. */
 const OTHER_NAME = "vedette.yml";
+
+const WORLD_WRITABLE = 0o002;
+const STICKY = 0o1000;
 
 /** The environment variable that holds the namespace in the supervisor's pod. */
 export const IN_POD = "VEDETTE_NAMESPACE";
@@ -71,8 +75,9 @@ function readTopologyFiles(
     try {
       const stat = fstatSync(fd);
       const role = name === absolute ? "topology" : "other";
-      // Devices such as /dev/null are world-writable, but do not return what others write.
-      if (!stat.isCharacterDevice()) opened.push({ path: name, uid: stat.uid, mode: stat.mode, role });
+      // A world-writable device does not return what others write. Its owner still matters: a terminal returns what that user types.
+      const mode = stat.isCharacterDevice() ? 0 : stat.mode;
+      if (name !== devNull) opened.push({ path: name, uid: stat.uid, mode, role });
       return readFileSync(fd, "utf8");
     } finally {
       closeSync(fd);
@@ -86,7 +91,11 @@ function readTopologyFiles(
 }
 
 function assertTrustedFiles(self: number, topology: Topology, opened: readonly OpenedFile[]): void {
-  const writable = opened.find(({ mode }) => (mode & 0o002) !== 0);
+  const directories = listCheckedDirectories(topology);
+  const writable =
+    opened.find(({ mode }) => (mode & WORLD_WRITABLE) !== 0) ??
+    // `assertOwnState` has a stricter rule for the state directory.
+    directories.find((each) => each.role !== "state" && canAnyUserReplaceEntries(each.path));
   if (writable !== undefined)
     throw new UsageError(
       `reading ${writable.path}: it is world-writable, so any user could run commands as you`,
@@ -97,8 +106,14 @@ function assertTrustedFiles(self: number, topology: Topology, opened: readonly O
   assertTrustedOwners(self, [
     ...opened,
     ...opened.flatMap((each) => findOwners(each.path, each.role)),
-    ...listCheckedDirectories(topology).flatMap((each) => findOwners(each.path, each.role)),
+    ...directories.flatMap((each) => findOwners(each.path, each.role)),
   ]);
+}
+
+/** Without the sticky bit, any user can rename the entries of a world-writable directory, also after their owners were checked. */
+function canAnyUserReplaceEntries(directory: string): boolean {
+  const mode = orNull(() => statSync(directory).mode) ?? 0;
+  return (mode & (WORLD_WRITABLE | STICKY)) === WORLD_WRITABLE;
 }
 
 /** Returns the owner of a path and, for a symbolic link, also of its target; nothing if the path is missing or inaccessible. */

@@ -87,7 +87,7 @@ describe.skipIf(hindrance !== null)(`with an engine (${hindrance ?? "Docker"})`,
   const nothingIsLeft = async () => expect(await docker("ps", "-aq")).toBe("");
 
   it("says that its socket may not be used, and which group is needed", () => {
-    chmodSync(dir, 0o777);
+    chmodSync(dir, 0o1777);
     chmodSync(place.engine().dir, 0o755);
     const { code, err } = withHost(
       `unix://${place.engine().socket}`,

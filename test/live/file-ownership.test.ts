@@ -1,5 +1,6 @@
 import { spawnSync } from "node:child_process";
 import {
+  appendFileSync,
   chmodSync,
   chownSync,
   existsSync,
@@ -15,6 +16,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { openCluster } from "../../src/library/open-cluster.ts";
+import { loadTopology } from "../../src/topology/load.ts";
 import { packageBelow } from "../kit/cli.ts";
 import { freePorts } from "../kit/live-cluster.ts";
 
@@ -84,11 +86,50 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
   });
 
   it("drops privileges for another user's symbolic link to a root-owned file", () => {
-    const link = join(dir, "out", "link.yaml");
+    const link = join(dir, "link.yaml");
     symlinkSync(file, link);
     lchownSync(link, OWNER, OWNER);
     runAs(ROOT, "-f", link, "status");
     expect(executions()).toEqual(AS_OWNER);
+  });
+
+  it("is checked if it is a link to a device, such as another user's terminal", () => {
+    rmSync(file);
+    symlinkSync("/dev/null", file);
+    lchownSync(file, OWNER, OWNER);
+    expect(() => openCluster(file)).toThrow(/could run commands as root/);
+  });
+
+  it("is refused in a world-writable directory, unless the directory is sticky", () => {
+    chmodSync(dir, 0o777);
+    expect(() => openCluster(file)).toThrow(/world-writable/);
+    chmodSync(dir, 0o1777);
+    expect(() => loadTopology(file, dir)).not.toThrow();
+    mkdirSync(join(dir, ".vedette"));
+    chmodSync(join(dir, ".vedette"), 0o777);
+    expect(() => openCluster(file)).toThrow(/\.vedette: it is world-writable/);
+    expect(executions()).toEqual([]);
+  });
+
+  it("is validated when root switches to a uid without an account", () => {
+    chownSync(dir, OTHER, OTHER);
+    expect(runAs(ROOT, "validate")).toMatchObject({ status: 0 });
+  });
+
+  it("gets advice for root if its owner cannot read it", () => {
+    chownSync(file, OWNER, OWNER);
+    chmodSync(dir, 0o700);
+    expect(runAs(ROOT, "status").stderr).toContain("To run as root instead");
+  });
+
+  it("gets a systemd unit from root if `programs` belongs to the cluster's owner", () => {
+    const programs = join(dir, "bin");
+    mkdirSync(programs);
+    for (const name of ["redis-server", "redis-cli"])
+      writeFileSync(join(programs, name), "", { mode: 0o755 });
+    appendFileSync(file, `programs: ${programs}\n`);
+    for (const path of [file, programs]) chownSync(path, OWNER, OWNER);
+    expect(runAs(ROOT, "service", "install", "--print").stdout).toContain("\nUser=nobody\n");
   });
 
   it("runs it for an unprivileged user if root owns the file", () => {

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { statSync } from "node:fs";
 import { userInfo } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { delimiter, dirname, join, resolve } from "node:path";
 import { shellWord } from "../../render/shell-word.ts";
 import { UsageError } from "../../errors.ts";
 import { SYSTEM_UNITS, userUnits } from "../../operations/examine/service.ts";
@@ -31,7 +31,7 @@ export async function run({ io, options }: Invocation): Promise<number> {
   const text = renderService(topology, {
     node: process.execPath,
     vedette: packageFile("dist/vedette.js"),
-    path: [...new Set(programsOf(topology).map((program) => dirname(program)))],
+    path: [...new Set(programsOf(topology, owner).map((program) => dirname(program)))],
     user: user ? null : ownerOf(topology, owner),
   });
   if (options.out !== undefined) {
@@ -69,9 +69,14 @@ function openForService(options: Options): { topology: Topology; owner?: number 
 }
 
 /** The programs that `up` calls: systemd's own PATH is short. */
-function programsOf(topology: Topology): string[] {
+function programsOf(topology: Topology, clusterOwner: number | undefined): string[] {
   if (topology.runtime === "docker") return [findBinary("docker", process.env)];
-  const { server, cli } = findBinaries(withPrograms(topology));
+  // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them when it runs as the owner.
+  const { server, cli } = findBinaries(
+    clusterOwner !== undefined && topology.programs !== null
+      ? { PATH: [topology.programs, process.env["PATH"]].join(delimiter) }
+      : withPrograms(topology),
+  );
   return [server, cli];
 }
 

@@ -151,7 +151,7 @@ const REMEDIES: Record<string, string> = {
     "install Docker (`sudo apt-get install docker.io docker-compose`) and start it, or choose --runtime local",
   ECONNREFUSED: "start it: `sudo systemctl start docker`",
   EACCES:
-    'become a member of its group with `sudo usermod -aG docker "$USER"` and log in again, or work as root',
+    'become a member of its group with `sudo usermod -aG docker "$USER"` and log in again, or work as root in a directory that root owns',
 };
 
 function unreachable(doing: string, socket: string, cause: Error): VedetteError {
