@@ -793,6 +793,16 @@ describe("records after a power cut", () => {
     );
   });
 
+  it("keeps its configuration and waits if the copy is cut short by a full disk", async () => {
+    // The file size limit is in blocks of 512 or 1,024 bytes: the small records fit, and the configuration does not.
+    stub("sh", '#!/bin/sh\ntrap "" XFSZ\nulimit -f 2\nexec /bin/sh "$@"\n');
+    const whole = `${"# padding\n".repeat(500)}requirepass secret\n`;
+    keep("redis-master", "redis.conf", whole);
+    sentinels(SELF, SELF, SELF);
+    expect(await start("redis-master")).toMatch(/^waits: cannot write its records/);
+    expect(confOf("redis-master")).toBe(whole);
+  });
+
   it("waits if the records cannot be synced", async () => {
     stub("sync", "#!/bin/sh\nexit 1\n");
     sentinels(SELF, SELF, SELF);

@@ -359,9 +359,10 @@ recorded_master() {
 # not take it: with the old configuration the server would start in another role.
 record() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
+  # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # ids is a list of words
   [ -r "$CONF" ] &&
-    { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } >"$CONF.tmp.$$" &&
+    { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
     stage "$node_dir/started" "$3 $1 $2" &&
     stage "$node_dir/sentinels" $ids &&
     commit "$CONF" "$node_dir/started" "$node_dir/sentinels"
