@@ -9,7 +9,7 @@ import { GETS, MODES, THREATS, type Attacker, type Mode } from "../kit/threats.t
 /** Only root can be somebody else. */
 const NEEDS_ROOT: readonly Attacker[] = [
   "another user of a node's machine",
-  "another user, who takes the port of a node that is down",
+  "a local user without a certificate, on a stopped node's port",
 ];
 
 /** Without certificates none starts with TLS; one that was built without it does not come so far as to miss them. */

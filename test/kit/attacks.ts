@@ -36,6 +36,6 @@ export const ATTACKS: Record<Attacker, (cluster: LiveCluster, mode: Mode) => Pro
   "a client that forges a Sentinel before `adopt`": (_, mode) => attackWithForgedSentinel(mode),
   "the adopted server, during the adoption": (_, mode) => attackAsAdoptedServer(mode, "during"),
   "the adopted server, after the adoption": (_, mode) => attackAsAdoptedServer(mode, "after"),
-  "another user, who takes the port of a node that is down": async (cluster) =>
+  "a local user without a certificate, on a stopped node's port": async (cluster) =>
     powersOf(cluster, [emptyHanded(cluster), ...(await takenPorts(cluster))]),
 };

@@ -62,7 +62,7 @@ export const THREATS = {
     acl: "the application's keys",
     "acl and tls": "nothing",
   },
-  "another user, who takes the port of a node that is down": {
+  "a local user without a certificate, on a stopped node's port": {
     ...all("everything"),
     "acl and tls": "nothing",
   },

@@ -28,3 +28,14 @@ it("only mentions tracking when a full cache has more keys than tracked names", 
 it("reports an error when a full cache has no keys left to evict", () => {
   expect(checkNode(0, { ...FULL, keys: {} })).toMatchObject([{ code: "MEMORY_HIGH", severity: "error" }]);
 });
+
+it("advises resetting the ACL log when a master with ACL users refuses writes", () => {
+  const { topology, snapshot } = seedCluster();
+  Object.assign(snapshot.nodes[0]!, { ...FULL, keys: {} });
+  const advise = (auth: "off" | "acl") =>
+    findings({ ...topology, security: { ...topology.security, auth } }, snapshot).find(
+      ({ code }) => code === "MEMORY_HIGH",
+    )?.action;
+  expect(advise("acl")).toContain("vedette connect redis-master -- ACL LOG RESET");
+  expect(advise("off")).not.toContain("ACL LOG");
+});

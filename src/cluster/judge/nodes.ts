@@ -122,10 +122,15 @@ function memoryHigh(view: View, seen: RedisSeen): Finding | null {
   const tracking = seen.trackedKeys
     ? `; this includes ${seen.trackedKeys} key names stored for CLIENT TRACKING`
     : "";
+  // The ACL log stores denied key, channel and user names at full length. INFO does not report its size.
+  const aclLog =
+    refuses && view.topology.security.auth === "acl"
+      ? `; if the data does not explain it, a client may have filled the ACL log with long names: vedette connect ${node} -- ACL LOG RESET`
+      : "";
   const severity = refuses ? "error" : evicts ? "info" : "warning";
   return finding("MEMORY_HIGH", severity, node, {
     message: `${node} uses ${used}: ${evicts ? "it evicts keys to stay below" : refuses ? "it refuses writes (OOM)" : "at the limit it may refuse writes"}${tracking}`,
-    action: "raise maxmemory in vedette.yaml, then vedette up",
+    action: `raise maxmemory in vedette.yaml, then vedette up${aclLog}`,
   });
 }
 
