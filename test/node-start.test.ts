@@ -793,7 +793,7 @@ describe("records after a power cut", () => {
     );
   });
 
-  it("keeps its configuration and waits if the copy is cut short by a full disk", async () => {
+  it("keeps its configuration and waits if a full disk truncates the copy", async () => {
     // The file size limit is in blocks of 512 or 1,024 bytes: the small records fit, and the configuration does not.
     stub("sh", '#!/bin/sh\ntrap "" XFSZ\nulimit -f 2\nexec /bin/sh "$@"\n');
     const whole = `${"# padding\n".repeat(500)}requirepass secret\n`;

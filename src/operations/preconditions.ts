@@ -9,7 +9,7 @@ import type { ConfChange } from "../render/merge-conf.ts";
 import { changesWayIn } from "../runtimes/way-in.ts";
 import { UsageError, VedetteError, untouched } from "../errors.ts";
 import { APPLY_WAY } from "../topology/apply-way.ts";
-import { describeExposure } from "../topology/exposure.ts";
+import { canKeepLegacyAccess, describeExposure } from "../topology/exposure.ts";
 import { allNodes, type NodeId, type RedisNode } from "../topology/model.ts";
 import { asItRuns, requireNode, type Context } from "./context.ts";
 import { look } from "./look.ts";
@@ -119,7 +119,7 @@ export async function assertRoomToMove(ctx: Context): Promise<void> {
  */
 export async function assertLegacyAccessUnchanged({ runtime, topology }: Context): Promise<void> {
   const way = await runtime.store.read(OLD_WAY);
-  if (way === null || way.over || way.exposure === describeExposure(topology)) return;
+  if (way === null || way.over || canKeepLegacyAccess(topology, way)) return;
   throw new UsageError(
     `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, and vedette.yaml now has other access settings (${describeExposure(topology)}); nothing was touched`,
     { next: "undo the edit, run vedette up --finish, then repeat the edit" },

@@ -18,3 +18,17 @@ export function describeExposure(topology: Topology): string {
 export function hasAnonymousUser(users: readonly string[][]): boolean {
   return users.some((rules) => rules.includes("on") && rules.includes("nopass"));
 }
+
+/**
+ * Returns whether legacy access may stay enabled with the topology's access settings.
+ *
+ * An earlier version did not record `exposure`. Its legacy access stays unless a passwordless user would be reachable from the network.
+ */
+export function canKeepLegacyAccess(
+  topology: Topology,
+  { exposure, users }: { exposure?: string | undefined; users: { redis: readonly string[][] } },
+): boolean {
+  if (exposure !== undefined) return exposure === describeExposure(topology);
+  const binds = [...allNodes(topology).flatMap((node) => node.bind), ...(topology.proxy?.bind ?? [])];
+  return !hasAnonymousUser(users.redis) || binds.every((address) => isLoopback(bindAddress(address)));
+}
