@@ -61,6 +61,7 @@ describe("damaged data", () => {
     expect(advised(TORN, "docker")[1]).toMatch(
       /^docker run .* sh -c 'cp -a (\S+) \1\.damaged && redis-check-aof --fix /,
     );
+    expect(advised(TORN)[1]).toContain("as Valkey 9.1 does, pass it the last file that the manifest lists");
     expect(advised(BASE)[1]).toMatch(/^vedette restore latest, which keeps the damaged data aside/);
     expect(advised(TORN, "local", false)[1]).toMatch(/^vedette restore latest/);
   });

@@ -112,7 +112,10 @@ function mendFiles({ topology }: View, node: RedisNode, words: string): string {
     return `vedette restore latest, which keeps the damaged data aside; without a backup copy ${place} before you try to fix it`;
   const dir = `${place}/${settingOf(node, "appenddirname") ?? "appendonlydir"}`;
   const manifest = `${dir}/${settingOf(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
-  return `${checkAof(topology, node, dir, manifest)}, which cuts off what cannot be read, then vedette start ${node.id}`;
+  // The manifest comes first because older checkers mistake an increment with a key such as "file:1" for a manifest.
+  const fallback =
+    "if it rejects the base file, as Valkey 9.1 does, pass it the last file that the manifest lists instead";
+  return `${checkAof(topology, node, dir, manifest)}, which cuts off what cannot be read (${fallback}), then vedette start ${node.id}`;
 }
 
 function checkAof(topology: Topology, node: RedisNode, dir: string, manifest: string): string {
