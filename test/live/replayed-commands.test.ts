@@ -16,6 +16,7 @@ import { writeAllTypes } from "../kit/all-types.ts";
 import { vedette, vedetteInline } from "../kit/cli.ts";
 import { CURRENT_SERVERS } from "../kit/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
+import { EXTENDED } from "../kit/seldom.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 
 /** Encodes commands, given as lines of space-separated arguments, in AOF format. */
@@ -121,6 +122,26 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     // A value above the digest limit has no known state, so a client's write cannot be ruled out.
     const { out } = await run("lost-writes", "--apply", "--yes");
     expect(out).toMatch(/5000 writes are back, 1 stay kept\n.*: large/);
+  });
+
+  test("lost-writes --apply keeps a value that a client writes between two batches", EXTENDED, async () => {
+    const fillers = Array.from({ length: 4_999 }, (_, i) => `filler${i}`);
+    const writes = fillers.map((key) => `SET ${key} 1`);
+    // The blocked client writes to `list` directly after the transaction that creates `trigger`.
+    const transaction = ["MULTI", "RPUSH list lost", "RPUSH trigger newer", "EXEC"];
+    const aof = toAof(...writes, ...transaction, "DEL list", "INCR filler0", "INCR filler4998");
+    await plantLostWrites(
+      aof,
+      [...fillers, "trigger", "list"].map((key) => `0:${key}`),
+    );
+    const client = onMaster((redis) => redis.callWithin(120_000, "BRPOPLPUSH", "trigger", "list", 0));
+    const isBlocked = async () => /^blocked_clients:1/m.test(String(await call("INFO", "clients")));
+    expect(await until(isBlocked, { deadlineMs: 10_000 })).toBe(true);
+    const { out } = await run("lost-writes", "--apply", "--yes");
+    await client;
+    expect(await call("LRANGE", "list", "0", "-1")).toEqual(["newer", "lost"]);
+    expect(await call("MGET", "filler0", "filler4998")).toEqual(["2", "2"]);
+    expect(out).toMatch(/5003 writes are back, 1 stay kept\n.*: list/);
   });
 
   test("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {

@@ -1,9 +1,9 @@
 import { VedetteError } from "../../errors.ts";
-import type { RedisConnection } from "../../redis/client.ts";
+import type { RedisArgument, RedisConnection } from "../../redis/client.ts";
 import type { CommandTable } from "../../redis/command-table.ts";
 import { replicationInfo } from "../../redis/info.ts";
 import { AofScan } from "../backup/archive/aof-format.ts";
-import { parseKeyDigest, sampleCommand } from "../backup/proof/digest.ts";
+import { DIGEST, parseKeyDigest, sampleCommand } from "../backup/proof/digest.ts";
 import type { Context } from "../context.ts";
 import { isData, readInto, replicationOf, type Reader } from "./parting.ts";
 import { findAffectedKeys } from "./written-keys.ts";
@@ -37,6 +37,24 @@ end
 table.sort(parts)
 return redis.sha1hex(table.concat(parts))
 `;
+
+/** The size check and both digests of `statesOf` in one script. */
+const STATE = `
+local size = redis.call('MEMORY', 'USAGE', KEYS[1])
+if not size then return {{'none'}} end
+if size > ${LARGEST} then return {} end
+return {(function() ${DIGEST} end)(), (function() ${METADATA_DIGEST} end)()}
+`;
+
+/** Returns the command that reads the state of one key in the current database, for use inside a transaction. */
+export function buildStateCommand(key: Buffer): [string, ...RedisArgument[]] {
+  return ["EVAL", STATE, 1, key];
+}
+
+/** Parses the reply of `buildStateCommand` into a state as `statesOf` returns it. An error reply is unknown (null). */
+export function parseStateReply(reply: unknown): string | null {
+  return Array.isArray(reply) ? parseKeyState(reply[0], reply[1]) : null;
+}
 
 /** Whether two results of `statesOf` prove that a key is unchanged. An unknown state is not equal to any state, including itself. */
 export function isUnchanged(before: string | null | undefined, now: string | null | undefined): boolean {

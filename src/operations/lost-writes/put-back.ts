@@ -13,12 +13,14 @@ import type { NodeId } from "../../topology/model.ts";
 import { underLease, withNode, tellHistory, type Context } from "../context.ts";
 import { requireMaster } from "../look.ts";
 import type { Verb } from "../verb.ts";
-import { isUnchanged, partsOf, statesOf } from "./key-states.ts";
+import { buildStateCommand, isUnchanged, parseStateReply, partsOf, statesOf } from "./key-states.ts";
 import { keptCommands, keepOnly, unitsOf, type Unit } from "./kept-commands.ts";
 
 /** The server does them without a break: commands, and bytes of their words. */
 const MOST_AT_ONCE = 5_000;
 const MOST_BYTES = 64 * 1024 * 1024;
+/** The number of keys whose digests one transaction may compute. Each can block the server for a few milliseconds. */
+const MAX_DIGESTS = 100;
 const DEADLINE_MS = 120_000;
 
 const DOING = "putting lost writes back";
@@ -119,7 +121,7 @@ async function putBack(ctx: Context, master: NodeId, entry: LostWrites): Promise
     const keys = new KeysAsTheyWere(redis, await readKeyStates(store, entry));
     return sortOut(ctx, entry, redis, {
       isChanged: (key) => keys.isChanged(key),
-      todo: async (units) => keys.write(units),
+      todo: async (units, isLast) => (isLast ? keys.write(units, []) : keys.writeAndRecordStates(units)),
       leave: async (units) => keepOnly(store, entry, units),
     });
   });
@@ -128,7 +130,7 @@ async function putBack(ctx: Context, master: NodeId, entry: LostWrites): Promise
 interface Handling {
   isChanged: (key: string) => boolean;
   /** Returns those that could not be done after all. */
-  todo: (units: readonly Unit[]) => Promise<readonly Unit[]>;
+  todo: (units: readonly Unit[], isLast: boolean) => Promise<readonly Unit[]>;
   /** Reads those that stay to their end: the others are done meanwhile. */
   leave: (units: AsyncIterable<Unit>) => Promise<void>;
 }
@@ -149,8 +151,8 @@ async function sortOut(
     });
     return unit;
   };
-  const flush = async () => {
-    const undone = await todo(batch);
+  const flush = async (isLast: boolean) => {
+    const undone = await todo(batch, isLast);
     back += commandsIn(batch) - commandsIn(undone);
     batch = [];
     return undone.map(keep);
@@ -158,11 +160,11 @@ async function sortOut(
   const table = await readCommandTable(redis, topology.redis.nodes[0].directives);
   async function* staying(): AsyncGenerator<Unit> {
     for await (const unit of unitsOf(keptCommands(runtime.store, entry, Infinity), table)) {
+      if (batch.length >= MOST_AT_ONCE || bytesIn(batch) >= MOST_BYTES) yield* await flush(false);
       if (unit.unsupported.length > 0 || unit.keys.some(isChanged)) yield keep(unit);
       else batch.push(unit);
-      if (batch.length >= MOST_AT_ONCE || bytesIn(batch) >= MOST_BYTES) yield* await flush();
     }
-    if (batch.length > 0) yield* await flush();
+    if (batch.length > 0) yield* await flush(true);
   }
   await leave(staying());
   const unsupported = new Set(left.flatMap((unit) => unit.unsupported));
@@ -187,8 +189,24 @@ class KeysAsTheyWere {
     return !this.states.has(key) || this.changed.has(key);
   }
 
-  /** All at once, or none of them. Returns those of whose keys one was changed in the meantime. */
-  async write(units: readonly Unit[]): Promise<readonly Unit[]> {
+  /** As `write`, for a batch that is followed by another one. Uses several transactions to limit how long each blocks the server. */
+  async writeAndRecordStates(units: readonly Unit[]): Promise<readonly Unit[]> {
+    // A denied or renamed EVAL would abort the transaction.
+    const [reply] = await this.redis.callAll([["EVAL", "return 1", 0]], DEADLINE_MS);
+    if (reply !== 1) return this.write(units, []);
+    const skipped: Unit[] = [];
+    for (const group of groupByKeyCount(units, MAX_DIGESTS))
+      skipped.push(...(await this.write(group.units, [...group.keys].slice(0, MAX_DIGESTS))));
+    return skipped;
+  }
+
+  /**
+   * All at once, or none of them. Returns those of whose keys one was changed in the meantime.
+   *
+   * @param recorded the keys whose new state is read inside the transaction; the state of the other written keys becomes unknown.
+   *   A read after `EXEC` could include a client's write, and a later batch would then overwrite that write.
+   */
+  async write(units: readonly Unit[], recorded: readonly string[]): Promise<readonly Unit[]> {
     const { redis } = this;
     const keys = [...new Set(units.flatMap((unit) => unit.keys))];
     const watch = keys.map(partsOf).flatMap(({ db, key }): [string, ...RedisArgument[]][] => [
@@ -206,14 +224,39 @@ class KeysAsTheyWere {
         ["SELECT", db],
         [name?.toString("latin1") ?? "", ...args],
       ]);
-    const replies = await redis.callAll([["MULTI"], ...commands, ["EXEC"]], DEADLINE_MS);
+    const written = new Set(todo.flatMap((unit) => unit.keys));
+    const read = recorded.filter((key) => written.has(key));
+    const reads = read
+      .map(partsOf)
+      .flatMap(({ db, key }) => [["SELECT", db] as const, buildStateCommand(key)]);
+    const replies = await redis.callAll([["MULTI"], ...commands, ...reads, ["EXEC"]], DEADLINE_MS);
     const answer = replies.at(-1);
-    if (answer === null) return this.write(units); // somebody was quicker: his key counts as changed now
+    if (answer === null) return this.write(units, recorded); // a client wrote to a watched key; compare again
+    const stateReplies: unknown[] = Array.isArray(answer) ? answer.splice(commands.length) : [];
     const failed = Array.isArray(answer) ? answer.find((each) => each instanceof Error) : answer;
     if (failed !== undefined) throw new VedetteError(DOING, { cause: failed, next: "vedette lost-writes" });
-    for (const [key, state] of await statesOf(redis, keys)) this.states.set(key, state);
+    for (const key of written) this.states.set(key, null);
+    for (const [i, key] of read.entries()) this.states.set(key, parseStateReply(stateReplies[2 * i + 1]));
     return units.filter(isLost);
   }
+}
+
+/** Splits units, in order, into groups with at most `maxKeys` distinct keys. A unit with more keys forms its own group. */
+function groupByKeyCount(units: readonly Unit[], maxKeys: number): { units: Unit[]; keys: Set<string> }[] {
+  const groups: { units: Unit[]; keys: Set<string> }[] = [];
+  for (const unit of units) {
+    const last = groups.at(-1);
+    if (
+      last === undefined ||
+      last.keys.size + unit.keys.filter((key) => !last.keys.has(key)).length > maxKeys
+    ) {
+      groups.push({ units: [unit], keys: new Set(unit.keys) });
+      continue;
+    }
+    last.units.push(unit);
+    for (const key of unit.keys) last.keys.add(key);
+  }
+  return groups;
 }
 
 function commandsIn(units: readonly Unit[]): number {

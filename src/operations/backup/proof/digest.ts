@@ -12,7 +12,7 @@ const LONGEST_NAME = 1_024;
  *
  * Manifests store these digests, so the digest of a value must not change. The arguments are the `DigestOptions`.
  */
-const DIGEST = `
+export const DIGEST = `
 local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
 local function word(text, at) return tonumber(string.sub(text, at, at + 7), 16) end
 local sum = {0, 0, 0, 0}
