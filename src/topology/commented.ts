@@ -163,7 +163,7 @@ slo:
 
 # A page for the browser that shows how the cluster is: docs/console.md. \`console: off\` leaves it out.
 console:
-  # Others than loopback need \`security: on\`, and there everybody needs the password.
+  # An address other than loopback requires \`security: on\`. With authentication on, the console requires a login on every address.
   bind: 127.0.0.1
   port: 6500
 

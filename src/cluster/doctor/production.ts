@@ -102,7 +102,7 @@ function authentication(given: Given): Judged {
       : "security.auth: acl in vedette.yaml, then vedette up: clients go on as before until they are told";
   const { nodes } = examination.access;
   const open = nodes.filter(({ enabledUsers }) => enabledUsers.some(({ needsPassword }) => !needsPassword));
-  if (open.length > 0) return fail(`no password is needed on ${describeNodes(open, topology)}`, how);
+  if (open.length > 0) return fail(`passwordless access is allowed on ${describeNodes(open, topology)}`, how);
   const shared = nodes.filter(({ enabledUsers }) => enabledUsers.some(({ name }) => name === "default"));
   if (shared.length > 0)
     return fail(`the shared default user is enabled on ${describeNodes(shared, topology)}`, how);

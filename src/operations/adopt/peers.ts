@@ -77,7 +77,7 @@ export function checkPeersNamed(reported: Peers, named: Peers): Refusal | null {
   const options = unnamed.map(({ kind }) => `--${kind} HOST:PORT,...`);
   return {
     reason: `it has ${lists.join(" and ")} that you have not named. They would receive passwords, and any client of the server can forge such an address`,
-    next: `check that each address is yours, then add ${options.join(" ")} (--yes does not confirm them). Otherwise disconnect the client that announces it, and run SENTINEL RESET on the old Sentinels`,
+    next: `check that each address is yours, then add ${options.join(" ")} (--yes does not confirm them). Otherwise disconnect the client that announces it, and run SENTINEL RESET on the old Sentinels, if there are any`,
   };
 }
 

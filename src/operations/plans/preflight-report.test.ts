@@ -43,6 +43,11 @@ const listBlockers = (...args: Parameters<typeof check>) =>
   check(...args).blockers.map(({ accept }) => accept);
 
 describe("settings", () => {
+  it("advises the nested key, because vedette.yaml rejects a dotted one", () => {
+    const [blocker] = check(withSettings(), withSettings({ maxmemory: "999" })).blockers;
+    expect(blocker?.fix).toContain('set maxmemory: "1000" under redis.config');
+  });
+
   it.each([
     [{ "maxmemory-policy": "allkeys-lru" }, ["maxmemory-policy"]],
     [{ "maxmemory-policy": "allkeys-lru", maxmemory: "0" }, []],

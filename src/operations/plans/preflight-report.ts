@@ -132,7 +132,7 @@ function findSettingBlocker({ name, source, target, risk }: SettingDifference): 
   return {
     accept: name,
     reason: `${name} changes from "${source}" to "${target}": ${risk}`,
-    fix: `set redis.config.${name}: "${source}" in vedette.yaml, then run vedette up`,
+    fix: `set ${name}: "${source}" under redis.config in vedette.yaml, then run vedette up`,
   };
 }
 

@@ -86,13 +86,13 @@ async function verifyForRestore(
   rdb: string,
 ): Promise<{ counts: KeyCounts; memoryBytes: number; problems: string[] }> {
   const use = { rdb, databases, doing: `${doing}: loading it`, signal };
-  const override = `the file's checksum matches, so vedette restore ${id} --force restores it anyway`;
+  const override = `run vedette restore ${id} --force to restore it anyway (its checksum matches)`;
   try {
     const { verified, counts, ...found } = await verifyRdb(ctx, use, { expected, memoryBytes, full: null });
     const { ok, problems } = verified;
     if (counts !== null && (ok || force)) return { counts, memoryBytes: found.memoryBytes, problems };
     throw new VedetteError(`${doing}: ${id} is not good: ${problems.join("; ")}`, {
-      next: `choose another backup (vedette backup list)${counts === null ? "" : `; or, ${override}`}`,
+      next: `choose another backup (vedette backup list)${counts === null ? "" : `, or ${override}`}`,
     });
   } catch (error) {
     if (!(error instanceof NoMemory)) throw error;
@@ -103,7 +103,7 @@ async function verifyForRestore(
     if (!force)
       throw new VedetteError(`${doing}: ${id} cannot be verified`, {
         cause: error,
-        next: `${error.next}; or, ${override}`,
+        next: `${error.next}; or ${override}`,
       });
     const problems = [...(before?.problems ?? []), "there is not enough memory to verify it"];
     return { counts: expected, memoryBytes, problems };

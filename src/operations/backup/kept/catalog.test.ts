@@ -150,6 +150,13 @@ describe("the backups of a store", () => {
     await expect(catalogOf(silent, owner())).rejects.toThrow("reading");
   });
 
+  it("advises naming the newest backup by ID if none has passed verification", async () => {
+    await keep(ours("dump-1", { verified: null }));
+    await expect(findBackup({ store, owner: owner() }, "latest", "restoring")).rejects.toMatchObject({
+      next: expect.stringMatching(/dump-1, which has not passed verification.*by its ID/),
+    });
+  });
+
   it("of two clusters of one name are kept apart, and each is restored by its name all the same", async () => {
     const theirs = backupManifest("dump-2", { origin: originOf("bbbbbbbb"), time: "2027-01-01T00:00:00Z" });
     await keep(theirs);

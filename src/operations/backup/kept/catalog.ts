@@ -141,8 +141,12 @@ function elsewhere(owner: Owner, { backups, others, unread }: Catalog): { said: 
       said: `; ${backups[0].id} says that it was made at ${backups[0].time}, which is later than now`,
       next: `set this machine's clock, if that is wrong; vedette restore ${backups[0].id} takes it all the same`,
     };
-  if (backups[0] !== undefined)
-    return { said: "", next: `vedette backup list; the newest is ${backups[0].id}` };
+  if (backups[0] !== undefined) {
+    const note = isGood(backups[0])
+      ? ""
+      : ", which has not passed verification: to use it, name it by its ID";
+    return { said: "", next: `vedette backup list; the newest is ${backups[0].id}${note}` };
+  }
   const [last, ...more] = leftBy(others.filter((each) => each.cluster === cluster).map(keptOf));
   if (last !== undefined)
     return {
