@@ -55,9 +55,7 @@ export function redisSeen(node: RedisNode, process: NodeProcess, heard: NodeRepl
     lagSeconds: replication.lastIoSeconds ?? replication.linkDownSeconds,
     priority: configNumber(priority) ?? replication.priority,
     fenced: isMaster && toWrite !== null && toWrite >= START_FENCE,
-    connectedReplicas: isMaster
-      ? replication.replicas.filter(({ state, port }) => state === "online" && port > 0).length
-      : null,
+    connectedReplicas: isMaster ? countOnlineReplicas(replication) : null,
     minReplicas: minReplicasOf(replication, toWrite),
     memoryBytes: memory.usedBytes,
     maxMemoryBytes: memory.maxBytes,
@@ -204,4 +202,10 @@ function persistenceOf(info: Info): RedisSeen["persistence"] {
 function configNumber(reply: unknown): number | null {
   if (!Array.isArray(reply) || typeof reply[1] !== "string" || !/^\d+$/.test(reply[1])) return null;
   return Number(reply[1]);
+}
+
+/** Counts distinct addresses, because Vedette's backlog reader announces the address of a data node. Port 0 is a tool such as `redis-cli --rdb`. */
+export function countOnlineReplicas({ replicas }: Pick<ReplicationInfo, "replicas">): number {
+  const online = replicas.filter(({ state, port }) => state === "online" && port > 0);
+  return new Set(online.map(({ host, port }) => `${host}:${port}`)).size;
 }
