@@ -106,13 +106,14 @@ async function inspectSource(
 async function inspectServer(redis: RedisConnection): Promise<ServerFacts> {
   const { product, version } = serverInfo(await askInfo(redis, "server"));
   const settings = pairs(await redis.call("CONFIG", "GET", "*"));
-  const modules = (await redis.call("MODULE", "LIST")) as unknown[];
+  // Hardened servers often disable MODULE; INFO lists the same modules.
+  const modules = String(await redis.call("INFO", "modules")).matchAll(/^module:name=([^,\r\n]+)/gm);
   const users = (await redis.call("ACL", "LIST")) as unknown[];
   return {
     product,
     version,
     settings: new Map([...settings].filter(([name]) => COMPARED_SETTINGS.includes(name))),
-    modules: modules.flatMap((module) => pairs(module).get("name") ?? []),
+    modules: [...modules].map(([, name = ""]) => name),
     users: parseAclUsers(users.map(String)),
   };
 }
