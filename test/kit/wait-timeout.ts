@@ -1,3 +1,5 @@
+import { until, type Until } from "../../src/clock.ts";
+
 /**
  * A test waited in vain for something that a busy machine can delay, such as a server start or a failover.
  *
@@ -6,4 +8,16 @@
  */
 export class WaitTimeoutError extends Error {
   override readonly name = "WaitTimeoutError";
+}
+
+/** Like `until`, but throws a `WaitTimeoutError` at the deadline. `what` completes "waiting for". */
+export async function waitFor<T>(
+  what: string,
+  condition: () => Promise<T | null | undefined | false>,
+  options: Until,
+): Promise<T> {
+  const value = await until(condition, options);
+  if (value === null)
+    throw new WaitTimeoutError(`timed out after ${options.deadlineMs} ms waiting for ${what}`);
+  return value;
 }

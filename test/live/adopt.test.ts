@@ -20,6 +20,7 @@ import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
 import { seldom } from "../kit/seldom.ts";
 import { Writer } from "../kit/writer.ts";
+import { waitFor } from "../kit/wait-timeout.ts";
 
 let cluster: LiveCluster | null = null;
 let old: OldServer | null = null;
@@ -201,8 +202,9 @@ it("an adoption that was killed goes on with the same command, and ends with the
   // It has told the old server, and the Sentinels are about to name that.
   const begun = async () =>
     (await runtime.inspect()).some(({ node, pid }) => node === "redis-sentinel-3" && pid === null);
-  expect(await until(begun, { deadlineMs: 20_000, everyMs: 2 })).toBe(true);
-  first.kill("SIGKILL");
+  await waitFor("adopt to stop a Sentinel", begun, { deadlineMs: 60_000, everyMs: 2 }).finally(() =>
+    first.kill("SIGKILL"),
+  );
   await ended;
   const type = (...args: string[]) => vedetteInline(dir, ...args, "--yes");
   const again = await type("adopt", old.name);

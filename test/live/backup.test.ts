@@ -36,6 +36,7 @@ import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
 import { freePorts, LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
+import { waitFor } from "../kit/wait-timeout.ts";
 
 const shared = sharedCluster(() => LiveCluster.started(ONE_SENTINEL));
 let cluster: LiveCluster;
@@ -334,8 +335,11 @@ describe("what fails leaves nothing behind", () => {
     running.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
     // It lets everybody else on the machine go first.
     const isThere = async () => (running.exitCode === null ? reached() : "it has ended");
-    expect(await until<boolean | string>(isThere, { deadlineMs: 150_000, everyMs }), said).toBe(true);
-    running.kill("SIGKILL");
+    const state = await waitFor<boolean | string>(`the phase ${phase}`, isThere, {
+      deadlineMs: 150_000,
+      everyMs,
+    }).finally(() => running.kill("SIGKILL"));
+    expect(state, said).toBe(true);
     expect(await ended).toEqual([null, "SIGKILL"]);
     await nothingSaves();
     await fill(0);
