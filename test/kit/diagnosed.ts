@@ -23,7 +23,7 @@ export function diagnosed({ built = seedCluster(), master, replica, change, topo
 }
 
 /** The advice that every seed cluster gets. */
-const ALWAYS: ReadonlySet<string> = new Set(["ONE_HOST", "NO_WRITE_FENCE"]);
+const ALWAYS: ReadonlySet<string> = new Set(["ONE_HOST", "NO_WRITE_FENCE", "VERSION_UNVERIFIED"]);
 
 /** `warning SETTING_DRIFT redis-slave-1`, without what every cluster gets. */
 export function seen(look: Look): string[] {

@@ -78,7 +78,7 @@ export function examination(
     },
     deadAddresses: [],
     installed: null,
-    serverPath: "/usr/local/bin/redis-server",
+    serverPath: "/usr/bin/redis-server",
     service: null,
     proxyLeads: null,
     backups: {

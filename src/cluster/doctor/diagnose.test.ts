@@ -22,6 +22,7 @@ describe("a healthy cluster", () => {
   it("has advice only", () => {
     expect(diagnosed({}).map(({ code, severity }) => `${severity} ${code}`)).toEqual([
       "info ONE_HOST",
+      "info VERSION_UNVERIFIED",
       "info NO_WRITE_FENCE",
     ]);
   });
