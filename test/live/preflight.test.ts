@@ -2,6 +2,7 @@ import { appendFileSync, chmodSync, existsSync, mkdirSync, readFileSync, writeFi
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
+import { awaitInitialSync } from "../../src/operations/adopt/initial-sync.ts";
 import { connect } from "../../src/redis/client.ts";
 import { passwordHash } from "../../src/runtimes/auth-lines.ts";
 import { GUEST } from "../../src/runtimes/notes.ts";
@@ -11,6 +12,7 @@ import { vedetteInline } from "../kit/cli.ts";
 import { CURRENT_SERVERS, REDIS_8, VALKEY_9, type CurrentServer } from "../kit/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL, OPEN_DOORS } from "../kit/live-cluster.ts";
 import { installNextVersion } from "../kit/next-version.ts";
+import { runWithLogin, waitForText } from "../kit/old-deployment.ts";
 import { OldServer } from "../kit/old-server.ts";
 import { answerTo } from "../kit/secured.ts";
 import { seldom } from "../kit/seldom.ts";
@@ -69,6 +71,14 @@ describe("on a cluster with ACL users", () => {
     expect(JSON.parse(partly.out).preflight.blockers).toMatchObject([{ accept: "notify-keyspace-events" }]);
     const accepted = await dryRun("--accept", "maxmemory-policy,notify-keyspace-events");
     expect(accepted).toMatchObject({ code: 0, out: expect.stringContaining(refused.out) });
+  });
+
+  it("adopt --dry-run refuses a user that has the name of one of the cluster's users", async () => {
+    const source = await startSource();
+    await source.call("ACL", "SETUSER", "app", "on", ">app-secret");
+    const { err } = await expectRefusedAdoption(cluster, source, "--dry-run");
+    expect(err).toContain("security.application.name");
+    await expectRefusedAdoption(cluster, source, "--dry-run", "--accept", "user:app");
   });
 
   it("upgrade refuses to lose a setting that exists only in the running master", async () => {
@@ -130,15 +140,19 @@ describe("on a cluster with ACL users", () => {
   });
 });
 
+/** Returns a binary that reports a compatible version, but writes an RDB header that no server accepts. */
+function installUnreadableServer(dir: string): string {
+  const binary = join(dir, "redis-server");
+  const original = readFileSync(findBinary("redis-server", process.env), "latin1");
+  writeFileSync(binary, original.replaceAll("REDIS%04d", "OTHER%04d"), { encoding: "latin1", mode: 0o755 });
+  return binary;
+}
+
 seldom(
   "adopt rolls back after three full resyncs per node if the nodes cannot load the source's RDB",
   async () => {
     const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS);
-    // This server reports a compatible version, but writes an RDB header that no server accepts.
-    const binary = join(cluster.dir, "redis-server");
-    const original = readFileSync(findBinary("redis-server", process.env), "latin1");
-    writeFileSync(binary, original.replaceAll("REDIS%04d", "OTHER%04d"), { encoding: "latin1", mode: 0o755 });
-    const source = await startSource([], binary);
+    const source = await startSource([], installUnreadableServer(cluster.dir));
     const result = await vedetteInline(cluster.dir, "adopt", source.name, "--yes");
     expect(result).toMatchObject({ code: 1, err: expect.stringMatching(/full resyncs.*was rolled back/) });
     const resyncs = await countFullResyncs(source);
@@ -150,6 +164,29 @@ seldom(
     await cluster.settled();
   },
 );
+
+seldom("the rollback of a failed initial sync reports its warnings, also with --json", async () => {
+  const cluster = await startCluster(`${TWO_NODES}${ONE_SENTINEL}security: { auth: password }\n`);
+  const password = cluster.ctx.secrets.passwords?.application ?? null;
+  const source = await OldServer.start(password, [], installUnreadableServer(cluster.dir));
+  onTestFinished(() => source.stop());
+  const { err } = await runWithLogin(cluster.dir, password, "adopt", source.name, "--json");
+  expect(err).toContain("was rolled back\n  warning: the old server knows the cluster's password");
+});
+
+seldom("the initial sync does not time out while the source saves its RDB to disk", async () => {
+  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS);
+  // The save takes one second per key.
+  const source = await startSource(["--repl-diskless-sync", "no", "--rdb-key-save-delay", "1000000"]);
+  for (let key = 0; key < 15; key++) await source.call("SET", `${key}`, "value");
+  const adopting = vedetteInline(cluster.dir, "adopt", source.name, "--yes");
+  onTestFinished(async () => void (await adopting));
+  await waitForText(() => source.call("INFO", "replication"), "wait_bgsave");
+  const guest = await cluster.runtime.store.read(GUEST);
+  if (guest === null) throw new Error("the adoption is not recorded");
+  await awaitInitialSync(cluster.ctx, guest, 0, 6_000);
+  expect((await adopting).code).toBe(0);
+});
 
 const binaryOf = (server: CurrentServer) => join(server.binDir, "redis-server");
 

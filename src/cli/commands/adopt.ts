@@ -1,5 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import { adoptVerb, type Adopted, type AdoptRequest } from "../../operations/adopt/adopt.ts";
+import { formatEndReport } from "../../operations/adopt/end-report.ts";
 import { parseAddressList } from "../../operations/adopt/peers.ts";
 import { keysOf } from "../../operations/adopt/why-not.ts";
 import type { AdoptPlan } from "../../operations/plans/plan-adopt.ts";
@@ -52,12 +53,7 @@ export async function run(invocation: Invocation): Promise<number> {
         ...(plan.preflight === undefined ? [] : [formatPreflight(plan.preflight)]),
         ...(options.dryRun === true ? [printPlan(plan, colours)] : []),
       ].join("\n"),
-    result: (done) =>
-      [
-        tell(done, way),
-        ...done.warnings.map((warning) => `warning: ${warning}`),
-        ...done.problems.map((problem) => `action required: ${problem}`),
-      ].join("\n"),
+    result: (done) => [tell(done, way), ...formatEndReport(done)].join("\n"),
     failed: ({ problems }) => problems.length > 0,
   });
   return reportPreflightRefusal(invocation, ctx.topology.name, command);

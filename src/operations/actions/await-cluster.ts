@@ -11,6 +11,8 @@ export interface Awaited {
   missing: (snapshot: Snapshot) => string[];
   /** How long nothing may move: ms. Loading, copying and saving take as long as they come further. */
   patienceMs: number;
+  /** Counts progress that the snapshots do not show. Each increase restarts the timeout. */
+  progress?: () => number;
   signal?: AbortSignal;
   /** True ends the waiting at once: what is missing will not come by itself. */
   hopeless?: (snapshot: Snapshot, missing: readonly string[]) => boolean;
@@ -43,7 +45,7 @@ export async function awaitCluster(
     everyMs: 100,
     slowestMs: 300,
     clock,
-    progress: () => pace.advances,
+    progress: () => pace.advances + (awaited.progress?.() ?? 0),
     ...(signal && { signal }),
   };
   try {

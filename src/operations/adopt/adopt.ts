@@ -22,6 +22,7 @@ import { assertCan, assertOurs, withoutOwnOperation } from "../preconditions.ts"
 import { assertFits } from "../restore/fit.ts";
 import { run } from "../run/runner.ts";
 import { askWhere, type Proposal, type Verb } from "../verb.ts";
+import { appendEndReport, type EndReport } from "./end-report.ts";
 import { finish, goBack, proposeBack, proposeFinish, stepsTo, type Outcome } from "./go-back.ts";
 import { awaitInitialSync, countFullResyncs, InitialSyncFailed } from "./initial-sync.ts";
 import { readReplicas } from "./old-replicas.ts";
@@ -33,13 +34,7 @@ import {
   returnSentinels,
 } from "./old-sentinels.ts";
 import { checkPeersNamed, checkSentinelsAnnounced, hasAddress, type Hello, type Peers } from "./peers.ts";
-import {
-  assertNoRotation,
-  beginRevocation,
-  completeRevocation,
-  saveUsers,
-  type EndReport,
-} from "./revoke-access.ts";
+import { assertNoRotation, beginRevocation, completeRevocation, saveUsers } from "./revoke-access.ts";
 import {
   admit,
   connectTo,
@@ -53,6 +48,7 @@ import {
   type KeysOfBoth,
   type Login,
 } from "./server.ts";
+import { admissionTo, usersOf } from "./users-there.ts";
 import { keysOf, nameOf, whyNot, type ServerSeen } from "./why-not.ts";
 import { totalOf } from "../backup/manifest.ts";
 
@@ -99,11 +95,18 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
       request.do === "finish" ? finish(ctx, request.login) : underLease(ctx, "adopt", "change", work);
     const outcome = await working.catch(async (error: unknown) => {
       // A server that failed to join has received passwords, too.
-      await completeRevocation(request.reopen).catch((cause: unknown) => ctx.report(explain(cause)));
-      throw error;
+      const report = await completeRevocation(request.reopen).catch((cause: unknown) => ({
+        problems: [`${explain(cause)}; run vedette rotate finish`],
+        warnings: [],
+      }));
+      throw appendEndReport(error, report);
     });
-    await renewProxy(ctx);
-    const revoked = await completeRevocation(request.reopen);
+    const revoked = await renewProxy(ctx)
+      .then(() => completeRevocation(request.reopen))
+      .catch((error: unknown) => {
+        // The old server may be forgotten by now, so no later command could report its problems.
+        throw appendEndReport(error, outcome);
+      });
     const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
     return {
       master: masterName(await look(request.reopen())),
@@ -180,11 +183,15 @@ async function assertAdoptable(
   // An interrupted adoption has passed this check, and a refusal now could leave the Sentinels stopped.
   if (known !== null) return { ...seen, replicas, preflight: null };
   const redis = await connectTo(server, request.login);
-  const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? []).finally(() =>
-    redis.close(),
-  );
-  assertPreflightPassed(doing, preflight);
-  return { ...seen, replicas, preflight };
+  try {
+    const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? []);
+    // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
+    await admissionTo(redis, nameOf(server), usersOf(ctx, "redis"));
+    assertPreflightPassed(doing, preflight);
+    return { ...seen, replicas, preflight };
+  } finally {
+    redis.close();
+  }
 }
 
 /**
@@ -274,16 +281,16 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
       await admitSentinels(ctx, guest.sentinels, request.login);
       await assertOpen(ctx, guest);
     } catch (error) {
-      if (known === null) {
-        // The server must not keep what it has taken until then. One that refuses to be told may refuse that, too.
-        await returnSentinels(ctx, guest, request.login).catch(() => {});
-        await dismiss(ctx, redis, guest).catch(() => {});
-        await beginRevocation(ctx).catch((cause: unknown) =>
-          ctx.report(`${explain(cause)}; run vedette rotate password`),
-        );
-        await forgetServer(ctx);
-      }
-      throw error;
+      if (known !== null) throw error;
+      // The server must not keep what it has taken until then. One that refuses to be told may refuse that, too.
+      await returnSentinels(ctx, guest, request.login).catch(() => {});
+      await dismiss(ctx, redis, guest).catch(() => {});
+      const report = await beginRevocation(ctx).then(
+        (warnings) => ({ problems: [], warnings }),
+        (cause: unknown) => ({ problems: [`${explain(cause)}; run vedette rotate password`], warnings: [] }),
+      );
+      await forgetServer(ctx);
+      throw appendEndReport(error, report);
     }
   } finally {
     redis.close();
@@ -313,11 +320,11 @@ async function rollBackFailedSync(
   lease: Lease,
   login: Login,
   cause: InitialSyncFailed,
-): Promise<VedetteError> {
+): Promise<unknown> {
   try {
-    const { problems } = await goBack(ctx, lease, login, true);
-    for (const problem of problems) ctx.report(`action required: ${problem}`);
-    return new VedetteError(`${cause.message}; the adoption was rolled back`, { cause, next: cause.next });
+    const report = await goBack(ctx, lease, login, true);
+    const message = `${cause.message}; the adoption was rolled back`;
+    return appendEndReport(new VedetteError(message, { cause, next: cause.next }), report);
   } catch (error) {
     return new VedetteError(`${cause.message}; the rollback failed`, {
       cause: error,

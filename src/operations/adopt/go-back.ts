@@ -21,9 +21,10 @@ import { run } from "../run/runner.ts";
 import type { Step } from "../steps.ts";
 import { askWhere, type Proposal } from "../verb.ts";
 import { findKeyCountMismatch, findRejectedWrites } from "./divergence.ts";
+import type { EndReport } from "./end-report.ts";
 import { restoreReplicas } from "./old-replicas.ts";
 import { awaitOldMaster, dismissSentinels, partSentinels, returnSentinels } from "./old-sentinels.ts";
-import { assertNoRotation, beginRevocation, previewUserReset, type EndReport } from "./revoke-access.ts";
+import { assertNoRotation, beginRevocation, previewUserReset } from "./revoke-access.ts";
 import { connectTo, countKeys, dismiss, enter, forgetServer, type KeysOfBoth, type Login } from "./server.ts";
 import { nameOf } from "./why-not.ts";
 
@@ -152,7 +153,7 @@ async function assertNoRejectedWrites(ctx: Context, guest: Guest): Promise<void>
 function refuseDiverged(guest: Guest, reason: string): VedetteError {
   return untouched(
     `rolling back to ${nameOf(guest)}: ${reason}`,
-    "the cluster has all writes. To keep it, stop the old server and run vedette adopt --finish; to move the data elsewhere, start with vedette backup",
+    'the cluster has all writes. To keep it, stop the old server and run vedette adopt --finish; to return to the old server, load a backup there: see "Roll back an adoption" in docs/operations.md',
   );
 }
 

@@ -1,7 +1,7 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import { askInfo } from "../../redis/client.ts";
-import { statsInfo } from "../../redis/info.ts";
+import { replicationInfo, statsInfo } from "../../redis/info.ts";
 import type { Guest } from "../../runtimes/notes.ts";
 import { awaitCluster } from "../actions/await-cluster.ts";
 import type { Context } from "../context.ts";
@@ -17,8 +17,17 @@ export class InitialSyncFailed extends VedetteError {}
 
 /** Returns how many full resyncs the adopted server has served since it started. */
 export async function countFullResyncs(ctx: Context, guest: Guest): Promise<number> {
+  return (await readSource(ctx, guest)).fullResyncs;
+}
+
+/** `isSaving`: a replica is waiting for the RDB that the adopted server is writing. */
+async function readSource(ctx: Context, guest: Guest): Promise<{ fullResyncs: number; isSaving: boolean }> {
   const redis = await enter(ctx, guest);
-  return statsInfo(await askInfo(redis, "stats").finally(() => redis.close())).fullResyncs ?? 0;
+  const info = await askInfo(redis, "default").finally(() => redis.close());
+  return {
+    fullResyncs: statsInfo(info).fullResyncs ?? 0,
+    isSaving: replicationInfo(info).replicas.some(({ state }) => state === "wait_bgsave"),
+  };
 }
 
 /**
@@ -37,13 +46,13 @@ export async function awaitInitialSync(
   const limit = MAX_FULL_RESYNCS_PER_NODE * ctx.topology.redis.nodes.length;
   const done = new AbortController();
   let resyncs = 0;
+  let pollsWhileSaving = 0;
   const poll = async () => {
     while (!done.signal.aborted) {
       // A source that is too busy to answer is covered by the timeout.
-      resyncs = await countFullResyncs(ctx, guest).then(
-        (count) => count - baseline,
-        () => resyncs,
-      );
+      const source = await readSource(ctx, guest).catch(() => null);
+      if (source !== null) resyncs = source.fullResyncs - baseline;
+      if (source?.isSaving === true) pollsWhileSaving++;
       await ctx.clock.sleep(POLL_MS, done.signal);
     }
   };
@@ -51,6 +60,8 @@ export async function awaitInitialSync(
   const { snapshot, missing } = await awaitCluster(ctx, {
     missing: (seen) => listUnsynchronized(seen).map((node) => `${node} is not in sync`),
     patienceMs: timeoutMs,
+    // Without diskless replication the nodes receive nothing until the RDB is complete, which takes minutes for a large data set.
+    progress: () => pollsWhileSaving,
     hopeless: () => resyncs > limit,
     tell: true,
   }).finally(() => done.abort());

@@ -12,18 +12,12 @@ import { look } from "../look.ts";
 import { SETTLE_DEADLINE_MS } from "../plans/plan-up.ts";
 import { run } from "../run/runner.ts";
 import { beginInternalRotation, continueRotation } from "../security/rotate.ts";
+import type { EndReport } from "./end-report.ts";
 import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
 import { nameOf } from "./why-not.ts";
 
 // A replica runs every command in its master's stream without an ACL check, and the adopted server receives the cluster's internal
 // passwords. This module takes that access away when the adoption ends.
-
-/** What the end of an adoption has to report. */
-export interface EndReport {
-  /** State that could not be restored or secured. The command fails. */
-  problems: string[];
-  warnings: string[];
-}
 
 /** Per node, the users that were not in the topology before the adoption. Stored as a secret because it has password hashes. */
 const SAVED_USERS: Note<Record<string, string[][]>> = {

@@ -146,7 +146,7 @@ function findUserBlocker(user: UserReport): Blocker | null {
     fix:
       name === "default"
         ? "give the cluster the same password (security.auth: password, security.passwordFile), or accept this and move the clients to the credentials in vedette connect-info before the switchover"
-        : `add "${name} RULES" to redis.config.user in vedette.yaml, with its rules from ACL LIST on the server (for the application's user, set security.passwordFile), then run vedette up`,
+        : `add "${name} RULES" to redis.config.user in vedette.yaml, with its rules from ACL LIST on the server (for the application's user of another Vedette cluster, set security.passwordFile), then run vedette up`,
   };
 }
 

@@ -1,0 +1,21 @@
+import { expect, it } from "vitest";
+import { explain, VedetteError } from "../../errors.ts";
+import { appendEndReport } from "./end-report.ts";
+
+const error = new VedetteError("the sync failed", { cause: new Error("timeout"), next: "retry" });
+
+it("an error keeps its cause and advice, and lists each warning and problem once", () => {
+  const rolledBack = appendEndReport(error, { problems: ["restore a"], warnings: ["rotate b"] });
+  const revoked = appendEndReport(rolledBack, { problems: ["stop c"], warnings: [] });
+  expect(explain(revoked).split("\n  ")).toEqual([
+    "the sync failed: timeout",
+    "warning: rotate b",
+    "action required: restore a",
+    "action required: stop c",
+  ]);
+  expect(revoked).toMatchObject({ next: "retry" });
+});
+
+it("an empty report leaves the error unchanged", () => {
+  expect(appendEndReport(error, { problems: [], warnings: [] })).toBe(error);
+});
