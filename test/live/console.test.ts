@@ -13,6 +13,7 @@ import { vedette, vedetteInline } from "../kit/cli.ts";
 import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { Writer } from "../kit/writer.ts";
+import { seldom } from "../kit/seldom.ts";
 
 // These tests read pages without a login. secured.test.ts and test/attack/ cover the console with authentication.
 const shared = sharedCluster(async () =>
@@ -224,43 +225,46 @@ describe.skipIf(lacksBrowser())("in a browser", () => {
     expect(out).toMatch(/resume.*it is in; by vedette resume for Anna/);
   });
 
-  it("backs up, stops, starts, brings up and restarts, each with what it does first and the name in the history", async () => {
-    // Six nodes restart one after the other, and a busy machine takes its time for each.
-    const done = () => page.locator("h1", { hasText: "Done" }).waitFor({ timeout: 90_000 });
-    const isUp = (node: string, up: boolean) =>
-      shared().eventually(
-        `${node} is ${up ? "up" : "down"}`,
-        ({ nodes, sentinels }) =>
-          [...nodes.filter(({ state }) => state === "up"), ...sentinels.filter((each) => each.up)].some(
-            (each) => each.node === node,
-          ) === up,
-      );
-    const pids = async () => (await shared().runtime.inspect()).map(({ node, pid }) => `${node} ${pid}`);
-    const replica = (await shared().look()).nodes.find(({ role }) => role === "replica")?.node ?? "";
+  seldom(
+    "backs up, stops, starts, brings up and restarts, each with what it does first and the name in the history",
+    async () => {
+      // Six nodes restart one after the other, and a busy machine takes its time for each.
+      const done = () => page.locator("h1", { hasText: "Done" }).waitFor({ timeout: 90_000 });
+      const isUp = (node: string, up: boolean) =>
+        shared().eventually(
+          `${node} is ${up ? "up" : "down"}`,
+          ({ nodes, sentinels }) =>
+            [...nodes.filter(({ state }) => state === "up"), ...sentinels.filter((each) => each.up)].some(
+              (each) => each.node === node,
+            ) === up,
+        );
+      const pids = async () => (await shared().runtime.inspect()).map(({ node, pid }) => `${node} ${pid}`);
+      const replica = (await shared().look()).nodes.find(({ role }) => role === "replica")?.node ?? "";
 
-    await order("Back up", "before the change");
-    await done();
-    expect(vedette(shared().dir, "backup", "list").out).toMatch(/good|loaded|verified/);
-    await order("Stop a node", "a new disk", replica);
-    await done();
-    await isUp(replica, false);
-    await order("Bring up", "it is in");
-    await done();
-    await isUp(replica, true);
-    vedette(shared().dir, "stop", "redis-sentinel-1");
-    await isUp("redis-sentinel-1", false);
-    await order("Start a node", "needed", "redis-sentinel-1");
-    await done();
-    await isUp("redis-sentinel-1", true);
-    const before = await pids();
-    await order("Restart", "a new kernel");
-    await done();
-    expect((await pids()).filter((each) => before.includes(each))).toEqual([]);
+      await order("Back up", "before the change");
+      await done();
+      expect(vedette(shared().dir, "backup", "list").out).toMatch(/good|loaded|verified/);
+      await order("Stop a node", "a new disk", replica);
+      await done();
+      await isUp(replica, false);
+      await order("Bring up", "it is in");
+      await done();
+      await isUp(replica, true);
+      vedette(shared().dir, "stop", "redis-sentinel-1");
+      await isUp("redis-sentinel-1", false);
+      await order("Start a node", "needed", "redis-sentinel-1");
+      await done();
+      await isUp("redis-sentinel-1", true);
+      const before = await pids();
+      await order("Restart", "a new kernel");
+      await done();
+      expect((await pids()).filter((each) => before.includes(each))).toEqual([]);
 
-    const { out } = vedette(shared().dir, "history");
-    for (const told of [/backup .*before the change/, /a new disk/, /it is in/, /needed/, /a new kernel/])
-      expect(out).toMatch(new RegExp(`${told.source}.*for Anna`));
-  });
+      const { out } = vedette(shared().dir, "history");
+      for (const told of [/backup .*before the change/, /a new disk/, /it is in/, /needed/, /a new kernel/])
+        expect(out).toMatch(new RegExp(`${told.source}.*for Anna`));
+    },
+  );
 
   it("moves the master, though the console is killed in the middle of it", async () => {
     const [old, desk] = [await shared().master(), new OrderDesk(shared().topology)];

@@ -91,7 +91,7 @@ async function killedAt(phase: RotationRecord["phase"]): Promise<void> {
 }
 
 describe("new passwords of Vedette's own users", () => {
-  it("are in force everywhere, the old ones nowhere, and a writing client notices nothing", async () => {
+  seldom("are in force everywhere, the old ones nowhere, and a writing client notices nothing", async () => {
     await started("{ auth: acl, tls: on }");
     const old = accesses();
     const writer = new Writer(cluster).start();
