@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { readUntil, until } from "../../src/clock.ts";
 import { clusterAlerts, prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
 import { connect } from "../../src/redis/client.ts";
 import { findProgram } from "../../src/runtimes/local/companion-programs.ts";
@@ -84,7 +84,12 @@ security: { passwordFile: ${secret}, tls: on }
     const { port = 0 } = cluster.topology.monitoring?.alertmanager ?? {};
     expect((await fetch(`http://127.0.0.1:${port}/api/v2/status`)).status).toBe(401);
     const named = await cluster.master();
-    const seen = await api.query("redis:is_master == 1");
+    // The alert can fire before Prometheus has scraped the promoted node.
+    const seen = await readUntil(
+      () => api.query("redis:is_master == 1"),
+      (series) => series.length > 0,
+      { deadlineMs: 30_000, everyMs: 250 },
+    );
     expect(seen.map(({ labels }) => labels["instance"])).toEqual([named]);
   });
 
