@@ -14,7 +14,7 @@ import { CONSOLE } from "../../src/topology/console.ts";
 import { allNodes, dial, type ClusterNode } from "../../src/topology/model.ts";
 import { USERS } from "../../src/topology/users.ts";
 import { becomesHealthy, vedetteInline } from "../kit/cli.ts";
-import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
+import { freePorts, LiveCluster, LONG_DOWN_AFTER } from "../kit/live-cluster.ts";
 import { answerTo, plainTextTo, secretsOf } from "../kit/secured.ts";
 import { Writer } from "../kit/writer.ts";
 
@@ -29,8 +29,9 @@ describe("a cluster with users and TLS", () => {
 
   beforeAll(async () => {
     const page = `console: { bind: 0.0.0.0, port: ${await freePorts(1)} }`;
+    // The test with the oversized reply blocks the master, for more than 5 s on a busy machine. That must not start a failover.
     const made = await LiveCluster.create(
-      `security: { auth: acl, tls: on, clientCertificates: required }\n${page}`,
+      `${LONG_DOWN_AFTER}security: { auth: acl, tls: on, clientCertificates: required }\n${page}`,
     );
     cluster = made;
     const up = await run("up");
