@@ -51,7 +51,7 @@ const Blames = z.array(
   }),
 );
 
-/** Before the first start there are no passwords, and the users are to be tried as well. */
+/** Passwords do not exist before the first start, but the config dry run must still test the ACL users. */
 function withSome(secrets: LetIn, { security }: Topology, password: string): LetIn {
   if (security.auth === "off" || secrets.passwords !== null) return secrets;
   const passwords = Object.fromEntries(USERS.map((user) => [user, password])) as Passwords;
