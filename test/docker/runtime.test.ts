@@ -12,13 +12,14 @@ import { testFailover } from "../../src/operations/drill/test-failover.ts";
 import { switchover } from "../../src/operations/switchover.ts";
 import { vedette, vedetteInline } from "../kit/cli.ts";
 import { dockerCluster, dockerPlace, freeSubnet, hindrance } from "../kit/docker-place.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { LiveCluster, LONG_DOWN_AFTER } from "../kit/live-cluster.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
 
 describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () => {
   const place = dockerPlace();
-  const shared = sharedCluster(() => dockerCluster());
+  // On a busy host the supervisor can need 5 s to see a container exit, and it defers to Sentinel when down-after is near.
+  const shared = sharedCluster(() => dockerCluster(LONG_DOWN_AFTER));
   let cluster: LiveCluster;
   beforeEach(async () => {
     cluster = shared();
@@ -129,7 +130,7 @@ describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () 
       expect(end.nodes.find(({ node }) => node === old)?.role).toBe("replica");
       expect(await cluster.call(end.master?.node ?? "", "GET", `crash-${turn}`)).toBe("1");
     }
-    expect(asked()).toBe(before + 2);
+    expect(asked(), cluster.logs()).toBe(before + 2);
     expect((await vedetteInline(cluster.dir, "history")).out).toMatch(/node-down .* ended by SIGKILL/);
   });
 
