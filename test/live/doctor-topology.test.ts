@@ -206,11 +206,12 @@ describe("a topology that asks for trouble", () => {
 
   it("FRAGMENTED redis-master", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
-    await cluster.call(id, "DEBUG", "POPULATE", "400000", "crumb", "100");
+    // Use batches: one command for all 400,000 keys blocks the master for seconds on a busy host.
+    const prefixes = Array.from({ length: 20 }, (_, batch) => `crumb${batch}`);
+    for (const prefix of prefixes) await cluster.call(id, "DEBUG", "POPULATE", "20000", prefix, "100");
     const fourOfFive =
-      "for n = ARGV[1], ARGV[1] + 19999 do if n % 5 > 0 then redis.call('UNLINK', 'crumb:' .. n) end end";
-    for (let from = 0; from < 400_000; from += 20_000)
-      await cluster.call(id, "EVAL", fourOfFive, "0", String(from));
+      "for n = 0, 19999 do if n % 5 > 0 then redis.call('UNLINK', ARGV[1] .. ':' .. n) end end";
+    for (const prefix of prefixes) await cluster.call(id, "EVAL", fourOfFive, "0", prefix);
     await cluster.call(id, "SLOWLOG", "RESET");
     const found = await patient.shows(`FRAGMENTED ${id}`);
     expect(found.action).toContain(`vedette switchover, then vedette restart ${id}`);
