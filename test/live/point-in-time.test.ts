@@ -68,6 +68,8 @@ describe("a steward that archives", () => {
   });
 
   it("goes on after that, and lists what it reaches", async () => {
+    // A restore ends the chain, and the time until the next base is a gap. Choose a time after the gap.
+    expect(await archived(second() + 1)).toBe(true);
     await cluster.call(await cluster.master(), "SET", "later", "1");
     const now = await nextSecond();
     expect(await archived(now + 1)).toBe(true);
