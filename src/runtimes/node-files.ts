@@ -144,12 +144,9 @@ export class NodeFiles {
     await this.forget(disk);
   }
 
-  async markUpToDate(disk: NodeDisk, node: ClusterNode): Promise<void> {
-    await write(disk, { [renderedName(node)]: this.template(node) });
-  }
-
-  /** Notes that a running node has taken these changes, and no others. */
-  async markTaken(disk: NodeDisk, node: ClusterNode, changes: readonly ConfChange[]): Promise<void> {
+  /** Records that the running node has applied `changes` (default: all pending changes). */
+  async markApplied(disk: NodeDisk, node: ClusterNode, changes?: readonly ConfChange[]): Promise<void> {
+    if (changes === undefined) return write(disk, { [renderedName(node)]: this.template(node) });
     const { installed } = await this.copy(disk, node);
     if (installed !== null) await write(disk, { [renderedName(node)]: applyChanges(installed, changes) });
   }

@@ -81,8 +81,8 @@ export interface NodeHost {
    * and Sentinel have rewritten. `first` is needed only for a node that has none yet.
    */
   prepare(node: NodeId, first: InitialMaster | null): Promise<void>;
-  /** Notes that pending changes were set on the running server. */
-  markConfigApplied(node: NodeId): Promise<void>;
+  /** Records that the running server has applied and persisted `changes` (default: all pending changes). */
+  markConfigApplied(node: NodeId, changes?: readonly ConfChange[]): Promise<void>;
   /**
    * Drops what a node remembers of its last start, when a person has overruled it (`--force-master`). With `first` also what a stopped one
    * remembers of roles, epochs and Sentinels, so that it starts as that says: for who has given the cluster other data.

@@ -242,6 +242,22 @@ it("a replica that writes what it has copied is asked again until it ends", asyn
 });
 
 describe("a changed topology", () => {
+  it("can be reverted while a part of the change waits for a restart", async () => {
+    cluster = await LiveCluster.started(`redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL}`);
+    const { dir } = cluster;
+    const up = () => vedetteInline(dir, "up", "--no-steward");
+    const readPolicy = () => cluster?.call("redis-master", "CONFIG", "GET", "maxmemory-policy");
+    const edit = "config: { maxmemory-policy: noeviction, databases: 32 }, ";
+    rewriteTopology((text) => text.replace("redis: { ", `$&${edit}`));
+    expect((await up()).code).toBe(0);
+    expect(await readPolicy()).toContain("noeviction");
+    expect((await up()).err).toMatch(/databases .* waits for a restart/);
+
+    rewriteTopology((text) => text.replace(edit, ""));
+    expect((await up()).code).toBe(0);
+    expect(await readPolicy()).toContain("allkeys-lru");
+  });
+
   it("is applied to what runs, and the working copies keep what Redis and Sentinel wrote", async () => {
     cluster = await LiveCluster.started();
     const promoted = await cluster.failOver();

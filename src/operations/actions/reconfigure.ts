@@ -42,18 +42,20 @@ export async function reconfigure(ctx: Context, nodes: readonly NodeId[]): Promi
 async function reconfigureNode(ctx: Context, id: NodeId, changed: Changed[]): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const changes = await ctx.runtime.pending(id);
-  let waiting = 0;
+  const applied: ConfChange[] = [];
   const paused = pauseInForce(await ctx.runtime.store.read(PAUSE), ctx.clock.now()) !== null;
   await withNode(ctx, node, async (redis) => {
     for (const change of inSafeOrder(changes, ({ name, to }) => `${name} ${to.join(" ")}`)) {
       const waits = await setLive(redis, node.kind, ctx.topology.name, change, paused);
       changed.push({ node: id, change, waits });
-      if (waits !== null) waiting++;
+      if (waits === null) applied.push(change);
     }
     // Also when some wait: at its next start it must find what it runs with, where its data is above all.
-    if (waiting < changes.length) await persist(redis, node);
+    if (applied.length > 0) await persist(redis, node);
   });
-  if (waiting === 0) await ctx.runtime.markConfigApplied(id);
+  if (applied.length === changes.length) await ctx.runtime.markConfigApplied(id);
+  // Record a partial result too. Otherwise, reverting vedette.yaml would look like no change, and the node would keep these values.
+  else if (applied.length > 0) await ctx.runtime.markConfigApplied(id, applied);
 }
 
 /** Whether it only follows from a setting that somebody has changed. */

@@ -2,6 +2,7 @@ import { existsSync, rmSync } from "node:fs";
 import type { Clock } from "../../clock.ts";
 import type { NodeProcess, Progress } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
+import type { ConfChange } from "../../render/merge-conf.ts";
 import { containerName } from "../../topology/docker.ts";
 import { allNodes, findNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { isOurs } from "../../topology/companions.ts";
@@ -91,7 +92,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
           const copy = await this.volumes.copyOf(this.node(id));
           return { changes: this.files.pending(copy, this.node(id)), inForce: this.wayIn(copy.live) };
         },
-        took: (id, changes) => this.files.markTaken(this.diskOf(id), this.node(id), changes),
+        took: (id, changes) => this.files.markApplied(this.diskOf(id), this.node(id), changes),
         done: () => this.takePlaces(),
       },
     );
@@ -153,8 +154,8 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     return this.files.pending(await this.volumes.copyOf(this.node(id)), this.node(id));
   }
 
-  async markConfigApplied(id: NodeId): Promise<void> {
-    await this.files.markUpToDate(this.diskOf(id), this.node(id));
+  async markConfigApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
+    await this.files.markApplied(this.diskOf(id), this.node(id), changes);
   }
 
   async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {

@@ -5,6 +5,7 @@ import { VedetteError } from "../../errors.ts";
 import { POD_NODE, POD_PROGRAM } from "../../render/kubernetes/places.ts";
 import { OWN_POD } from "../../render/kubernetes/steward.ts";
 import { shellQuote } from "../../render/shell-word.ts";
+import type { ConfChange } from "../../render/merge-conf.ts";
 import { allNodes, findNode, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
 import { isIp } from "../../topology/names.ts";
 import type { Passwords, User } from "../../topology/users.ts";
@@ -188,8 +189,8 @@ export class PodsRuntime extends RemoteNodes implements Runtime {
     if (this.secrets.passwords !== null) await this.tellPassword(id, this.secrets.passwords);
   }
 
-  async markConfigApplied(id: NodeId): Promise<void> {
-    await this.files.markUpToDate(this.diskOf(id), this.node(id));
+  async markConfigApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
+    await this.files.markApplied(this.diskOf(id), this.node(id), changes);
   }
 
   async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {

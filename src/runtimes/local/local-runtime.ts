@@ -96,8 +96,8 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return this.copyOf(id).pending();
   }
 
-  async markConfigApplied(id: NodeId): Promise<void> {
-    this.copyOf(id).markUpToDate();
+  async markConfigApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
+    this.copyOf(id).markApplied(changes);
   }
 
   async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {

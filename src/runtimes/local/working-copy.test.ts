@@ -134,7 +134,7 @@ describe("a working copy that Redis has rewritten", () => {
     withMaxMemory("1gb");
     prepare(redis(0));
     withMaxMemory("2gb");
-    copyOf(redis(0)).markUpToDate();
+    copyOf(redis(0)).markApplied();
     expect(copyOf(redis(0)).pending()).toEqual([]);
   });
 

@@ -102,14 +102,16 @@ export class LocalCopy {
 
   /** Notes that a running node has taken these changes, and no others, and that all nodes are where the topology has them. */
   markTaken(changes: readonly ConfChange[]): void {
-    const { live, installed } = this.read();
+    const { live } = this.read();
     if (live !== null) replaceFile(this.files.live, withPlaces(this.topology, live));
-    if (installed !== null) replaceFile(this.files.installed, applyChanges(installed, changes));
+    this.markApplied(changes);
   }
 
-  /** Notes that pending changes are in force (set on the running server), so that they are not carried over again. */
-  markUpToDate(): void {
-    replaceFile(this.files.installed, this.template());
+  /** Records that the running node has applied `changes` (default: all pending changes). */
+  markApplied(changes?: readonly ConfChange[]): void {
+    const { installed } = this.read();
+    if (changes === undefined) replaceFile(this.files.installed, this.template());
+    else if (installed !== null) replaceFile(this.files.installed, applyChanges(installed, changes));
   }
 
   /** The rendered configuration plus what only this machine knows. */
