@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../../src/clock.ts";
 import { findings } from "../../src/cluster/findings.ts";
 import { archive } from "../../src/operations/backup/archive/archive.ts";
@@ -15,6 +15,7 @@ import { vedette, vedetteInline } from "../kit/cli.ts";
 import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
 import { seldom } from "../kit/seldom.ts";
 import { sharedCluster } from "../kit/shared-cluster.ts";
+import { waitFor } from "../kit/wait-timeout.ts";
 import { ARCHIVE } from "../../src/runtimes/notes.ts";
 
 const second = () => Math.floor(Date.now() / 1000);
@@ -160,6 +161,28 @@ describe("an archive", () => {
   async function reaches(time: number): Promise<void> {
     expect(await until(async () => (await pass()).until >= time * 1000, { deadlineMs: 15_000 })).toBe(true);
   }
+
+  seldom("fails if the AOF rewrite is killed, and the next run waits for a slow rewrite", async () => {
+    const setSaveDelay = async (seconds: number) => {
+      for (const node of cluster.redis())
+        await cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", String(seconds * 1e6));
+    };
+    const listRewritePids = () =>
+      cluster.redis().flatMap((node) => {
+        const log = readFileSync(cluster.runtime.paths.log(node), "utf8");
+        return [...log.matchAll(/rewriting started by pid (\d+)/g)].map(([, pid]) => Number(pid));
+      });
+    await cluster.write("key", "1");
+    await setSaveDelay(13); // longer than the idle timeout
+    onTestFinished(() => setSaveDelay(0));
+    const earlier = listRewritePids();
+    const outcome = archive(cluster.ctx, store, AbortSignal.timeout(60_000)).catch(String);
+    const findRewrite = async () => listRewritePids().find((pid) => !earlier.includes(pid));
+    process.kill(await waitFor("the AOF rewrite", findRewrite, { deadlineMs: 30_000 }), "SIGKILL");
+    expect(await outcome).toContain("did not produce a new base file");
+    await pass();
+    expect(await chains()).toHaveLength(1);
+  });
 
   it("begins with a new base of a replica, grows by what is new, and goes on when the server rewrites its file", async () => {
     const first = await pass();

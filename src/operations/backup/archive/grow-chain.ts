@@ -10,8 +10,8 @@ import { AofScan } from "./aof-format.ts";
 import { nextIncrements, type Chain, type Segment, type Shipped } from "./chain.ts";
 import { archiverOf, writeChain } from "./chain-store.ts";
 import { reachOf, reasonToEnd, type AofSeen } from "./judge-chain.ts";
-import { askRewrite, seeAof, type AofPlace } from "./see-aof.ts";
-import { untilFound } from "../../../clock.ts";
+import { askRewrite, isRewritePending, seeAof, type AofPlace } from "./see-aof.ts";
+import { until } from "../../../clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../topology/model.ts";
 import { nameOfTime } from "../manifest.ts";
@@ -113,13 +113,21 @@ async function ship(
 /** Another save or rewrite may take its time: ms between two looks. */
 const LOOK_EVERY_MS = 200;
 
-/** Has a node write a new base, and waits for it: everything that it does from then on follows that. */
+/** How long to wait for a new base while the node is not working on one: ms. */
+const IDLE_TIMEOUT_MS = 10_000;
+
+/**
+ * Requests an AOF rewrite and waits for the new base, for as long as the rewrite takes.
+ *
+ * @throws {VedetteError} if the rewrite produces no base. Redis does not retry a failed BGREWRITEAOF, and waiting would keep the
+ *   archive lock from the next run.
+ */
 export async function freshBase(job: ArchiveJob, place: AofPlace): Promise<AofSeen> {
   const { ctx, doing, signal } = job;
   const { node } = place;
   let before: AofSeen | null = null;
   let asked = false;
-  return untilFound({ everyMs: LOOK_EVERY_MS, signal }, async () => {
+  const findNewBase = async () => {
     signal.throwIfAborted();
     const seen = await seeAof(ctx, place);
     if (seen === null) return null;
@@ -131,6 +139,17 @@ export async function freshBase(job: ArchiveJob, place: AofPlace): Promise<AofSe
     }
     const same = seen.files.base === before?.files.base && seen.base.changedMs === before?.base.changedMs;
     return same ? null : seen;
+  };
+  const base = await until(findNewBase, {
+    deadlineMs: IDLE_TIMEOUT_MS,
+    everyMs: LOOK_EVERY_MS,
+    progress: async () => ((await isRewritePending(ctx, node)) ? ctx.clock.monotonic() : null),
+    signal,
+  });
+  signal.throwIfAborted();
+  if (base !== null) return base;
+  throw new VedetteError(`${doing}: the AOF rewrite on ${node.id} did not produce a new base file`, {
+    next: `check its free disk space and memory, and run vedette logs ${node.id}; the next archive run retries`,
   });
 }
 

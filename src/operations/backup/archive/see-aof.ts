@@ -1,9 +1,9 @@
 import { buffer } from "node:stream/consumers";
 import { VedetteError } from "../../../errors.ts";
-import { replicationInfo, serverInfo, type Info } from "../../../redis/info.ts";
+import { persistenceInfo, replicationInfo, serverInfo, type Info } from "../../../redis/info.ts";
 import { askInfo, type RedisConnection } from "../../../redis/client.ts";
 import type { RedisNode } from "../../../topology/model.ts";
-import { withNode, type Context } from "../../context.ts";
+import { PATIENT_MS, withNode, type Context } from "../../context.ts";
 import { parseAofManifest } from "./aof-format.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
 import type { AofSeen } from "./judge-chain.ts";
@@ -80,4 +80,11 @@ export async function askRewrite(ctx: Context, node: RedisNode, doing: string): 
       throw new VedetteError(`${doing}: asking ${node.id} for a new append-only file`, { cause });
     }
   });
+}
+
+/** Returns whether an AOF rewrite is running or scheduled on the node. Throws if the node is unreachable. */
+export async function isRewritePending(ctx: Context, node: RedisNode): Promise<boolean> {
+  const info = await withNode(ctx, node, (redis) => askInfo(redis, "persistence"), PATIENT_MS);
+  const { aofRewriteInProgress, aofRewriteScheduled } = persistenceInfo(info);
+  return aofRewriteInProgress === true || aofRewriteScheduled === true;
 }
