@@ -8,7 +8,7 @@ import type { ControlPlane } from "../runtimes/state/control-plane.ts";
 import type { StewardSource } from "../runtimes/state/steward-place.ts";
 import { statePaths } from "../runtimes/state/paths.ts";
 import { readMarker } from "../runtimes/state/state-dir.ts";
-import { IN_POD, loadTopology } from "../topology/load.ts";
+import { assertStateDirReserved, IN_POD, loadTopology } from "../topology/load.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../topology/model.ts";
 import { RUNTIMES } from "../topology/settings.ts";
 
@@ -45,6 +45,7 @@ export function chooseRuntime(
   const wanted = asked === undefined ? undefined : runtimeNamed(asked);
   const resolved = loadTopology(file, process.cwd(), wanted);
   const { topology } = resolved;
+  assertStateDirReserved(topology);
   const started = readMarker(statePaths(topology))?.runtime;
   if (started === undefined || started === topology.runtime) return resolved;
   if (wanted !== undefined) throw startedOtherwise(topology, started);

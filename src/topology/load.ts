@@ -110,6 +110,26 @@ function assertTrustedFiles(self: number, topology: Topology, opened: readonly O
   ]);
 }
 
+/**
+ * Refuses a state directory that does not exist yet and that any user could create, such as `/tmp/.vedette`. An attacker could create it
+ * after the ownership check. Call this before using the state directory; commands that only read the topology do not need it.
+ *
+ * @throws {UsageError} also if another user has created the directory since the topology was loaded
+ */
+export function assertStateDirReserved(topology: Topology): void {
+  const self = process.geteuid?.();
+  if (self === undefined || isInPod()) return;
+  let existing = topology.stateDir;
+  let missing: string | null = null;
+  while (!existsSync(existing)) [missing, existing] = [existing, path.dirname(existing)];
+  if (missing !== null && (statSync(existing).mode & WORLD_WRITABLE) !== 0)
+    throw new UsageError(
+      `opening the cluster: ${existing} is world-writable, so another user could create ${missing} and run commands as you`,
+      { next: `use a directory of your own, or run: mkdir -m 700 ${missing}` },
+    );
+  assertTrustedFiles(self, topology, []);
+}
+
 /** Without the sticky bit, any user can rename the entries of a world-writable directory, also after their owners were checked. */
 function canAnyUserReplaceEntries(directory: string): boolean {
   const mode = orNull(() => statSync(directory).mode) ?? 0;

@@ -169,6 +169,16 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
     expect(executions()).toEqual([]);
   });
 
+  it("is refused in a sticky directory while another user could create the state directory", () => {
+    chmodSync(dir, 0o1777);
+    expect(runAs(ROOT, "up", "--dry-run")).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining(`mkdir -m 700 ${join(dir, ".vedette")}\n`),
+    });
+    mkdirSync(join(dir, ".vedette"), { mode: 0o700 });
+    expect(runAs(ROOT, "up", "--dry-run").status).toBe(0);
+  });
+
   it("is refused by the library if another user owns it", () => {
     chownSync(file, OWNER, OWNER);
     expect(() => openCluster(file)).toThrow(/could run commands as root/);

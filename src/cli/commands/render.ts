@@ -11,6 +11,7 @@ import { makeSecrets, readSecrets } from "../../runtimes/state/secrets.ts";
 import { packageFile } from "../../runtimes/state/package-root.ts";
 import { statePaths } from "../../runtimes/state/paths.ts";
 import { assertOwnState } from "../../runtimes/state/state-dir.ts";
+import { assertStateDirReserved } from "../../topology/load.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
 import { notThere } from "../kubernetes/in-pod.ts";
@@ -71,6 +72,7 @@ async function writeMounted(topology: Topology): Promise<void> {
     topology.monitoring?.alertmanager != null;
   if (topology.runtime !== "docker" || !isMade) return;
   const paths = statePaths(topology);
+  assertStateDirReserved(topology);
   assertOwnState(topology, paths);
   await makeSecrets(topology, Date.now());
   new ComposeProject(topology, paths, readSecrets(topology), "").writeSecrets();
