@@ -8,6 +8,7 @@ import { askInfo, type RedisConnection } from "../redis/client.ts";
 import { serverInfo } from "../redis/info.ts";
 import { maxMemoryOf, settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
 import { PROXY_CLIENT } from "../topology/proxy.ts";
+import { readErrorBaseline } from "./actions/replication-errors.ts";
 import { withScratch } from "./backup/proof/scratch-server.ts";
 import { PATIENT_MS, withNode, type Context } from "./context.ts";
 import { clientsIn, pairs } from "./examine/replies.ts";
@@ -41,7 +42,10 @@ export async function preflightAdoption(
   );
   if (first === undefined)
     throw untouched(`inspecting ${ctx.topology.name}: no node is running`, "vedette up");
-  return buildPreflightReport({ kind: "adopt", source, clients, targets: [first, ...others], accepted });
+  const baseline = await readErrorBaseline(redis);
+  const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;
+  const targets = [first, ...others] as const;
+  return buildPreflightReport({ kind: "adopt", source, clients, targets, accepted, lacksErrorCounters });
 }
 
 /** Compares the master with the server that its next start would run, which is release `to`. Changes nothing. */

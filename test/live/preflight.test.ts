@@ -73,6 +73,15 @@ describe("on a cluster with ACL users", () => {
     expect(accepted).toMatchObject({ code: 0, out: expect.stringContaining(refused.out) });
   });
 
+  it.each([
+    { args: [], possible: "yes" },
+    { args: ["--rename-command", "LOLWUT", "hidden"], possible: "no" },
+  ])("adopt reports rollback $possible for a source with the arguments $args", async ({ args, possible }) => {
+    const source = await startSource(args);
+    const { out } = await vedetteInline(cluster.dir, "adopt", source.name, "--dry-run", "--json");
+    expect(JSON.parse(out).preflight.rollback).toMatchObject({ possible });
+  });
+
   it("adopt --dry-run refuses a user that has the name of one of the cluster's users", async () => {
     const source = await startSource();
     await source.call("ACL", "SETUSER", "app", "on", ">app-secret");

@@ -31,6 +31,8 @@ export interface Migration {
   targets: readonly [ServerFacts, ...ServerFacts[]];
   /** The names given to `--accept`. */
   accepted: readonly string[];
+  /** Adoption only: the source cannot show that it has applied every replicated write, which a rollback requires. */
+  lacksErrorCounters?: boolean;
 }
 
 /** A reason to refuse the migration. */
@@ -81,7 +83,7 @@ export function buildPreflightReport(migration: Migration): PreflightReport {
     rdbCompatible: canLoadRdb(target, source),
     settings,
     users,
-    rollback: assessRollback(kind, source, target),
+    rollback: assessRollback(migration, target),
     blockers: blockers.filter(({ accept }) => accept === null || !accepted.includes(accept)),
   };
 }
@@ -151,10 +153,15 @@ function findUserBlocker(user: UserReport): Blocker | null {
 }
 
 function assessRollback(
-  kind: Migration["kind"],
-  source: Release,
+  { kind, source, lacksErrorCounters }: Migration,
   target: Release,
 ): PreflightReport["rollback"] {
+  if (lacksErrorCounters === true)
+    return {
+      possible: "no",
+      reason:
+        "the source must allow LOLWUT and report unexpected_error_replies in INFO, so that Vedette can detect rejected writes",
+    };
   const [from, to] = [formatRelease(source), formatRelease(target)];
   if (compareFeatureVersions(source, target) === 0)
     return { possible: "yes", reason: "both sides run the same feature release" };
