@@ -17,6 +17,8 @@ const Record = z.object({
   phase: z.enum(ROTATION_PHASES),
   /** When the new passwords took the old ones' place: wall clock ms; null before. */
   since: z.number().nullable(),
+  /** Set if the rotation revokes the access of an adopted server, whose sessions must be closed too. */
+  endsAdoption: z.literal(true).optional(),
 });
 
 export type RotationRecord = z.infer<typeof Record>;

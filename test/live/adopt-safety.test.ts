@@ -1,6 +1,7 @@
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { adoptVerb, type AdoptRequest } from "../../src/operations/adopt/adopt.ts";
 import { connect } from "../../src/redis/client.ts";
 import { GUEST } from "../../src/runtimes/notes.ts";
 import { dial } from "../../src/topology/model.ts";
@@ -81,6 +82,7 @@ it("sends no password to a forged Sentinel, and revokes the old server's access 
   expect(await succeed("adopt", "--back", "--dry-run", "--json")).toContain(
     "during the adoption: thief, own",
   );
+  expect(await succeed("adopt", "--back", "--dry-run")).toContain("adopt --back");
   expect(await succeed("adopt", "--back")).toContain("removed the user thief");
   const internal = (["operator", "replication", "sentinel", "exporter", "backup"] as const).map(
     cluster.ctx.accessOf,
@@ -107,6 +109,41 @@ seldom("--finish removes planted logins and a forged Sentinel before it rotates 
   expect(forged.received()).not.toContain(LiveCluster.open(cluster.dir).ctx.secrets.passwords?.sentinel);
   expect(await succeed("status")).not.toContain("rotation");
 });
+
+seldom(
+  "rotate finish revokes the old server's access if the end of the adoption was interrupted",
+  async () => {
+    const { cluster, old, succeed } = await setUp(ACL, PASSWORD);
+    await succeed("adopt", old.name);
+    const request: AdoptRequest = {
+      do: "back",
+      server: null,
+      login: { username: null, password: PASSWORD },
+      peers: { sentinels: [], replicas: [] },
+      // The first call comes after the old server is detached and before any password changes.
+      reopen: () => {
+        throw new Error("interrupted");
+      },
+    };
+    const { plan } = await adoptVerb.propose(cluster.ctx, request, false);
+    const rollback = adoptVerb.run(cluster.ctx, request, plan, new AbortController().signal);
+    await expect(rollback).rejects.toThrow("interrupted");
+    const session = await connect({
+      ...cluster.ctx.access,
+      ...dial(cluster.topology.redis.nodes[0]),
+      deadlineMs: 3_000,
+    });
+    onTestFinished(() => session.close());
+    await session.call("ACL", "SETUSER", "thief", "on", ">planted", "+@all");
+
+    const output = await succeed("rotate", "finish");
+    await expect(session.call("PING")).rejects.toThrow("closed");
+    expect(await powersOf(cluster, [{ username: "thief", password: "planted" }, cluster.ctx.access])).toEqual(
+      [],
+    );
+    expect(output).toContain("removed the user thief");
+  },
+);
 
 seldom("rotates the internal passwords if the old server refuses the command that carries one", async () => {
   const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
@@ -271,5 +308,24 @@ seldom(
       code: 1,
       out: expect.stringContaining(`the configuration file of ${old.name} was not rewritten`),
     });
+  },
+);
+
+seldom(
+  "a rollback restores a replica and a Sentinel that were first named when the adoption resumed",
+  async () => {
+    const { cluster, old, succeed } = await setUp(OPEN_DOORS, null);
+    const { store } = cluster.runtime;
+    await succeed("adopt", old.name);
+    await store.write(GUEST, { ...(await store.read(GUEST))!, copied: false }); // as after a crash before the last step
+    const replica = await old.startReplica("replica-priority 42");
+    const sentinel = await old.startSentinel(cluster.topology.name);
+    await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);
+    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as FOREIGN_REPLICA advises
+
+    await succeed("adopt", "--back");
+    expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
+    for (const { port } of cluster.topology.sentinel.nodes)
+      expect(sentinel.readConfig()).not.toContain(` ${port}`);
   },
 );

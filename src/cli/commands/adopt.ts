@@ -51,7 +51,7 @@ export async function run(invocation: Invocation): Promise<number> {
     plan: (plan, colours) =>
       [
         ...(plan.preflight === undefined ? [] : [formatPreflight(plan.preflight)]),
-        ...(options.dryRun === true ? [printPlan(plan, colours)] : []),
+        ...(options.dryRun === true ? [printPlan(plan, way, colours)] : []),
       ].join("\n"),
     result: (done) => [tell(done, way), ...formatEndReport(done)].join("\n"),
     failed: ({ problems }) => problems.length > 0,
@@ -59,12 +59,12 @@ export async function run(invocation: Invocation): Promise<number> {
   return reportPreflightRefusal(invocation, ctx.topology.name, command);
 }
 
-function printPlan({ server, keys, bytes, steps }: AdoptPlan, colours: Colours): string {
+function printPlan({ server, keys, bytes, steps }: AdoptPlan, way: Way, colours: Colours): string {
   const holds =
     keys === null
       ? ""
       : `${server} holds ${keysOf(keys)}${bytes === null ? "" : ` in ${prettyBytes(bytes)}`}\n`;
-  return holds + printSteps(`adopt ${server}`, steps, colours);
+  return holds + printSteps(way === "copy" ? `adopt ${server}` : `adopt --${way}`, steps, colours);
 }
 
 function tell({ server, master, keys, seconds, problems }: Adopted, way: Way): string {

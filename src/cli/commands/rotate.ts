@@ -1,5 +1,7 @@
 import { resolve } from "node:path";
-import { rotateVerb, finishRotationVerb } from "../../operations/security/rotate.ts";
+import { formatEndReport } from "../../operations/adopt/end-report.ts";
+import { finishRotationOrRevocationVerb } from "../../operations/adopt/revoke-access.ts";
+import { rotateVerb } from "../../operations/security/rotate.ts";
 import { describeSource } from "../../topology/security.ts";
 import type { Topology } from "../../topology/model.ts";
 import { carryOut } from "../carry-out.ts";
@@ -27,8 +29,9 @@ export async function finish(invocation: Invocation): Promise<number> {
   const reopen = () => open(io, options);
   const ctx = reopen();
   const request = { reopen, force: options.force === true };
-  return carryOut(invocation, ctx, finishRotationVerb, request, {
-    result: ({ state }) => howFar(ctx.topology, state),
+  return carryOut(invocation, ctx, finishRotationOrRevocationVerb, request, {
+    result: (result) => [howFar(ctx.topology, result.state), ...formatEndReport(result)].join("\n"),
+    failed: ({ problems }) => problems.length > 0,
   });
 }
 

@@ -268,13 +268,13 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
   const redis = await connectTo(server, request.login);
   let guest = known;
   try {
+    const peers = await readPeerStates(ctx, { sentinels, replicas }, known, request.login);
     if (guest === null) {
-      const peers = {
-        sentinels: await admissionsTo(ctx, sentinels, request.login),
-        replicas: await readReplicas(replicas, request.login),
-      };
       await saveUsers(ctx);
       guest = await noteServer(ctx, redis, server, peers, request.login);
+    } else {
+      guest = { ...guest, ...peers };
+      await store.write(GUEST, guest);
     }
     try {
       await admit(ctx, redis, guest);
@@ -312,6 +312,22 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
     });
   }
   return { keys: await countKeys(ctx, guest), problems: [], warnings: [] };
+}
+
+/** Reads the state that a rollback restores. A peer that is already recorded keeps its record, because the adoption has changed it since. */
+async function readPeerStates(
+  ctx: Context,
+  peers: Peers,
+  known: Guest | null,
+  login: Login,
+): Promise<Pick<Guest, "sentinels" | "replicas">> {
+  const [sentinels, replicas] = [known?.sentinels ?? [], known?.replicas ?? []];
+  const newSentinels = peers.sentinels.filter((each) => !hasAddress(sentinels, each));
+  const newReplicas = peers.replicas.filter((each) => !hasAddress(replicas, each));
+  return {
+    sentinels: [...sentinels, ...(await admissionsTo(ctx, newSentinels, login))],
+    replicas: [...replicas, ...(await readReplicas(newReplicas, login))],
+  };
 }
 
 /** Detaches the nodes, which would otherwise request full resyncs forever. Returns the error to report. */

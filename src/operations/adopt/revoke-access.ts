@@ -1,17 +1,24 @@
 import * as z from "zod";
 import { untouched, VedetteError } from "../../errors.ts";
 import { listTopologyUsers, passwordHash } from "../../runtimes/auth-lines.ts";
-import type { Note } from "../../runtimes/cluster-store.ts";
+import type { Lease, Note } from "../../runtimes/cluster-store.ts";
 import { GUEST } from "../../runtimes/notes.ts";
-import { ROTATION } from "../../runtimes/rotation-record.ts";
+import { ROTATION, type RotationRecord } from "../../runtimes/rotation-record.ts";
 import { allNodes, nodeAt, type ClusterNode } from "../../topology/model.ts";
 import type { User } from "../../topology/users.ts";
 import { setUsers, userCommand } from "../actions/set-settings.ts";
-import { askNode, underLease, withNode, type Context } from "../context.ts";
+import { askNode, withNode, type Context } from "../context.ts";
 import { look } from "../look.ts";
 import { SETTLE_DEADLINE_MS } from "../plans/plan-up.ts";
 import { run } from "../run/runner.ts";
-import { beginInternalRotation, continueRotation } from "../security/rotate.ts";
+import {
+  beginInternalRotation,
+  completeInternalRotation,
+  finishRotationVerb,
+  type Rotation,
+  type RotationState,
+} from "../security/rotate.ts";
+import type { Verb } from "../verb.ts";
 import type { EndReport } from "./end-report.ts";
 import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
 import { nameOf } from "./why-not.ts";
@@ -75,23 +82,41 @@ export async function beginRevocation(ctx: Context): Promise<string[]> {
  * @param reopen returns a context with the current secrets
  */
 export async function completeRevocation(reopen: () => Context): Promise<EndReport> {
-  const { store } = reopen().runtime;
+  const initial = reopen();
+  const { store } = initial.runtime;
   const report: EndReport = { problems: [], warnings: [] };
-  if ((await store.read(GUEST)) !== null || (await store.read(SAVED_USERS)) === null) return report;
+  if (!(await isRevocationDue(initial))) return report;
   const rotation = await store.read(ROTATION);
-  if (rotation !== null) {
-    await continueRotation(rotation, reopen);
+  const afterRetire = async (lease: Lease) => {
     const ctx = reopen();
-    await underLease(ctx, "adopt", "change", async (lease) => {
-      // The old passwords were valid until now, and a connection outlives the password that opened it.
-      for (const node of allNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
-      report.warnings = await resetUsers(ctx);
-      await run(ctx, "adopt", lease, [{ do: "await", condition: "settled", patienceMs: SETTLE_DEADLINE_MS }]);
-    });
+    // The old passwords were valid until now, and a connection outlives the password that opened it.
+    for (const node of allNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
+    report.warnings = await resetUsers(ctx);
+    await run(ctx, "adopt", lease, [{ do: "await", condition: "settled", patienceMs: SETTLE_DEADLINE_MS }]);
     report.problems = await findForeignAddresses(ctx);
-  }
+  };
+  if (rotation?.endsAdoption === true) await completeInternalRotation(rotation, { reopen, afterRetire });
   await store.write(SAVED_USERS, null);
   return report;
+}
+
+/** `vedette rotate finish`: resumes a rotation. If the rotation ends an adoption, also revokes the old server's remaining access. */
+export const finishRotationOrRevocationVerb: Verb<
+  Rotation,
+  RotationRecord,
+  { state: RotationState } & EndReport
+> = {
+  propose: finishRotationVerb.propose,
+  run: async (ctx, request, record, signal) => {
+    if (record.endsAdoption === true && (await isRevocationDue(ctx)))
+      return { state: "finished", ...(await completeRevocation(request.reopen)) };
+    return { ...(await finishRotationVerb.run(ctx, request, record, signal)), problems: [], warnings: [] };
+  },
+};
+
+/** While the old server is still recorded, the adoption has not ended: the command that ends it starts the revocation. */
+async function isRevocationDue({ runtime: { store } }: Context): Promise<boolean> {
+  return (await store.read(GUEST)) === null && (await store.read(SAVED_USERS)) !== null;
 }
 
 function listManagedUsers({ topology, secrets }: Context, node: ClusterNode): string[] {

@@ -24,13 +24,15 @@ import { turnedAway, usersLeft, type UserLeft } from "./users-left.ts";
 const WATCH_MS = 3_000;
 
 /** The caller of a rotation: the secrets are read anew when they have changed places. */
-interface Rotation {
+export interface Rotation {
   reopen: () => Context;
   /** Take the old password away although somebody may still use it. */
   force: boolean;
+  /** Runs after the old passwords are removed. If it fails, the rotation stays unfinished. */
+  afterRetire?: (lease: Lease) => Promise<void>;
 }
 
-type RotationState = "finished" | "waits-for-clients";
+export type RotationState = "finished" | "waits-for-clients";
 
 /** The users whose passwords are Vedette's own affair from beginning to end. */
 const OWN_USERS: readonly User[] = ["operator", "replication", "sentinel", "exporter", "backup"];
@@ -107,26 +109,33 @@ async function rotate(ctx: Context, users: User[], { given, reopen }: RotateRequ
     throw new UsageError(`rotating passwords of ${ctx.topology.name}: only the application's can be given`, {
       next: `add --user ${ctx.topology.security.application.name}, or leave --from out`,
     });
-  const record = await beginRotation(ctx, users, given);
-  return continueRotation(record, reopen);
+  const record = await beginRotation(ctx, { users }, given);
+  return goOn(record, { reopen, force: false }, users.includes("application"));
 }
 
-async function beginRotation(ctx: Context, users: User[], given: string | null): Promise<RotationRecord> {
-  await stepsRotate(ctx, users);
-  await ctx.runtime.makeNextPasswords(users, given);
-  const record: RotationRecord = { schema: 1, users, phase: "accept", since: null };
+async function beginRotation(
+  ctx: Context,
+  scope: Pick<RotationRecord, "users" | "endsAdoption">,
+  given: string | null,
+): Promise<RotationRecord> {
+  await stepsRotate(ctx, scope.users);
+  await ctx.runtime.makeNextPasswords(scope.users, given);
+  const record: RotationRecord = { schema: 1, ...scope, phase: "accept", since: null };
   await ctx.runtime.store.write(ROTATION, record);
   return record;
 }
 
-/** Records a rotation of Vedette's own passwords without changing any node. `vedette rotate finish` can complete it. */
+/** Records the rotation of the internal passwords that ends an adoption, without changing any node. */
 export async function beginInternalRotation(ctx: Context): Promise<void> {
-  await beginRotation(ctx, [...OWN_USERS], null);
+  await beginRotation(ctx, { users: [...OWN_USERS], endsAdoption: true }, null);
 }
 
-/** Runs a rotation that was just recorded, as far as it can go without the application. Takes the lease. */
-export function continueRotation(record: RotationRecord, reopen: () => Context): Promise<RotationState> {
-  return goOn(record, { reopen, force: false }, record.users.includes("application"));
+/** Runs or resumes the rotation that `beginInternalRotation` has recorded. Takes the lease. */
+export async function completeInternalRotation(
+  record: RotationRecord,
+  rotation: Omit<Rotation, "force">,
+): Promise<void> {
+  await goOn(record, { ...rotation, force: false }, false);
 }
 
 /** Under one lease from beginning to end: a steward that restarted a node in between would have it start with old secrets. */
@@ -175,7 +184,11 @@ async function bringIntoUse(
   return record;
 }
 
-async function takeOldAway(record: RotationRecord, { reopen, force }: Rotation, lease: Lease): Promise<void> {
+async function takeOldAway(
+  record: RotationRecord,
+  { reopen, force, afterRetire }: Rotation,
+  lease: Lease,
+): Promise<void> {
   const ctx = reopen();
   if (!force) await refuseUsersLeft(ctx, record);
   const begun = ctx.clock.monotonic();
@@ -184,6 +197,7 @@ async function takeOldAway(record: RotationRecord, { reopen, force }: Rotation, 
   await ctx.runtime.forgetPreviousPasswords(record.users);
   const { running } = await ctx.runtime.steward();
   await run(reopen(), OPERATION, lease, planSettle(ctx.topology, running));
+  await afterRetire?.(lease);
   await ctx.runtime.store.write(ROTATION, null);
 }
 
