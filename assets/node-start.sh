@@ -428,7 +428,8 @@ keep_writes() {
   kept=$DATA_DIR/held/lost-writes
   for file in "$DATA_DIR/$AOF_DIR"/*; do
     name=$epoch.${file##*/}
-    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$kept") && rm -f "$kept/$name" && ln "$file" "$kept/$name"; } ||
+    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
+    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$kept") && ln -f "$file" "$kept/$name"; } ||
       say "cannot set $file aside: what it wrote last and $named never got is lost"
   done
 }

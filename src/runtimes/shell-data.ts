@@ -174,7 +174,7 @@ const HELD = forData('echo "$file"');
  */
 const HOLD_ALL = `
 mkdir -p -m 700 "$2"
-second() { rm -f "$2/$3\${1##*/}"; ln "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
+second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
 for try in 1 2 3 4 5; do
   was=$(cat "$1"/*.manifest 2>/dev/null)
   for f in "$1"/*; do case $f in *.manifest) ;; *) second "$f" "$2" "$3" || exit 1 ;; esac; done

@@ -31,3 +31,16 @@ it("sets all files aside that their manifest names, though a server writes them 
   const named = (await readFile(join(held, "7.aof.manifest"), "utf8")).replace("file ", "7.");
   expect(await readdir(held)).toContain(named);
 });
+
+it("preserves every file when another caller creates the same hard links concurrently", async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), "vedette-held-"));
+  onTestFinished(() => rm(dataDir, { recursive: true }));
+  const { topology } = seedCluster();
+  const [node] = topology.redis.nodes;
+  node.dataDir = dataDir;
+  await mkdir(join(dataDir, "aof"));
+  for (let n = 0; n < 20; n++) await writeFile(join(dataDir, "aof", `${n}.incr.aof`), "");
+  const data = new LocalData(topology, statePaths(topology));
+  await Promise.all(Array.from({ length: 10 }, () => data.holdAll(node.id, "lost-writes", "aof", "7.")));
+  expect(await readdir(join(dataDir, "held/lost-writes"))).toHaveLength(20);
+});

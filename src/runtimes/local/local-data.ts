@@ -145,7 +145,9 @@ export class LocalData implements NodeData {
     const textOf = (path: string) => readFile(path, "utf8").catch(unless("ENOENT", null));
     const second = async (name: string) => {
       await rm(join(dir, prefix + name), { force: true });
-      await link(join(dataDir, from, name), join(dir, prefix + name)).catch(unless("ENOENT", undefined)); // deleted meanwhile
+      await link(join(dataDir, from, name), join(dir, prefix + name))
+        .catch(unless("ENOENT", undefined)) // deleted meanwhile
+        .catch(unless("EEXIST", undefined)); // the start script has just created the same link
     };
     await mkdir(dir, { recursive: true, mode: 0o700 });
     for (let tries = 0; tries < MOST_TRIES; tries++) {
