@@ -45,8 +45,9 @@ export function chooseRuntime(
   const wanted = asked === undefined ? undefined : runtimeNamed(asked);
   const resolved = loadTopology(file, process.cwd(), wanted);
   const { topology } = resolved;
-  assertStateDirReserved(topology);
   const started = readMarker(statePaths(topology))?.runtime;
+  // A cluster on Kubernetes keeps its state in the supervisor's pod.
+  if (topology.runtime !== "kubernetes" || started !== undefined) assertStateDirReserved(topology);
   if (started === undefined || started === topology.runtime) return resolved;
   if (wanted !== undefined) throw startedOtherwise(topology, started);
   if (resolved.origins.get("runtime")?.from === "file")

@@ -114,20 +114,29 @@ function assertTrustedFiles(self: number, topology: Topology, opened: readonly O
  * Refuses a state directory that does not exist yet and that any user could create, such as `/tmp/.vedette`. An attacker could create it
  * after the ownership check. Call this before using the state directory; commands that only read the topology do not need it.
  *
- * @throws {UsageError} also if another user has created the directory since the topology was loaded
+ * @throws {UsageError} also if another user has already created that part of the path
  */
 export function assertStateDirReserved(topology: Topology): void {
   const self = process.geteuid?.();
   if (self === undefined || isInPod()) return;
-  let existing = topology.stateDir;
-  let missing: string | null = null;
-  while (!existsSync(existing)) [missing, existing] = [existing, path.dirname(existing)];
-  if (missing !== null && (statSync(existing).mode & WORLD_WRITABLE) !== 0)
+  // From the root down: an entry can be trusted only after its parent.
+  let parent: string = path.sep;
+  for (const name of topology.stateDir.split(path.sep).slice(1)) {
+    const entry = path.join(parent, name);
+    const mode = orNull(() => statSync(parent).mode) ?? 0;
+    if ((mode & WORLD_WRITABLE) !== 0) assertEntryReserved(self, entry);
+    parent = entry;
+  }
+}
+
+function assertEntryReserved(self: number, entry: string): void {
+  const owners = findOwners(entry, "other");
+  if (owners.length === 0)
     throw new UsageError(
-      `opening the cluster: ${existing} is world-writable, so another user could create ${missing} and run commands as you`,
-      { next: `use a directory of your own, or run: mkdir -m 700 ${missing}` },
+      `opening the cluster: ${path.dirname(entry)} is world-writable, so another user could create ${entry} and run commands as you`,
+      { next: `use a directory of your own, or run: mkdir -m 700 ${entry}` },
     );
-  assertTrustedFiles(self, topology, []);
+  assertTrustedOwners(self, owners);
 }
 
 /** Without the sticky bit, any user can rename the entries of a world-writable directory, also after their owners were checked. */

@@ -179,6 +179,14 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
     expect(runAs(ROOT, "up", "--dry-run").status).toBe(0);
   });
 
+  it("is refused if another user has created an ancestor of the state directory in a sticky directory", () => {
+    chmodSync(dir, 0o1777);
+    appendFileSync(file, "stateDir: planted/state\n");
+    mkdirSync(join(dir, "planted"));
+    chownSync(join(dir, "planted"), OWNER, OWNER);
+    expect(() => openCluster(file)).toThrow(/planted belongs to uid 65534/);
+  });
+
   it("is refused by the library if another user owns it", () => {
     chownSync(file, OWNER, OWNER);
     expect(() => openCluster(file)).toThrow(/could run commands as root/);
