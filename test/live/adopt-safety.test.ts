@@ -136,6 +136,7 @@ seldom(
     onTestFinished(() => session.close());
     await session.call("ACL", "SETUSER", "thief", "on", ">planted", "+@all");
 
+    expect((await vedetteInline(cluster.dir, "rotate", "finish")).err).toMatch(/thief[^]*--yes/);
     const output = await succeed("rotate", "finish");
     await expect(session.call("PING")).rejects.toThrow("closed");
     expect(await powersOf(cluster, [{ username: "thief", password: "planted" }, cluster.ctx.access])).toEqual(

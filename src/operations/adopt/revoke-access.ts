@@ -18,7 +18,7 @@ import {
   type Rotation,
   type RotationState,
 } from "../security/rotate.ts";
-import type { Verb } from "../verb.ts";
+import { askWhere, type Verb } from "../verb.ts";
 import type { EndReport } from "./end-report.ts";
 import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
 import { nameOf } from "./why-not.ts";
@@ -106,7 +106,14 @@ export const finishRotationOrRevocationVerb: Verb<
   RotationRecord,
   { state: RotationState } & EndReport
 > = {
-  propose: finishRotationVerb.propose,
+  propose: async (ctx, request, isShown) => {
+    const { plan } = await finishRotationVerb.propose(ctx, request, isShown);
+    const isRevocation = plan.endsAdoption === true && (await isRevocationDue(ctx));
+    return {
+      plan,
+      question: askWhere(isRevocation ? await previewUserReset(ctx) : [], "Finish the rotation?"),
+    };
+  },
   run: async (ctx, request, record, signal) => {
     if (record.endsAdoption === true && (await isRevocationDue(ctx)))
       return { state: "finished", ...(await completeRevocation(request.reopen)) };
