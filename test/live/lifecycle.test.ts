@@ -247,15 +247,20 @@ describe("a changed topology", () => {
     const { dir } = cluster;
     const up = () => vedetteInline(dir, "up", "--no-steward");
     const readPolicy = () => cluster?.call("redis-master", "CONFIG", "GET", "maxmemory-policy");
-    const edit = "config: { maxmemory-policy: noeviction, databases: 32 }, ";
+    const readLimits = () => cluster?.call("redis-master", "CONFIG", "GET", "client-output-buffer-limit");
+    const originalLimits = await readLimits();
+    const edit =
+      "config: { maxmemory-policy: noeviction, databases: 32, client-output-buffer-limit: pubsub 9mb 0 0 }, ";
     rewriteTopology((text) => text.replace("redis: { ", `$&${edit}`));
     expect((await up()).code).toBe(0);
     expect(await readPolicy()).toContain("noeviction");
+    expect(await readLimits()).not.toEqual(originalLimits);
     expect((await up()).err).toMatch(/databases .* waits for a restart/);
 
     rewriteTopology((text) => text.replace(edit, ""));
     expect((await up()).code).toBe(0);
     expect(await readPolicy()).toContain("allkeys-lru");
+    expect(await readLimits()).toEqual(originalLimits);
   });
 
   it("is applied to what runs, and the working copies keep what Redis and Sentinel wrote", async () => {

@@ -20,6 +20,9 @@ const SENTINEL_SET = new Map([
   ["sentinel client-reconfig-script", "client-reconfig-script"],
 ]);
 
+/** The server's defaults for each client class (clientBufferLimitsDefaults in config.c). */
+const DEFAULT_BUFFER_LIMITS = { normal: "0 0 0", replica: "256mb 64mb 60", pubsub: "32mb 8mb 60" };
+
 /** The outcome of one change at one node. */
 export interface Changed {
   node: NodeId;
@@ -73,8 +76,9 @@ async function setLive(
   paused: boolean,
 ): Promise<string | null> {
   if (change.name.startsWith("user ")) return setUser(redis, change);
-  if (change.to.length === 0) return "Redis cannot take a setting back while it runs";
-  const value = valuesOf(change.name, change.to);
+  const lines = [...listBufferLimitResets(change), ...change.to];
+  if (lines.length === 0) return "Redis cannot take a setting back while it runs";
+  const value = valuesOf(change.name, lines);
   const option = SENTINEL_SET.get(change.name);
   if (kind === "sentinel" && option === undefined) return "Sentinel reads it at its start only";
   try {
@@ -88,6 +92,18 @@ async function setLive(
     // Redis 7 calls it immutable, 6.2 unsupported.
     return /immutable|Unsupported CONFIG/.test(why) ? "Redis reads it at its start only" : why;
   }
+}
+
+/**
+ * Returns lines that reset the client classes of the previous `client-output-buffer-limit`. CONFIG SET keeps the limit of a class that
+ * the value omits, and the last entry of a class wins (updateClientOutputBufferLimit in config.c).
+ */
+function listBufferLimitResets({ name, from }: ConfChange): string[] {
+  if (name !== "client-output-buffer-limit") return [];
+  const previous = valuesOf(name, from).toLowerCase().replaceAll("slave", "replica");
+  return Object.entries(DEFAULT_BUFFER_LIMITS)
+    .filter(([clientClass]) => previous.includes(clientClass))
+    .map(([clientClass, limits]) => `${name} ${clientClass} ${limits}`);
 }
 
 /** Null when it was set, else why it was not. Who is logged in under that name stays so. */
