@@ -28,14 +28,14 @@ const tags = [
 
 /**
  * Tests of real processes on a busy machine. scripts/test.mjs retries a file after a wait timeout.
- * They wait more than they work, so more of them run than there are processors. Every wait is on a condition, so
- * deadlines can be generous.
+ * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a condition, so
+ * timeouts can be generous.
  */
 const live = {
   tags,
   isolate: false,
   execArgv,
-  maxWorkers: 6,
+  maxWorkers: 4,
   testTimeout: 240_000,
   hookTimeout: 240_000,
   sequence: { groupOrder: 1 },
