@@ -8,7 +8,8 @@ import type { ControlPlane } from "../runtimes/state/control-plane.ts";
 import type { StewardSource } from "../runtimes/state/steward-place.ts";
 import { statePaths } from "../runtimes/state/paths.ts";
 import { readMarker } from "../runtimes/state/state-dir.ts";
-import { assertStateDirReserved, IN_POD, loadTopology } from "../topology/load.ts";
+import { assertStateDirReserved } from "../runtimes/state/reserved-path.ts";
+import { IN_POD, loadTopology } from "../topology/load.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../topology/model.ts";
 import { RUNTIMES } from "../topology/settings.ts";
 

@@ -14,7 +14,7 @@ const DEFAULT_FILE = "vedette.yaml";
 /** The name that others give such a file; the defaults in its place would be another cluster than the one that was meant. */
 const OTHER_NAME = "vedette.yml";
 
-const WORLD_WRITABLE = 0o002;
+export const WORLD_WRITABLE = 0o002;
 const STICKY = 0o1000;
 
 /** The environment variable that holds the namespace in the supervisor's pod. */
@@ -110,35 +110,6 @@ function assertTrustedFiles(self: number, topology: Topology, opened: readonly O
   ]);
 }
 
-/**
- * Refuses a state directory that does not exist yet and that any user could create, such as `/tmp/.vedette`. An attacker could create it
- * after the ownership check. Call this before using the state directory; commands that only read the topology do not need it.
- *
- * @throws {UsageError} also if another user has already created that part of the path
- */
-export function assertStateDirReserved(topology: Topology): void {
-  const self = process.geteuid?.();
-  if (self === undefined || isInPod()) return;
-  // From the root down: an entry can be trusted only after its parent.
-  let parent: string = path.sep;
-  for (const name of topology.stateDir.split(path.sep).slice(1)) {
-    const entry = path.join(parent, name);
-    const mode = orNull(() => statSync(parent).mode) ?? 0;
-    if ((mode & WORLD_WRITABLE) !== 0) assertEntryReserved(self, entry);
-    parent = entry;
-  }
-}
-
-function assertEntryReserved(self: number, entry: string): void {
-  const owners = findOwners(entry, "other");
-  if (owners.length === 0)
-    throw new UsageError(
-      `opening the cluster: ${path.dirname(entry)} is world-writable, so another user could create ${entry} and run commands as you`,
-      { next: `use a directory of your own, or run: mkdir -m 700 ${entry}` },
-    );
-  assertTrustedOwners(self, owners);
-}
-
 /** Without the sticky bit, any user can rename the entries of a world-writable directory, also after their owners were checked. */
 function canAnyUserReplaceEntries(directory: string): boolean {
   const mode = orNull(() => statSync(directory).mode) ?? 0;
@@ -146,7 +117,7 @@ function canAnyUserReplaceEntries(directory: string): boolean {
 }
 
 /** Returns the owner of a path and, for a symbolic link, also of its target; nothing if the path is missing or inaccessible. */
-function findOwners(name: string, role: OwnedPath["role"]): OwnedPath[] {
+export function findOwners(name: string, role: OwnedPath["role"]): OwnedPath[] {
   const [link, target] = [orNull(() => lstatSync(name)), orNull(() => statSync(name))];
   return [
     ...(link?.isSymbolicLink() === true && link.uid !== 0 ? [{ path: name, uid: link.uid, role }] : []),

@@ -11,7 +11,7 @@ import { makeSecrets, readSecrets } from "../../runtimes/state/secrets.ts";
 import { packageFile } from "../../runtimes/state/package-root.ts";
 import { statePaths } from "../../runtimes/state/paths.ts";
 import { assertOwnState } from "../../runtimes/state/state-dir.ts";
-import { assertStateDirReserved } from "../../topology/load.ts";
+import { assertStateDirReserved } from "../../runtimes/state/reserved-path.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
 import { notThere } from "../kubernetes/in-pod.ts";
