@@ -76,7 +76,7 @@ export function hostContract(
     const before = await host.dataSets();
     expect(before["redis-master"]).toEqual(expect.any(String));
     const { to } = await beforeSwitchover(ctx, null);
-    await switchover(ctx, { to: null, reason: "", by: "a test" }, new AbortController().signal);
+    await switchover(ctx, { to, reason: "", by: "a test" }, new AbortController().signal);
     await cluster.settled();
     await restartNode(ctx, "redis-master");
     expect((await cluster.settled()).master?.node).toBe(to);
