@@ -1,6 +1,6 @@
 /** @module-tag extended */
 import { execFile, spawnSync } from "node:child_process";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { once } from "node:events";
@@ -87,7 +87,7 @@ describe.skipIf(hindrance !== null)(`with an engine (${hindrance ?? "Docker"})`,
   const nothingIsLeft = async () => expect(await docker("ps", "-aq")).toBe("");
 
   it("says that its socket may not be used, and which group is needed", () => {
-    chmodSync(dir, 0o1777);
+    chownSync(dir, 65_534, 65_534);
     chmodSync(place.engine().dir, 0o755);
     const { code, err } = withHost(
       `unix://${place.engine().socket}`,
