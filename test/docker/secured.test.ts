@@ -1,5 +1,5 @@
 /** @module-tag extended */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -149,7 +149,11 @@ describe.skipIf(hindrance !== null)(`containers with users and TLS (${hindrance 
       edit("auth: off", "auth: acl");
       const users = vedette(before.dir, "up");
       expect(users.code, users.err).toBe(0);
-      expect(await stays.call("PING")).toBe("PONG"); // the proxy closes nobody while no Sentinel answers
+      // The proxy keeps the connection while the Sentinels restart. Only its 10 s drain timeout may close it, if `up` is slow.
+      const reply = await stays.call("PING").catch(String);
+      const log = spawnSync("docker", ["logs", `${before.topology.name}-redis-proxy`], { encoding: "utf8" });
+      const proxyLog = log.stdout + log.stderr;
+      expect(reply === "PONG" || proxyLog.includes("write hard-stopped"), proxyLog).toBe(true);
       stays.close();
       for (const each of [writer, proxied]) await each.wroteAgain();
       for (const each of [writer, proxied]) await each.stop();
