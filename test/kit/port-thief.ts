@@ -5,11 +5,13 @@ import { createServer } from "node:tls";
 import { until } from "../../src/clock.ts";
 import { requireNode } from "../../src/operations/context.ts";
 import { connect } from "../../src/redis/client.ts";
+import { listenError } from "../../src/runtimes/state/ports.ts";
 import { dial } from "../../src/topology/model.ts";
 import { FalseMaster } from "./false-master.ts";
 import { powersOf, waysFrom, type Way } from "./intruder.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { Neighbour } from "./neighbour.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 const DEADLINE = { deadlineMs: 30_000, everyMs: 100 };
 const THIEF = { username: "thief", password: "any" };
@@ -19,6 +21,9 @@ export async function takenPorts(cluster: LiveCluster): Promise<Way[]> {
   const victim = cluster.redis().at(-1) ?? "";
   await cluster.kill(victim);
   const { port } = requireNode(cluster.topology, victim);
+  // A killed server counts as stopped once its main thread has exited, but its sockets stay open until its last thread exits.
+  const isFree = async () => (await listenError({ host: "127.0.0.1", port })) === null;
+  await waitFor(`${victim} to release port ${port}`, isFree, DEADLINE);
   if (cluster.topology.security.tls !== null) return heardInTls(cluster, port);
   const neighbour = await Neighbour.at(port);
   try {
