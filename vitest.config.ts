@@ -1,18 +1,20 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { FIRST } from "./test/order.ts";
+import { TEST_START_ORDER } from "./test/order.ts";
 
-const isOfProcesses = (file: string) => /(?:^|\/)test\/(?:live|docker)\/[^/]+$/.test(file);
+const isProcessTest = (file: string) => /(?:^|\/)test\/(?:live|docker)\/[^/]+$/.test(file);
 
 /** Unit tests first, for they tell most soonest; of each kind those of `FIRST`, and then the others. */
-class InOrder extends BaseSequencer {
+class UnitFirstSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const place = ({ moduleId }: TestSpecification) => {
-      const at = FIRST.findIndex((name) => moduleId.endsWith(name));
-      if (at !== -1) return at;
-      return isOfProcesses(moduleId) ? FIRST.length : FIRST.findIndex(isOfProcesses) - 0.5;
+    const getRank = ({ moduleId }: TestSpecification) => {
+      const index = TEST_START_ORDER.findIndex((name) => moduleId.endsWith(name));
+      if (index !== -1) return index;
+      return isProcessTest(moduleId)
+        ? TEST_START_ORDER.length
+        : TEST_START_ORDER.findIndex(isProcessTest) - 0.5;
     };
-    return (await super.sort(files)).toSorted((a, b) => place(a) - place(b));
+    return (await super.sort(files)).toSorted((a, b) => getRank(a) - getRank(b));
   }
 }
 
@@ -31,7 +33,7 @@ const tags = [
  * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a condition, so
  * timeouts can be generous.
  */
-const live = {
+const liveOptions = {
   tags,
   isolate: false,
   execArgv,
@@ -42,7 +44,7 @@ const live = {
 };
 
 /** The attacks, and the tests of processes and containers that hold since they were attacked. */
-const ATTACKS = [
+const ATTACK_TESTS = [
   "test/attack/**/*.test.ts",
   "test/live/rights.test.ts",
   "test/live/password.test.ts",
@@ -50,33 +52,33 @@ const ATTACKS = [
   "test/docker/secured.test.ts",
 ];
 
-const UNIT = ["src/**/*.test.ts", "test/*.test.ts"];
-const LIVE = "test/live/**/*.test.ts";
-const DOCKER = "test/docker/**/*.test.ts";
+const UNIT_TESTS = ["src/**/*.test.ts", "test/*.test.ts"];
+const LIVE_TESTS = "test/live/**/*.test.ts";
+const DOCKER_TESTS = "test/docker/**/*.test.ts";
 
 export default defineConfig({
   test: {
-    sequence: { sequencer: InOrder },
+    sequence: { sequencer: UnitFirstSequencer },
     projects: [
       // `make test`: the next three in one. Each project has the sources translated and read anew, by workers of its own.
-      { test: { ...live, name: "all", include: [...UNIT, LIVE, DOCKER] } },
+      { test: { ...liveOptions, name: "all", include: [...UNIT_TESTS, LIVE_TESTS, DOCKER_TESTS] } },
       {
         test: {
           name: "unit",
-          include: UNIT,
+          include: UNIT_TESTS,
           isolate: false,
           maxWorkers: 2,
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
         },
       },
-      { test: { ...live, name: "live", include: [LIVE] } },
+      { test: { ...liveOptions, name: "live", include: [LIVE_TESTS] } },
       // Each file has a Docker engine of its own.
-      { test: { ...live, name: "docker", include: [DOCKER] } },
+      { test: { ...liveOptions, name: "docker", include: [DOCKER_TESTS] } },
       {
         // With `make test-kubernetes`, where kubectl reaches one.
         test: {
-          ...live,
+          ...liveOptions,
           name: "kubernetes",
           include: ["test/kubernetes/**/*.test.ts"],
           fileParallelism: false, // a machine that one stops is everybody's
@@ -86,7 +88,15 @@ export default defineConfig({
         },
       },
       // With `make attack`, and with `make soak`.
-      { test: { ...live, name: "attack", include: ATTACKS, maxWorkers: 1, sequence: { groupOrder: 2 } } },
+      {
+        test: {
+          ...liveOptions,
+          name: "attack",
+          include: ATTACK_TESTS,
+          maxWorkers: 1,
+          sequence: { groupOrder: 2 },
+        },
+      },
       {
         // Long; only `make soak` asks for it.
         test: {

@@ -1,18 +1,18 @@
-import { figure, type Figure } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
-import { idle } from "./steward.ts";
-import { compare } from "./throughput.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
+import { measureIdleUsage } from "./steward.ts";
+import { compareThroughput } from "./throughput.ts";
 
 /** The main figures again after the steward was killed with -9 and another one has adopted the nodes. */
-export async function adopted(bench: Bench): Promise<Figure[]> {
-  const managed = await Managed.create(bench.scratch);
-  await managed.timed("up");
+export async function benchSupervisorRestart(bench: BenchContext): Promise<Measurement[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  await cluster.timeCommand("up");
   const times: number[] = [];
-  for (let turn = 0; turn < bench.runs; turn++) times.push(await managed.replaceSteward());
-  const replaced = figure("adopted", "up after kill -9 of the steward", "ms", times);
-  const resting = await idle(bench, "adopted", [managed]);
-  const speed = await compare(bench, "adopted", managed, false);
-  await managed.destroy();
-  return [replaced, ...resting, ...speed];
+  for (let run = 0; run < bench.runs; run++) times.push(await cluster.replaceSupervisor());
+  const restartTime = createMeasurement("adopted", "up after kill -9 of the steward", "ms", times);
+  const idleUsage = await measureIdleUsage(bench, "adopted", [cluster]);
+  const throughputResults = await compareThroughput(bench, "adopted", cluster, false);
+  await cluster.destroy();
+  return [restartTime, ...idleUsage, ...throughputResults];
 }

@@ -2,196 +2,225 @@ import { execFile, spawn } from "node:child_process";
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { parseManifest, type BackupManifest } from "../src/operations/backup/manifest.ts";
-import { packageFile } from "../src/runtimes/state/package-root.ts";
-import { figure, type Figure } from "./figures.ts";
-import { latencies, p99 } from "./latencies.ts";
-import { Managed } from "./managed.ts";
-import { fillMixed } from "./mixed-data.ts";
-import type { Bench } from "./scratch.ts";
+import { parseBackupManifest, type BackupManifest } from "../src/operations/backup/manifest.ts";
+import { resolvePackageFile } from "../src/runtimes/state/package-root.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { measureLatencies, computeP99 } from "./latencies.ts";
+import { ManagedCluster } from "./managed.ts";
+import { fillWithMixedData } from "./mixed-data.ts";
+import type { BenchContext } from "./scratch.ts";
 
 const MEGABYTE = 1024 * 1024;
-const CLI = packageFile("dist/vedette.js");
-const LATENCY_MS = 8_000;
+const CLI_PATH = resolvePackageFile("dist/vedette.js");
+const LATENCY_WINDOW_MS = 8_000;
 
 /**
  * What a backup costs, beside `redis-cli --rdb` of the same replica, which neither packs nor proves what it has copied.
  * Both are told as megabytes of RDB a second.
  */
-export async function backup(bench: Bench): Promise<Figure[]> {
+export async function benchBackup(bench: BenchContext): Promise<Measurement[]> {
   const megabytes = bench.quick ? 64 : 1024;
-  const managed = await Managed.create(
-    bench.scratch,
+  const cluster = await ManagedCluster.create(
+    bench.cleanup,
     { maxmemory: "3gb", "auto-aof-rewrite-percentage": "0" },
     "backup: { compression: none }\n",
   );
-  await managed.timed("up");
-  const small = await smallBackup(bench, managed);
-  bench.note(`writing ${megabytes} MB`);
-  await fillMixed(managed.masterPort, megabytes * MEGABYTE);
-  await managed.calm([], "settled", 300_000);
-  const turns: Turn[] = [];
-  for (let turn = 0; turn < bench.runs; turn++) turns.push(await oneTurn(managed, turn));
-  const figures = [...rates(turns), ...costs(turns, small), ...(await quietness(bench, managed))];
-  figures.push(...(await wayBack(bench, managed, turns)));
-  await managed.destroy();
-  return figures;
+  await cluster.timeCommand("up");
+  const small = await createSmallBackup(bench, cluster);
+  bench.log(`writing ${megabytes} MB`);
+  await fillWithMixedData(cluster.masterPort, megabytes * MEGABYTE);
+  await cluster.waitForRecovery([], "settled", 300_000);
+  const runs: BackupRun[] = [];
+  for (let run = 0; run < bench.runs; run++) runs.push(await measureBackupRun(cluster, run));
+  const measurements = [
+    ...summarizeRates(runs),
+    ...summarizeCosts(runs, small),
+    ...(await measureClientLatency(bench, cluster)),
+  ];
+  measurements.push(...(await measureRestore(bench, cluster, runs)));
+  await cluster.destroy();
+  return measurements;
 }
 
-interface Turn {
-  plain: Made;
-  gzip: Made;
+interface BackupRun {
+  plain: MeasuredBackup;
+  gzip: MeasuredBackup;
   copy: { ms: number; bytes: number };
 }
 
-interface Made {
+interface MeasuredBackup {
   manifest: BackupManifest;
   peakMb: number;
 }
 
 const REPLICA = "redis-slave-1";
 
-async function oneTurn(managed: Managed, turn: number): Promise<Turn> {
-  const made = { plain: () => make(managed, "none"), gzip: () => make(managed, "gzip") };
-  if (turn % 2 === 1)
-    return { gzip: await made.gzip(), copy: await copyBy(managed), plain: await made.plain() };
-  return { plain: await made.plain(), copy: await copyBy(managed), gzip: await made.gzip() };
+async function measureBackupRun(cluster: ManagedCluster, run: number): Promise<BackupRun> {
+  const backupWith = {
+    plain: () => createBackup(cluster, "none"),
+    gzip: () => createBackup(cluster, "gzip"),
+  };
+  if (run % 2 === 1)
+    return {
+      gzip: await backupWith.gzip(),
+      copy: await copyWithRedisCli(cluster),
+      plain: await backupWith.plain(),
+    };
+  return {
+    plain: await backupWith.plain(),
+    copy: await copyWithRedisCli(cluster),
+    gzip: await backupWith.gzip(),
+  };
 }
 
-async function make(managed: Managed, compression: "none" | "gzip"): Promise<Made> {
-  const file = join(managed.dir, "vedette.yaml");
+async function createBackup(cluster: ManagedCluster, compression: "none" | "gzip"): Promise<MeasuredBackup> {
+  const file = join(cluster.dir, "vedette.yaml");
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replace(/compression: \w+/, `compression: ${compression}`));
-  const { out, peakMb } = await watched(managed.dir, ["backup", "--from", REPLICA, "--json"]);
-  const manifest = parseManifest(out);
-  if (manifest?.verified?.ok !== true) throw new Error(`the backup is not good: ${out}`);
+  const { out: output, peakMb } = await runWithPeakMemory(cluster.dir, [
+    "backup",
+    "--from",
+    REPLICA,
+    "--json",
+  ]);
+  const manifest = parseBackupManifest(output);
+  if (manifest?.verified?.ok !== true) throw new Error(`the backup is not good: ${output}`);
   return { manifest, peakMb };
 }
 
 /** What people do instead. */
-async function copyBy(managed: Managed): Promise<{ ms: number; bytes: number }> {
-  const node = managed.topology.redis.nodes.find(({ id }) => id === REPLICA);
-  const file = join(managed.dir, "copy.rdb");
-  const begun = performance.now();
+async function copyWithRedisCli(cluster: ManagedCluster): Promise<{ ms: number; bytes: number }> {
+  const node = cluster.topology.redis.nodes.find(({ id }) => id === REPLICA);
+  const file = join(cluster.dir, "copy.rdb");
+  const startedAt = performance.now();
   await promisify(execFile)("redis-cli", ["-p", String(node?.port), "--rdb", file]);
-  const ms = performance.now() - begun;
+  const ms = performance.now() - startedAt;
   const { size } = statSync(file);
   rmSync(file);
   return { ms, bytes: size };
 }
 
 /** Runs a command of ours and watches the most memory that its process has had. */
-async function watched(cwd: string, args: string[]): Promise<{ out: string; peakMb: number }> {
-  const child = spawn(process.execPath, [CLI, ...args], { cwd, stdio: ["ignore", "pipe", "inherit"] });
-  let out = "";
-  child.stdout.setEncoding("utf8").on("data", (text: string) => (out += text));
+async function runWithPeakMemory(cwd: string, args: string[]): Promise<{ out: string; peakMb: number }> {
+  const child = spawn(process.execPath, [CLI_PATH, ...args], { cwd, stdio: ["ignore", "pipe", "inherit"] });
+  let output = "";
+  child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
   let peakMb = 0;
-  const look = setInterval(() => (peakMb = Math.max(peakMb, peakOf(child.pid))), 50);
+  const timer = setInterval(() => (peakMb = Math.max(peakMb, readPeakMemoryMb(child.pid))), 50);
   const code = await new Promise((resolve) => child.once("close", resolve));
-  clearInterval(look);
+  clearInterval(timer);
   if (code !== 0) throw new Error(`vedette ${args.join(" ")} ended with ${String(code)}`);
-  return { out, peakMb };
+  return { out: output, peakMb };
 }
 
-function peakOf(pid: number | undefined): number {
+function readPeakMemoryMb(pid: number | undefined): number {
   try {
-    const found = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-    return Number(found ?? 0) / 1024;
+    const peakKb = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
+    return Number(peakKb ?? 0) / 1024;
   } catch {
     return 0; // it has just ended
   }
 }
 
-async function smallBackup(bench: Bench, managed: Managed): Promise<Made> {
-  await fillMixed(managed.masterPort, (bench.quick ? 8 : 64) * MEGABYTE);
-  await managed.calm([], "settled", 60_000);
-  return make(managed, "none");
+async function createSmallBackup(bench: BenchContext, cluster: ManagedCluster): Promise<MeasuredBackup> {
+  await fillWithMixedData(cluster.masterPort, (bench.quick ? 8 : 64) * MEGABYTE);
+  await cluster.waitForRecovery([], "settled", 60_000);
+  return createBackup(cluster, "none");
 }
 
-const rate = (bytes: number, ms: number) => bytes / MEGABYTE / (ms / 1000);
+const toMbPerSecond = (bytes: number, ms: number) => bytes / MEGABYTE / (ms / 1000);
 
-function rates(turns: readonly Turn[]): Figure[] {
-  const other = {
-    what: "redis-cli --rdb",
-    samples: turns.map(({ copy }) => rate(copy.bytes, copy.ms)),
+function summarizeRates(runs: readonly BackupRun[]): Measurement[] {
+  const baseline = {
+    label: "redis-cli --rdb",
+    samples: runs.map(({ copy }) => toMbPerSecond(copy.bytes, copy.ms)),
   };
-  const untilStored = ({ manifest: { rdb, durationsMs } }: Made) =>
-    rate(rdb.bytes, durationsMs.snapshot + durationsMs.store);
-  const whole = ({ manifest: { rdb, durationsMs } }: Made) => rate(rdb.bytes, durationsMs.total);
-  const of = (what: string, samples: number[], targets: { targets?: Figure["targets"] } = {}) =>
-    figure("backup", what, "MB/s", samples, { other, ...targets });
+  const getStoreRate = ({ manifest: { rdb, durationsMs } }: MeasuredBackup) =>
+    toMbPerSecond(rdb.bytes, durationsMs.snapshot + durationsMs.store);
+  const getTotalRate = ({ manifest: { rdb, durationsMs } }: MeasuredBackup) =>
+    toMbPerSecond(rdb.bytes, durationsMs.total);
+  const summarize = (label: string, samples: number[], targets: { targets?: Measurement["targets"] } = {}) =>
+    createMeasurement("backup", label, "MB/s", samples, { baseline, ...targets });
   return [
-    of(
+    summarize(
       "saved, checked and stored",
-      turns.map(({ plain }) => untilStored(plain)),
-      { targets: [{ of: "ratio", at: "least", value: 0.9 }] },
+      runs.map(({ plain }) => getStoreRate(plain)),
+      { targets: [{ field: "ratio", bound: "least", value: 0.9 }] },
     ),
-    of(
+    summarize(
       "the same, packed with gzip",
-      turns.map(({ gzip }) => untilStored(gzip)),
+      runs.map(({ gzip }) => getStoreRate(gzip)),
     ),
-    of(
+    summarize(
       "the same, packed and proved",
-      turns.map(({ gzip }) => whole(gzip)),
+      runs.map(({ gzip }) => getTotalRate(gzip)),
     ),
   ];
 }
 
-function costs(turns: readonly Turn[], small: Made): Figure[] {
-  const perGb = ({ manifest: { rdb, verified } }: Made) =>
+function summarizeCosts(runs: readonly BackupRun[], small: MeasuredBackup): Measurement[] {
+  const getVerifyMsPerGb = ({ manifest: { rdb, verified } }: MeasuredBackup) =>
     ((verified?.ms ?? NaN) / rdb.bytes) * 1024 * MEGABYTE;
   return [
-    figure(
+    createMeasurement(
       "backup",
       "proving it, per GB of RDB",
       "ms",
-      turns.map(({ gzip }) => perGb(gzip)),
+      runs.map(({ gzip }) => getVerifyMsPerGb(gzip)),
     ),
-    figure(
+    createMeasurement(
       "backup",
       "most memory of the process",
       "MB",
-      turns.map(({ gzip }) => gzip.peakMb),
+      runs.map(({ gzip }) => gzip.peakMb),
       {
-        other: { what: "a small data set", samples: turns.map(() => small.peakMb) },
-        targets: [{ of: "ratio", at: "most", value: 1.5 }],
+        baseline: { label: "a small data set", samples: runs.map(() => small.peakMb) },
+        targets: [{ field: "ratio", bound: "most", value: 1.5 }],
       },
     ),
   ];
 }
 
 /** Latency of the master's clients, in turns without and during a backup. */
-async function quietness(bench: Bench, managed: Managed): Promise<Figure[]> {
-  const [alone, during, copied]: [number[], number[], number[]] = [[], [], []];
-  const ms = bench.quick ? 2_000 : LATENCY_MS;
-  for (let turn = 0; turn < bench.runs; turn++) {
-    alone.push(p99(await latencies(managed, new Promise((resolve) => setTimeout(resolve, ms)))));
-    during.push(p99(await latencies(managed, make(managed, "gzip"))));
-    copied.push(p99(await latencies(managed, copyBy(managed))));
+async function measureClientLatency(bench: BenchContext, cluster: ManagedCluster): Promise<Measurement[]> {
+  const [withoutBackup, duringBackup, duringCopy]: [number[], number[], number[]] = [[], [], []];
+  const ms = bench.quick ? 2_000 : LATENCY_WINDOW_MS;
+  for (let run = 0; run < bench.runs; run++) {
+    withoutBackup.push(
+      computeP99(await measureLatencies(cluster, new Promise((resolve) => setTimeout(resolve, ms)))),
+    );
+    duringBackup.push(computeP99(await measureLatencies(cluster, createBackup(cluster, "gzip"))));
+    duringCopy.push(computeP99(await measureLatencies(cluster, copyWithRedisCli(cluster))));
   }
   return [
-    figure("backup", "p99 of the master's clients meanwhile", "ms", during, {
-      other: { what: "no backup", samples: alone },
-      targets: [{ of: "ratio", at: "most", value: 1.1 }],
+    createMeasurement("backup", "p99 of the master's clients meanwhile", "ms", duringBackup, {
+      baseline: { label: "no backup", samples: withoutBackup },
+      targets: [{ field: "ratio", bound: "most", value: 1.1 }],
     }),
-    figure("backup", "the same", "ms", during, { other: { what: "redis-cli --rdb", samples: copied } }),
+    createMeasurement("backup", "the same", "ms", duringBackup, {
+      baseline: { label: "redis-cli --rdb", samples: duringCopy },
+    }),
   ];
 }
 
 /** Everything destroyed, and back again. */
-async function wayBack(bench: Bench, managed: Managed, turns: readonly Turn[]): Promise<Figure[]> {
-  const gigabytes = (turns[0]?.gzip.manifest.rdb.bytes ?? NaN) / 1024 / MEGABYTE;
-  const whole: number[] = [];
-  const down: number[] = [];
-  for (let turn = 0; turn < bench.runs; turn++) {
-    const begun = performance.now();
-    const out = await managed.output("restore", "latest", "--yes", "--json");
-    whole.push((performance.now() - begun) / gigabytes);
-    down.push((JSON.parse(out) as { ms: number }).ms / gigabytes);
-    await managed.output("restore", "--commit", "--yes");
+async function measureRestore(
+  bench: BenchContext,
+  cluster: ManagedCluster,
+  runs: readonly BackupRun[],
+): Promise<Measurement[]> {
+  const gigabytes = (runs[0]?.gzip.manifest.rdb.bytes ?? NaN) / 1024 / MEGABYTE;
+  const totalMs: number[] = [];
+  const downtimeMs: number[] = [];
+  for (let run = 0; run < bench.runs; run++) {
+    const startedAt = performance.now();
+    const output = await cluster.runCommand("restore", "latest", "--yes", "--json");
+    totalMs.push((performance.now() - startedAt) / gigabytes);
+    downtimeMs.push((JSON.parse(output) as { ms: number }).ms / gigabytes);
+    await cluster.runCommand("restore", "--commit", "--yes");
   }
   return [
-    figure("backup", "restore, per GB of RDB", "ms", whole),
-    figure("backup", "of that without a master, replicas included", "ms", down),
+    createMeasurement("backup", "restore, per GB of RDB", "ms", totalMs),
+    createMeasurement("backup", "of that without a master, replicas included", "ms", downtimeMs),
   ];
 }

@@ -1,16 +1,16 @@
-import { OPEN } from "../src/redis/access.ts";
+import { NO_CREDENTIALS } from "../src/redis/access.ts";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock, until } from "../src/clock.ts";
-import { observe } from "../src/cluster/observe.ts";
+import { systemClock, pollUntil } from "../src/clock.ts";
+import { collectSnapshot } from "../src/cluster/observe.ts";
 import type { NodeProcess, Snapshot } from "../src/cluster/snapshot.ts";
-import { allNodes, type Topology } from "../src/topology/model.ts";
-import type { Scratch } from "./scratch.ts";
+import { listAllNodes, type Topology } from "../src/topology/model.ts";
+import type { CleanupStack } from "./scratch.ts";
 
 /** A configuration file and how it is run. */
-export interface Server {
+export interface UnmanagedServer {
   id: string;
   dir: string;
   conf: string;
@@ -18,18 +18,18 @@ export interface Server {
 }
 
 /** Redis processes started from plain configuration files: what one has without Vedette. */
-export class ByHand {
+export class UnmanagedCluster {
   private children = new Map<string, ChildProcess>();
 
   constructor(
-    scratch: Scratch,
-    private readonly servers: readonly Server[],
+    scratch: CleanupStack,
+    private readonly servers: readonly UnmanagedServer[],
   ) {
     for (const { dir, conf } of servers) {
       mkdirSync(dir, { recursive: true });
       writeFileSync(join(dir, "node.conf"), conf);
     }
-    scratch.onEnd(() => this.stop("SIGKILL"));
+    scratch.defer(() => this.stop("SIGKILL"));
   }
 
   start(): void {
@@ -41,15 +41,15 @@ export class ByHand {
 
   /** Sentinels first, as anybody would who has seen a failover at shutdown; resolves when all are gone. */
   async stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<void> {
-    for (const group of [true, false]) {
-      const members = this.servers.filter((server) => server.sentinel === group);
-      await Promise.all(members.map((server) => this.end(server.id, signal)));
+    for (const isSentinel of [true, false]) {
+      const members = this.servers.filter((server) => server.sentinel === isSentinel);
+      await Promise.all(members.map((server) => this.stopServer(server.id, signal)));
     }
   }
 
   /** Looks at the cluster as Vedette does, with the processes that we know of. */
-  look(topology: Topology): Promise<Snapshot> {
-    const processes = allNodes(topology).map((node): NodeProcess => {
+  observe(topology: Topology): Promise<Snapshot> {
+    const processes = listAllNodes(topology).map((node): NodeProcess => {
       const pid = this.children.get(node.id)?.pid ?? null;
       const state = pid === null ? "stopped" : "running";
       return { node: node.id, state, pid, startedAt: null, reason: null, wanted: true, gaveUp: false };
@@ -61,10 +61,10 @@ export class ByHand {
       pause: null,
       companions: [],
     };
-    return observe(topology, facts, { access: OPEN, deadlineMs: 1_000, clock: systemClock });
+    return collectSnapshot(topology, facts, { access: NO_CREDENTIALS, timeoutMs: 1_000, clock: systemClock });
   }
 
-  private async end(id: string, signal: NodeJS.Signals): Promise<void> {
+  private async stopServer(id: string, signal: NodeJS.Signals): Promise<void> {
     const child = this.children.get(id);
     this.children.delete(id);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -77,11 +77,11 @@ export class ByHand {
 }
 
 /** Waits for a condition of what is seen; returns ms, or null after the deadline. */
-export async function timeUntil(
-  deadlineMs: number,
+export async function measureTimeUntil(
+  timeoutMs: number,
   condition: () => Promise<boolean>,
 ): Promise<number | null> {
-  const begun = performance.now();
-  const met = await until(condition, { deadlineMs, everyMs: 50 });
-  return met === null ? null : performance.now() - begun;
+  const startedAt = performance.now();
+  const met = await pollUntil(condition, { timeoutMs, intervalMs: 50 });
+  return met === null ? null : performance.now() - startedAt;
 }

@@ -2,20 +2,20 @@ import { Redis } from "ioredis";
 import { createSentinel } from "redis";
 import { systemClock } from "../src/clock.ts";
 import { sentinelConnector } from "../src/redis/connector/sentinel-connector.ts";
-import { figure, type Figure, type Unit } from "./figures.ts";
-import { Load } from "./load.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { createMeasurement, type Measurement, type MeasurementUnit } from "./figures.ts";
+import { WriteLoad } from "./load.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 const FAULTS = ["kill", "hang", "switchover", "SENTINEL FAILOVER"] as const;
 type Fault = (typeof FAULTS)[number];
 
 /** A client that is silent for so long has not recovered: ms. Longer than the slowest that ever did. */
-const CAP_MS = 20_000;
-const WARM_MS = 1_500;
+const RECOVERY_TIMEOUT_MS = 20_000;
+const WARM_UP_MS = 1_500;
 
 /** What one client went through in one turn. */
-interface Outcome {
+interface ClientOutcome {
   gapMs: number;
   lost: number;
   errors: number;
@@ -23,117 +23,132 @@ interface Outcome {
   gone: boolean;
 }
 
-const NAMES = ["ours", "ioredis", "node-redis"] as const;
-type Name = (typeof NAMES)[number];
+const CLIENT_NAMES = ["ours", "ioredis", "node-redis"] as const;
+type ClientName = (typeof CLIENT_NAMES)[number];
 
 /** Three clients at once on one cluster: each turn they all live through the same failover. */
-export async function clients(bench: Bench): Promise<Figure[]> {
-  const figures: Figure[] = [];
+export async function benchClients(bench: BenchContext): Promise<Measurement[]> {
+  const measurements: Measurement[] = [];
   for (const fault of FAULTS) {
-    const turns: Record<Name, Outcome>[] = [];
-    for (let turn = 0; turn < bench.runs; turn++) {
-      const outcomes = await turnOf(bench, fault);
-      turns.push(outcomes);
-      bench.note(`${fault} ${turn + 1}: ${NAMES.map((name) => told(name, outcomes[name])).join(" | ")}`);
+    const runs: Record<ClientName, ClientOutcome>[] = [];
+    for (let run = 0; run < bench.runs; run++) {
+      const outcomes = await measureFault(bench, fault);
+      runs.push(outcomes);
+      bench.log(
+        `${fault} ${run + 1}: ${CLIENT_NAMES.map((name) => formatOutcome(name, outcomes[name])).join(" | ")}`,
+      );
     }
-    figures.push(...figuresOf(fault, turns));
+    measurements.push(...summarizeRuns(fault, runs));
   }
-  return figures;
+  return measurements;
 }
 
-function figuresOf(fault: Fault, turns: Record<Name, Outcome>[]): Figure[] {
-  const of = (name: Name, what: keyof Outcome) => turns.map((turn) => Number(turn[name][what]));
-  const total = (name: Name) => [of(name, "gone").reduce((sum, gone) => sum + gone, 0)];
+function summarizeRuns(fault: Fault, runs: Record<ClientName, ClientOutcome>[]): Measurement[] {
+  const getSamples = (name: ClientName, field: keyof ClientOutcome) =>
+    runs.map((run) => Number(run[name][field]));
+  const countNeverRecovered = (name: ClientName) => [
+    getSamples(name, "gone").reduce((sum, count) => sum + count, 0),
+  ];
   return (["ioredis", "node-redis"] as const).flatMap((name) => {
-    const compared = (what: string, unit: Unit, samples: (name: Name) => number[]) =>
-      figure("clients", `${fault}: ${what}`, unit, samples("ours"), {
-        other: { what: `${name}, its defaults`, samples: samples(name) },
+    const compareClients = (label: string, unit: MeasurementUnit, samples: (name: ClientName) => number[]) =>
+      createMeasurement("clients", `${fault}: ${label}`, unit, samples("ours"), {
+        baseline: { label: `${name}, its defaults`, samples: samples(name) },
       });
     return [
-      compared("longest write gap", "ms", (one) => of(one, "gapMs")),
-      compared("acknowledged writes lost", "writes", (one) => of(one, "lost")),
-      compared("failed writes", "writes", (one) => of(one, "errors")),
-      compared(`never recovered, of ${turns.length}`, "turns", total),
+      compareClients("longest write gap", "ms", (client) => getSamples(client, "gapMs")),
+      compareClients("acknowledged writes lost", "writes", (client) => getSamples(client, "lost")),
+      compareClients("failed writes", "writes", (client) => getSamples(client, "errors")),
+      compareClients(`never recovered, of ${runs.length}`, "turns", countNeverRecovered),
     ];
   });
 }
 
-async function turnOf(bench: Bench, fault: Fault): Promise<Record<Name, Outcome>> {
-  const managed = await Managed.create(bench.scratch);
-  await managed.timed("up");
-  const opened = [following(managed), plain(managed), await nodeRedis(managed)] as const;
-  const loads = opened.map(({ load }) => load);
+async function measureFault(bench: BenchContext, fault: Fault): Promise<Record<ClientName, ClientOutcome>> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  await cluster.timeCommand("up");
+  const connections = [
+    openVedetteClient(cluster),
+    openDefaultIoredis(cluster),
+    await openNodeRedis(cluster),
+  ] as const;
+  const loads = connections.map(({ load }) => load);
   try {
     // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
-    await systemClock.sleep(WARM_MS);
-    const old = managed.masterPort;
-    for (const load of loads) load.mark();
-    await inject(managed, fault);
-    await managed.movedFrom(old, CAP_MS);
-    await managed.calm(loads, fault === "hang" ? "writing" : "settled", CAP_MS);
+    await systemClock.sleep(WARM_UP_MS);
+    const oldMasterPort = cluster.masterPort;
+    for (const load of loads) load.resetGap();
+    await injectFault(cluster, fault);
+    await cluster.waitForNewMaster(oldMasterPort, RECOVERY_TIMEOUT_MS);
+    await cluster.waitForRecovery(loads, fault === "hang" ? "writing" : "settled", RECOVERY_TIMEOUT_MS);
     for (const load of loads) await load.stop();
-    const [ours, ioredis, node] = await Promise.all(
-      loads.map(async (load): Promise<Outcome> => {
-        const gone = load.quietFor() > CAP_MS / 4;
+    const [vedette, ioredis, node] = await Promise.all(
+      loads.map(async (load): Promise<ClientOutcome> => {
+        const neverRecovered = load.getMsSinceLastAck() > RECOVERY_TIMEOUT_MS / 4;
         return {
-          gapMs: load.longestGap(),
-          lost: await load.lostAt(await managed.currentMasterPort()),
+          gapMs: load.getLongestGapMs(),
+          lost: await load.countLostWrites(await cluster.queryMasterPort()),
           errors: load.errors,
-          gone,
+          gone: neverRecovered,
         };
       }),
     );
-    if (ours === undefined || ioredis === undefined || node === undefined)
+    if (vedette === undefined || ioredis === undefined || node === undefined)
       throw new Error("three clients ran");
-    return { ours, ioredis, "node-redis": node };
+    return { ours: vedette, ioredis, "node-redis": node };
   } finally {
-    for (const { close } of opened) close();
-    await managed.destroy();
+    for (const { close } of connections) close();
+    await cluster.destroy();
   }
 }
 
-async function inject(managed: Managed, fault: Fault): Promise<void> {
-  const [master] = managed.topology.redis.nodes;
-  if (fault === "switchover") await managed.timed("switchover", "--yes");
+async function injectFault(cluster: ManagedCluster, fault: Fault): Promise<void> {
+  const [master] = cluster.topology.redis.nodes;
+  if (fault === "switchover") await cluster.timeCommand("switchover", "--yes");
   else if (fault === "SENTINEL FAILOVER")
-    await managed.askSentinel("SENTINEL", "FAILOVER", managed.topology.name);
-  else await managed.fault(master.id, fault);
+    await cluster.callSentinel("SENTINEL", "FAILOVER", cluster.topology.name);
+  else await cluster.injectFault(master.id, fault);
 }
 
-interface Opened {
-  load: Load;
+interface OpenClient {
+  load: WriteLoad;
   close: () => void;
 }
 
-function sentinelsOf({ topology }: Managed): { host: string; port: number }[] {
+function listSentinelAddresses({ topology }: ManagedCluster): { host: string; port: number }[] {
   return topology.sentinel.nodes.map(({ host, port }) => ({ host, port }));
 }
 
-function following(managed: Managed): Opened {
-  return ioredis(
+function openVedetteClient(cluster: ManagedCluster): OpenClient {
+  return startIoredisLoad(
     "ours",
-    new Redis(sentinelConnector({ sentinels: sentinelsOf(managed), name: managed.topology.name })),
+    new Redis(sentinelConnector({ sentinels: listSentinelAddresses(cluster), name: cluster.topology.name })),
   );
 }
 
-function plain(managed: Managed): Opened {
-  return ioredis("ioredis", new Redis({ sentinels: sentinelsOf(managed), name: managed.topology.name }));
+function openDefaultIoredis(cluster: ManagedCluster): OpenClient {
+  return startIoredisLoad(
+    "ioredis",
+    new Redis({ sentinels: listSentinelAddresses(cluster), name: cluster.topology.name }),
+  );
 }
 
-function ioredis(name: Name, redis: Redis): Opened {
+function startIoredisLoad(name: ClientName, redis: Redis): OpenClient {
   redis.on("error", () => {}); // counted where it hurts: at the writes
-  const load = new Load(name, async (key, value) => (await redis.set(key, value)) === "OK");
+  const load = new WriteLoad(name, async (key, value) => (await redis.set(key, value)) === "OK");
   return { load, close: () => redis.disconnect() };
 }
 
-async function nodeRedis(managed: Managed): Promise<Opened> {
-  const client = createSentinel({ name: managed.topology.name, sentinelRootNodes: sentinelsOf(managed) });
+async function openNodeRedis(cluster: ManagedCluster): Promise<OpenClient> {
+  const client = createSentinel({
+    name: cluster.topology.name,
+    sentinelRootNodes: listSentinelAddresses(cluster),
+  });
   client.on("error", () => {});
   await client.connect();
-  const load = new Load("node-redis", async (key, value) => (await client.set(key, value)) === "OK");
+  const load = new WriteLoad("node-redis", async (key, value) => (await client.set(key, value)) === "OK");
   return { load, close: () => void client.destroy() };
 }
 
-function told(name: Name, { gapMs, lost, errors, gone }: Outcome): string {
+function formatOutcome(name: ClientName, { gapMs, lost, errors, gone }: ClientOutcome): string {
   return `${name} gap ${gone ? "for ever" : `${Math.round(gapMs)} ms`}, lost ${lost}, errors ${errors}`;
 }

@@ -2,124 +2,138 @@ import { Redis } from "ioredis";
 import { systemClock } from "../src/clock.ts";
 import { confirmedWrites } from "../src/redis/confirmed.ts";
 import { sentinelConnector } from "../src/redis/connector/sentinel-connector.ts";
-import { DURABILITIES, type Durability } from "../src/topology/durability.ts";
-import { timeUntil } from "./by-hand.ts";
-import { figure, type Figure } from "./figures.ts";
-import { Load, type Write } from "./load.ts";
-import { Managed, REDIS_NODES } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { DURABILITY_LEVELS, type Durability } from "../src/topology/durability.ts";
+import { measureTimeUntil } from "./by-hand.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { WriteLoad, type WriteFunction } from "./load.ts";
+import { ManagedCluster, REDIS_NODE_COUNT } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 const FAULTS = ["kill", "hang", "partition"] as const;
 type Fault = (typeof FAULTS)[number];
 
-const CAP_MS = 40_000;
-const WARM_MS = 1_500;
+const RECOVERY_TIMEOUT_MS = 40_000;
+const WARM_UP_MS = 1_500;
 /** How much longer the old master stays cut off after the others have a new one: ms. */
-const CUT_OFF_MS = 6_000;
-const SPEED_MS = 2_000;
-const SPEED_TURNS = 3;
+const PARTITION_HOLD_MS = 6_000;
+const THROUGHPUT_WINDOW_MS = 2_000;
+const THROUGHPUT_ROUNDS = 3;
 const WRITERS = 8;
 const PASSWORD = "cut-off";
 
-interface Outcome {
+interface FaultOutcome {
   gapMs: number;
   lost: number;
 }
 
 /** What each durability loses, how long it does not write, and what it costs. */
-export async function durability(bench: Bench): Promise<Figure[]> {
-  const figures: Figure[] = [];
-  const outcomes = new Map<string, Outcome[]>();
-  for (let turn = 0; turn < bench.runs; turn++) {
-    for (const mode of DURABILITIES) {
+export async function benchDurability(bench: BenchContext): Promise<Measurement[]> {
+  const measurements: Measurement[] = [];
+  const outcomes = new Map<string, FaultOutcome[]>();
+  for (let run = 0; run < bench.runs; run++) {
+    for (const mode of DURABILITY_LEVELS) {
       for (const fault of FAULTS) {
-        const outcome = await turnOf(bench, mode, fault);
+        const outcome = await measureFault(bench, mode, fault);
         const key = `${mode}, ${fault}`;
         outcomes.set(key, [...(outcomes.get(key) ?? []), outcome]);
-        bench.note(`${key}: lost ${outcome.lost}, gap ${Math.round(outcome.gapMs)} ms`);
+        bench.log(`${key}: lost ${outcome.lost}, gap ${Math.round(outcome.gapMs)} ms`);
       }
     }
   }
-  for (const [what, turns] of outcomes) {
-    const of = (key: keyof Outcome) => turns.map((each) => each[key]);
-    figures.push(figure("durability", `${what}: acknowledged writes lost`, "writes", of("lost")));
-    figures.push(figure("durability", `${what}: longest write gap`, "ms", of("gapMs")));
+  for (const [label, runs] of outcomes) {
+    const getSamples = (key: keyof FaultOutcome) => runs.map((outcome) => outcome[key]);
+    measurements.push(
+      createMeasurement("durability", `${label}: acknowledged writes lost`, "writes", getSamples("lost")),
+    );
+    measurements.push(
+      createMeasurement("durability", `${label}: longest write gap`, "ms", getSamples("gapMs")),
+    );
   }
-  const silent: number[] = [];
-  for (let turn = 0; turn < bench.runs; turn++) silent.push(await silence(bench));
-  figures.push(figure("durability", "fenced, all replicas silent: writes taken for", "ms", silent));
-  return [...figures, ...(await costs(bench))];
+  const fenceDelays: number[] = [];
+  for (let run = 0; run < bench.runs; run++) fenceDelays.push(await measureFenceDelay(bench));
+  measurements.push(
+    createMeasurement("durability", "fenced, all replicas silent: writes taken for", "ms", fenceDelays),
+  );
+  return [...measurements, ...(await measureThroughputByMode(bench))];
 }
 
 /** Writes a second in each mode, on three clusters that stand side by side and are measured in turns. */
-async function costs(bench: Bench): Promise<Figure[]> {
-  const sides: { mode: Durability; redis: Redis; write: Write; samples: number[] }[] = [];
+async function measureThroughputByMode(bench: BenchContext): Promise<Measurement[]> {
+  const variants: { mode: Durability; redis: Redis; write: WriteFunction; samples: number[] }[] = [];
   try {
-    for (const mode of DURABILITIES) {
-      const redis = follow(await started(bench, mode));
-      sides.push({ mode, redis, write: writeOf(redis, mode), samples: [] });
+    for (const mode of DURABILITY_LEVELS) {
+      const redis = connectViaSentinel(await startBenchCluster(bench, mode));
+      variants.push({ mode, redis, write: createWriteFunction(redis, mode), samples: [] });
     }
-    for (let turn = -1; turn < bench.runs * SPEED_TURNS; turn++) {
-      for (const { write, samples } of sides) {
-        const speed = await speedOf(write, bench.quick ? SPEED_MS / 4 : SPEED_MS);
-        if (turn >= 0) samples.push(speed); // the turn before the first warms up
+    for (let run = -1; run < bench.runs * THROUGHPUT_ROUNDS; run++) {
+      for (const { write, samples } of variants) {
+        const writesPerSecond = await measureWriteRate(
+          write,
+          bench.quick ? THROUGHPUT_WINDOW_MS / 4 : THROUGHPUT_WINDOW_MS,
+        );
+        if (run >= 0) samples.push(writesPerSecond); // the turn before the first warms up
       }
-      sides.push(...sides.splice(0, 1)); // nobody profits from who came before it
+      variants.push(...variants.splice(0, 1)); // nobody profits from who came before it
     }
   } finally {
-    for (const { redis } of sides) redis.disconnect();
+    for (const { redis } of variants) redis.disconnect();
   }
-  const samples = sides.find(({ mode }) => mode === "async")?.samples ?? [];
-  return sides.map((side) =>
-    figure("durability", `${side.mode}: ${WRITERS} writers`, "requests/s", side.samples, {
-      other: { what: "async", samples },
+  const samples = variants.find(({ mode }) => mode === "async")?.samples ?? [];
+  return variants.map((variant) =>
+    createMeasurement("durability", `${variant.mode}: ${WRITERS} writers`, "requests/s", variant.samples, {
+      baseline: { label: "async", samples },
     }),
   );
 }
 
-async function started(bench: Bench, mode: Durability, more = ""): Promise<Managed> {
-  const managed = await Managed.create(bench.scratch, {}, `durability: ${mode}\n${more}`);
-  await managed.timed("up");
-  return managed;
+async function startBenchCluster(
+  bench: BenchContext,
+  mode: Durability,
+  extraConfig = "",
+): Promise<ManagedCluster> {
+  const cluster = await ManagedCluster.create(bench.cleanup, {}, `durability: ${mode}\n${extraConfig}`);
+  await cluster.timeCommand("up");
+  return cluster;
 }
 
-function follow({ topology }: Managed): Redis {
+function connectViaSentinel({ topology }: ManagedCluster): Redis {
   const sentinels = topology.sentinel.nodes.map(({ host, port }) => ({ host, port }));
   const redis = new Redis(sentinelConnector({ sentinels, name: topology.name }));
   redis.on("error", () => {}); // counted where it hurts: at the writes
   return redis;
 }
 
-async function turnOf(bench: Bench, mode: Durability, fault: Fault): Promise<Outcome> {
-  const managed = await started(bench, mode);
-  const redis = follow(managed);
+async function measureFault(bench: BenchContext, mode: Durability, fault: Fault): Promise<FaultOutcome> {
+  const cluster = await startBenchCluster(bench, mode);
+  const redis = connectViaSentinel(cluster);
   try {
-    const load = new Load("follows", writeOf(redis, mode));
+    const load = new WriteLoad("follows", createWriteFunction(redis, mode));
     // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
-    await systemClock.sleep(WARM_MS);
-    load.mark();
-    const inside = fault === "partition" ? await cut(managed, mode) : await strike(managed, fault);
-    const loads = [load, ...inside];
-    await managed.calm(loads, fault === "hang" ? "writing" : "settled", CAP_MS);
-    for (const each of loads) await each.stop();
-    const port = await managed.currentMasterPort();
-    const lost = await Promise.all(loads.map((each) => each.lostAt(port)));
-    return { gapMs: load.longestGap(), lost: lost.reduce((a, b) => a + b, 0) };
+    await systemClock.sleep(WARM_UP_MS);
+    load.resetGap();
+    const partitionedLoads =
+      fault === "partition" ? await partitionMaster(cluster, mode) : await failMaster(cluster, fault);
+    const loads = [load, ...partitionedLoads];
+    await cluster.waitForRecovery(loads, fault === "hang" ? "writing" : "settled", RECOVERY_TIMEOUT_MS);
+    for (const writer of loads) await writer.stop();
+    const port = await cluster.queryMasterPort();
+    const lost = await Promise.all(loads.map((writer) => writer.countLostWrites(port)));
+    return { gapMs: load.getLongestGapMs(), lost: lost.reduce((a, b) => a + b, 0) };
   } finally {
     redis.disconnect();
-    await managed.destroy();
+    await cluster.destroy();
   }
 }
 
-function writeOf(redis: Redis, mode: Durability): Write {
+function createWriteFunction(redis: Redis, mode: Durability): WriteFunction {
   if (mode !== "confirmed") return async (key, value) => (await redis.set(key, value)) === "OK";
-  const confirm = confirmedWrites(redis, { replicas: REDIS_NODES - 1, timeoutMs: 500 });
+  const confirm = confirmedWrites(redis, { replicas: REDIS_NODE_COUNT - 1, timeoutMs: 500 });
   return async (key, value) => (await confirm((commands) => commands.set(key, value))).outcome === "ok";
 }
 
-async function strike(managed: Managed, fault: "kill" | "hang"): Promise<Load[]> {
-  await managed.fault(managed.topology.redis.nodes[0].id, fault);
-  await managed.movedFrom(managed.masterPort, CAP_MS);
+async function failMaster(cluster: ManagedCluster, fault: "kill" | "hang"): Promise<WriteLoad[]> {
+  await cluster.injectFault(cluster.topology.redis.nodes[0].id, fault);
+  await cluster.waitForNewMaster(cluster.masterPort, RECOVERY_TIMEOUT_MS);
   return [];
 }
 
@@ -127,67 +141,73 @@ async function strike(managed: Managed, fault: "kill" | "hang"): Promise<Load[]>
  * The logical partition: a password that only one client knows locks replicas, Sentinels and everybody else out of the
  * master, while that client goes on writing to it. Afterwards the password is taken back, and Sentinel demotes it.
  */
-async function cut(managed: Managed, mode: Durability): Promise<Load[]> {
-  const port = managed.masterPort;
-  const insider = new Redis({ host: "127.0.0.1", port, maxRetriesPerRequest: 0, enableOfflineQueue: false });
-  insider.on("error", () => {});
-  await new Promise((resolve) => insider.once("ready", resolve));
+async function partitionMaster(cluster: ManagedCluster, mode: Durability): Promise<WriteLoad[]> {
+  const port = cluster.masterPort;
+  const partitionedClient = new Redis({
+    host: "127.0.0.1",
+    port,
+    maxRetriesPerRequest: 0,
+    enableOfflineQueue: false,
+  });
+  partitionedClient.on("error", () => {});
+  await new Promise((resolve) => partitionedClient.once("ready", resolve));
   // Not through the insider: WAIT may hold it up for long.
   const admin = new Redis({ host: "127.0.0.1", port });
   await admin.config("SET", "requirepass", PASSWORD);
-  await Promise.all([insider.auth(PASSWORD), admin.auth(PASSWORD)]);
-  const insiders = await Promise.all([insider.client("ID"), admin.client("ID")]);
-  await expel(admin, insiders);
-  const load = new Load("inside", writeOf(insider, mode));
-  await managed.movedFrom(port, CAP_MS);
+  await Promise.all([partitionedClient.auth(PASSWORD), admin.auth(PASSWORD)]);
+  const keptClientIds = await Promise.all([partitionedClient.client("ID"), admin.client("ID")]);
+  await killOtherClients(admin, keptClientIds);
+  const load = new WriteLoad("inside", createWriteFunction(partitionedClient, mode));
+  await cluster.waitForNewMaster(port, RECOVERY_TIMEOUT_MS);
   // allow-sleep: how long a partition lasts is its own affair
-  await systemClock.sleep(CUT_OFF_MS);
+  await systemClock.sleep(PARTITION_HOLD_MS);
   await admin.config("SET", "requirepass", "");
   admin.disconnect();
-  insider.once("close", () => insider.disconnect());
+  partitionedClient.once("close", () => partitionedClient.disconnect());
   return [load];
 }
 
 /** Ends every connection but these: replicas, Sentinels and clients. */
-async function expel(admin: Redis, but: readonly number[]): Promise<void> {
+async function killOtherClients(admin: Redis, keptIds: readonly number[]): Promise<void> {
   const list = String(await admin.client("LIST"));
   for (const [, id] of list.matchAll(/^id=(\d+) /gm)) {
-    if (!but.includes(Number(id))) await admin.client("KILL", "ID", Number(id));
+    if (!keptIds.includes(Number(id))) await admin.client("KILL", "ID", Number(id));
   }
 }
 
 /** How long a fenced master goes on after its replicas fell silent with their connections open, as behind a cut cable: ms. */
-async function silence(bench: Bench): Promise<number> {
-  const managed = await started(bench, "fenced", "fastFailover: off\n");
-  const [master, ...replicas] = managed.topology.redis.nodes;
+async function measureFenceDelay(bench: BenchContext): Promise<number> {
+  const cluster = await startBenchCluster(bench, "fenced", "fastFailover: off\n");
+  const [master, ...replicas] = cluster.topology.redis.nodes;
   const redis = new Redis({ host: "127.0.0.1", port: master.port });
   redis.on("error", () => {});
-  const load = new Load("silent", writeOf(redis, "fenced"));
+  const load = new WriteLoad("silent", createWriteFunction(redis, "fenced"));
   try {
     // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
-    await systemClock.sleep(WARM_MS);
-    const begun = performance.now();
-    for (const { id } of replicas) await managed.fault(id, "hang");
-    const refused = async () => load.errors > 10 && load.quietFor() > 100;
-    if ((await timeUntil(CAP_MS, refused)) === null) throw new Error("the fence never closed");
-    bench.note(
-      `fenced, silent replicas: refuses after ${Math.round(performance.now() - begun - load.quietFor())} ms`,
+    await systemClock.sleep(WARM_UP_MS);
+    const startedAt = performance.now();
+    for (const { id } of replicas) await cluster.injectFault(id, "hang");
+    const isRefusingWrites = async () => load.errors > 10 && load.getMsSinceLastAck() > 100;
+    if ((await measureTimeUntil(RECOVERY_TIMEOUT_MS, isRefusingWrites)) === null)
+      throw new Error("the fence never closed");
+    bench.log(
+      `fenced, silent replicas: refuses after ${Math.round(performance.now() - startedAt - load.getMsSinceLastAck())} ms`,
     );
-    return performance.now() - begun - load.quietFor();
+    return performance.now() - startedAt - load.getMsSinceLastAck();
   } finally {
     await load.stop();
     redis.disconnect();
-    await managed.destroy();
+    await cluster.destroy();
   }
 }
 
 /** Writers in a closed loop: acknowledged writes a second. */
-async function speedOf(write: Write, forMs: number): Promise<number> {
-  const end = performance.now() + forMs;
+async function measureWriteRate(write: WriteFunction, durationMs: number): Promise<number> {
+  const end = performance.now() + durationMs;
   let written = 0;
-  const writer = async (id: number) => {
+  const runWriter = async (id: number) => {
     for (let n = 0; performance.now() < end; n++) if (await write(`speed:${id}:${n % 1000}`, n)) written++;
   };
-  await Promise.all(Array.from({ length: WRITERS }, (_, id) => writer(id)));
-  return (1000 * written) / forMs;
+  await Promise.all(Array.from({ length: WRITERS }, (_, id) => runWriter(id)));
+  return (1000 * written) / durationMs;
 }

@@ -1,157 +1,186 @@
-import { systemClock, until } from "../src/clock.ts";
+import { systemClock, pollUntil } from "../src/clock.ts";
 import { requireNode, type Context } from "../src/operations/context.ts";
-import { look } from "../src/operations/look.ts";
-import { writeGap } from "../src/operations/drill/failover-marks.ts";
+import { observeCluster } from "../src/operations/look.ts";
+import { measureWriteGap } from "../src/operations/drill/failover-marks.ts";
 import { DrillObserver } from "../src/operations/drill/observer.ts";
 import { connect, type RedisConnection } from "../src/redis/client.ts";
-import { parseAddress } from "../src/redis/sentinel-replies.ts";
+import { parseMasterAddress } from "../src/redis/sentinel-replies.ts";
 import type { RedisNode } from "../src/topology/model.ts";
-import { figure, median, type Figure, type Target } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { createMeasurement, median, type Measurement, type MeasurementTarget } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 /** What is claimed is a median of so many, however few turns the other benches take. */
-const TURNS = 15;
+const MIN_RUNS = 15;
 /** Writes that are acknowledged before each kill. */
-const WARM_UP = 50;
+const WARM_UP_WRITES = 50;
 /** Sentinel may need a second attempt: ms. */
-const LIMIT_MS = 60_000;
-const WITHOUT_STEWARD = "--no-steward";
+const FAILOVER_TIMEOUT_MS = 60_000;
+const NO_SUPERVISOR_FLAG = "--no-steward";
 
-const MARKS = ["first acknowledged write", "all Sentinels agree", "all replicas linked"] as const;
-type Mark = (typeof MARKS)[number];
-type Turn = Record<Mark, number> & { promotions: number; lost: number };
+const MILESTONES = ["first acknowledged write", "all Sentinels agree", "all replicas linked"] as const;
+type Milestone = (typeof MILESTONES)[number];
+type FailoverRun = Record<Milestone, number> & { promotions: number; lost: number };
 
-const TARGETS: Record<Mark, Target[]> = {
+const TARGETS: Record<Milestone, MeasurementTarget[]> = {
   "first acknowledged write": [
-    { of: "ours", at: "most", value: 300 },
-    { of: "ratio", at: "most", value: 0.05 },
+    { field: "ours", bound: "most", value: 300 },
+    { field: "ratio", bound: "most", value: 0.05 },
   ],
-  "all Sentinels agree": [{ of: "ours", at: "most", value: 3_000 }],
-  "all replicas linked": [{ of: "ours", at: "most", value: 3_000 }],
+  "all Sentinels agree": [{ field: "ours", bound: "most", value: 3_000 }],
+  "all replicas linked": [{ field: "ours", bound: "most", value: 3_000 }],
 };
 
 /** `kill -9` of the master under a client that follows the Sentinels, with the steward and without, in turns. */
-export async function failover(bench: Bench): Promise<Figure[]> {
-  const turns = bench.quick ? bench.runs : Math.max(TURNS, bench.runs);
-  const [watched, alone] = [await Managed.create(bench.scratch), await Managed.create(bench.scratch)];
-  await watched.timed("up");
-  await alone.timed("up", WITHOUT_STEWARD);
-  const ours: Turn[] = [];
-  const theirs: Turn[] = [];
-  for (let turn = 0; turn < turns; turn++) {
-    ours.push(await killMaster(watched, []));
-    theirs.push(await killMaster(alone, [WITHOUT_STEWARD]));
-    bench.note(`turn ${turn + 1}: ${told(ours.at(-1))} | steward off: ${told(theirs.at(-1))}`);
+export async function benchFailover(bench: BenchContext): Promise<Measurement[]> {
+  const runCount = bench.quick ? bench.runs : Math.max(MIN_RUNS, bench.runs);
+  const [supervised, unsupervised] = [
+    await ManagedCluster.create(bench.cleanup),
+    await ManagedCluster.create(bench.cleanup),
+  ];
+  await supervised.timeCommand("up");
+  await unsupervised.timeCommand("up", NO_SUPERVISOR_FLAG);
+  const supervisedRuns: FailoverRun[] = [];
+  const unsupervisedRuns: FailoverRun[] = [];
+  for (let run = 0; run < runCount; run++) {
+    supervisedRuns.push(await killMaster(supervised, []));
+    unsupervisedRuns.push(await killMaster(unsupervised, [NO_SUPERVISOR_FLAG]));
+    bench.log(
+      `turn ${run + 1}: ${formatRun(supervisedRuns.at(-1))} | steward off: ${formatRun(unsupervisedRuns.at(-1))}`,
+    );
   }
-  await Promise.all([watched.destroy(), alone.destroy()]);
-  sayHowMuchSooner(bench, ours, theirs);
+  await Promise.all([supervised.destroy(), unsupervised.destroy()]);
+  logSpeedup(bench, supervisedRuns, unsupervisedRuns);
   return [
-    ...MARKS.map((mark) => compared(mark, ours, theirs)),
-    counted("promotions beyond one a kill", ours, doubles),
-    counted("promotions beyond one a kill, steward off", theirs, doubles),
-    counted("acknowledged writes lost", ours, ({ lost }) => lost),
-    counted("acknowledged writes lost, steward off", theirs, ({ lost }) => lost),
+    ...MILESTONES.map((milestone) => compareMilestone(milestone, supervisedRuns, unsupervisedRuns)),
+    summarizeTotal("promotions beyond one a kill", supervisedRuns, countExtraPromotions),
+    summarizeTotal("promotions beyond one a kill, steward off", unsupervisedRuns, countExtraPromotions),
+    summarizeTotal("acknowledged writes lost", supervisedRuns, ({ lost }) => lost),
+    summarizeTotal("acknowledged writes lost, steward off", unsupervisedRuns, ({ lost }) => lost),
   ];
 }
 
-function compared(mark: Mark, ours: Turn[], theirs: Turn[]): Figure {
-  const samples = ours.map((turn) => turn[mark]);
-  const other = { what: "steward off", samples: theirs.map((turn) => turn[mark]) };
-  return figure("failover", `kill -9: ${mark}`, "ms", samples, { other, targets: TARGETS[mark] });
+function compareMilestone(
+  milestone: Milestone,
+  supervisedRuns: FailoverRun[],
+  unsupervisedRuns: FailoverRun[],
+): Measurement {
+  const samples = supervisedRuns.map((run) => run[milestone]);
+  const baseline = { label: "steward off", samples: unsupervisedRuns.map((run) => run[milestone]) };
+  return createMeasurement("failover", `kill -9: ${milestone}`, "ms", samples, {
+    baseline,
+    targets: TARGETS[milestone],
+  });
 }
 
-function doubles({ promotions }: Turn): number {
+function countExtraPromotions({ promotions }: FailoverRun): number {
   return promotions - 1;
 }
 
-function counted(what: string, turns: Turn[], count: (turn: Turn) => number): Figure {
-  const total = turns.map(count).reduce((sum, each) => sum + each, 0);
-  const targets: Target[] = what.startsWith("promotions") ? [{ of: "ours", at: "most", value: 0 }] : [];
-  return figure("failover", `kill -9: ${what}`, "in all", [total], { targets });
+function summarizeTotal(
+  label: string,
+  runs: FailoverRun[],
+  count: (run: FailoverRun) => number,
+): Measurement {
+  const total = runs.map(count).reduce((sum, value) => sum + value, 0);
+  const targets: MeasurementTarget[] = label.startsWith("promotions")
+    ? [{ field: "ours", bound: "most", value: 0 }]
+    : [];
+  return createMeasurement("failover", `kill -9: ${label}`, "in all", [total], { targets });
 }
 
 /** One kill, from a whole cluster to the next. */
-async function killMaster(managed: Managed, upArgs: string[]): Promise<Turn> {
-  const ctx = managed.context();
-  const before = await look(ctx);
-  const old = requireNode(ctx.topology, before.master?.node ?? "");
-  if (old.kind !== "redis") throw new Error(`${old.id} is no Redis node`);
-  const watch = { keys: "bench", closely: false, confirmBy: 0, through: "sentinels" } as const;
+async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<FailoverRun> {
+  const ctx = cluster.createContext();
+  const before = await observeCluster(ctx);
+  const oldMaster = requireNode(ctx.topology, before.master?.node ?? "");
+  if (oldMaster.kind !== "redis") throw new Error(`${oldMaster.id} is no Redis node`);
+  const observerOptions = {
+    keyNamespace: "bench",
+    isDetailed: false,
+    requiredReplicas: 0,
+    through: "sentinels",
+  } as const;
   const observer = new DrillObserver(
     ctx,
-    old,
-    watch,
+    oldMaster,
+    observerOptions,
     () => [ctx.access],
     () => {},
   );
   const { workload } = observer;
-  const since = () => observer.ms(ctx.clock.monotonic());
+  const getElapsedMs = () => observer.toTimelineMs(ctx.clock.monotonic());
   await observer.start([]);
-  const sight = await Sight.open(ctx, old);
+  const probe = await FailoverProbe.open(ctx, oldMaster);
   try {
-    await workload.warmUp(WARM_UP, "measuring a failover");
+    await workload.warmUp(WARM_UP_WRITES, "measuring a failover");
     // Sentinel's polls and pings beat by themselves: a kill must not always fall on the same beat.
     await systemClock.sleep(500 + Math.random() * 2_000);
-    observer.zeroAt = ctx.clock.monotonic();
-    await managed.kill(old.id);
-    const wrote = async () => writeGap(workload.all(), old, observer.zeroAt).firstAfterMs;
-    const [firstWrite, agreed, linked] = await Promise.all([
-      observed(wrote, "a write is acknowledged again"),
-      observed(async () => (await sight.allAgree()) && since(), "all Sentinels agree"),
-      observed(async () => (await sight.allLinked()) && since(), "all replicas are linked"),
+    observer.firstFaultAt = ctx.clock.monotonic();
+    await cluster.kill(oldMaster.id);
+    const getFirstWriteMs = async () =>
+      measureWriteGap(workload.listAcknowledgedWrites(), oldMaster, observer.firstFaultAt).firstAfterMs;
+    const [firstWriteMs, agreedMs, linkedMs] = await Promise.all([
+      waitFor(getFirstWriteMs, "a write is acknowledged again"),
+      waitFor(async () => (await probe.haveSentinelsAgreed()) && getElapsedMs(), "all Sentinels agree"),
+      waitFor(async () => (await probe.areReplicasLinked()) && getElapsedMs(), "all replicas are linked"),
     ]);
     await workload.stop();
-    await managed.timed("up", ...upArgs);
-    const after = await look(ctx);
+    await cluster.timeCommand("up", ...upArgs);
+    const after = await observeCluster(ctx);
     return {
-      "first acknowledged write": firstWrite,
-      "all Sentinels agree": agreed,
-      "all replicas linked": linked,
+      "first acknowledged write": firstWriteMs,
+      "all Sentinels agree": agreedMs,
+      "all replicas linked": linkedMs,
       promotions: (after.epoch ?? NaN) - (before.epoch ?? NaN),
-      lost: (await workload.countOn(after.master?.node ?? ""))?.missing.length ?? NaN,
+      lost: (await workload.auditNode(after.master?.node ?? ""))?.missing.length ?? NaN,
     };
   } finally {
-    sight.close();
-    await observer.end();
-    await workload.clean();
+    probe.close();
+    await observer.stop();
+    await workload.deleteKeys();
   }
 }
 
-async function observed<T>(condition: () => Promise<T | null | false>, what: string): Promise<T> {
-  const met = await until(condition, { deadlineMs: LIMIT_MS, everyMs: 5 });
-  if (met === null) throw new Error(`waiting until ${what}: not within ${LIMIT_MS} ms`);
-  return met;
+async function waitFor<T>(condition: () => Promise<T | null | false>, description: string): Promise<T> {
+  const result = await pollUntil(condition, { timeoutMs: FAILOVER_TIMEOUT_MS, intervalMs: 5 });
+  if (result === null) throw new Error(`waiting until ${description}: not within ${FAILOVER_TIMEOUT_MS} ms`);
+  return result;
 }
 
 /** What Sentinels and surviving replicas say, over connections that are open before the kill. */
-class Sight {
+class FailoverProbe {
   private constructor(
     private readonly ctx: Context,
-    private readonly old: RedisNode,
+    private readonly oldMaster: RedisNode,
     private readonly sentinels: readonly RedisConnection[],
     private readonly replicas: readonly RedisNode[],
   ) {}
 
-  static async open(ctx: Context, old: RedisNode): Promise<Sight> {
+  static async open(ctx: Context, oldMaster: RedisNode): Promise<FailoverProbe> {
     const open = ({ host, port }: { host: string; port: number }) =>
-      connect({ host, port, deadlineMs: 1_000 });
-    const replicas = ctx.topology.redis.nodes.filter(({ id }) => id !== old.id);
-    return new Sight(ctx, old, await Promise.all(ctx.topology.sentinel.nodes.map(open)), replicas);
+      connect({ host, port, timeoutMs: 1_000 });
+    const replicas = ctx.topology.redis.nodes.filter(({ id }) => id !== oldMaster.id);
+    return new FailoverProbe(
+      ctx,
+      oldMaster,
+      await Promise.all(ctx.topology.sentinel.nodes.map(open)),
+      replicas,
+    );
   }
 
-  async allAgree(): Promise<boolean> {
-    return (await this.named()) !== null;
+  async haveSentinelsAgreed(): Promise<boolean> {
+    return (await this.getAgreedMasterPort()) !== null;
   }
 
   /** All survivors but the new master have their link to it up. */
-  async allLinked(): Promise<boolean> {
-    const roles = await Promise.all(this.replicas.map((node) => this.role(node)));
-    const masters = this.replicas.filter((_, at) => roles[at]?.[0] === "master");
+  async areReplicasLinked(): Promise<boolean> {
+    const roles = await Promise.all(this.replicas.map((node) => this.queryRole(node)));
+    const masters = this.replicas.filter((_, index) => roles[index]?.[0] === "master");
     const [master] = masters;
     if (master === undefined || masters.length > 1) return false;
-    return this.replicas.every((node, at) => {
-      const [, , port, link] = roles[at] ?? [];
+    return this.replicas.every((node, index) => {
+      const [, , port, link] = roles[index] ?? [];
       return node === master || (link === "connected" && port === master.port);
     });
   }
@@ -161,21 +190,21 @@ class Sight {
   }
 
   /** The port that all Sentinels name, unless it is the old one. */
-  private async named(): Promise<number | null> {
+  private async getAgreedMasterPort(): Promise<number | null> {
     const replies = await Promise.all(
       this.sentinels.map((redis) =>
         redis.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", this.ctx.topology.name),
       ),
     );
-    const ports = new Set(replies.map((reply) => parseAddress(reply)?.port));
+    const ports = new Set(replies.map((reply) => parseMasterAddress(reply)?.port));
     const [port] = ports;
-    return ports.size === 1 && port !== undefined && port !== this.old.port ? port : null;
+    return ports.size === 1 && port !== undefined && port !== this.oldMaster.port ? port : null;
   }
 
   /** A promotion and a demotion kill clients, so each question has a connection of its own. */
-  private async role({ host, port }: RedisNode): Promise<unknown[] | null> {
+  private async queryRole({ host, port }: RedisNode): Promise<unknown[] | null> {
     try {
-      const redis = await connect({ host, port, deadlineMs: 500 });
+      const redis = await connect({ host, port, timeoutMs: 500 });
       try {
         const role = await redis.call("ROLE");
         return Array.isArray(role) ? role : null;
@@ -188,15 +217,21 @@ class Sight {
   }
 }
 
-function told(turn: Turn | undefined): string {
-  if (turn === undefined) return "";
-  return MARKS.map((mark) => `${mark} ${Math.round(turn[mark])} ms`).join(", ");
+function formatRun(run: FailoverRun | undefined): string {
+  if (run === undefined) return "";
+  return MILESTONES.map((milestone) => `${milestone} ${Math.round(run[milestone])} ms`).join(", ");
 }
 
-function sayHowMuchSooner(bench: Bench, ours: Turn[], theirs: Turn[]): void {
-  const mark = MARKS[0];
-  const times = median(ours.map((turn, at) => (theirs[at]?.[mark] ?? NaN) / turn[mark]));
-  bench.note(
-    `${mark}: ${times.toFixed(1)} times sooner than with the steward off (median of ${ours.length})`,
+function logSpeedup(
+  bench: BenchContext,
+  supervisedRuns: FailoverRun[],
+  unsupervisedRuns: FailoverRun[],
+): void {
+  const milestone = MILESTONES[0];
+  const speedup = median(
+    supervisedRuns.map((run, index) => (unsupervisedRuns[index]?.[milestone] ?? NaN) / run[milestone]),
+  );
+  bench.log(
+    `${milestone}: ${speedup.toFixed(1)} times sooner than with the steward off (median of ${supervisedRuns.length})`,
   );
 }

@@ -1,19 +1,19 @@
 /** One measured figure: ours, what it is compared with in the same run, and what it should be. */
-export interface Figure {
+export interface Measurement {
   bench: string;
-  what: string;
-  unit: Unit;
+  label: string;
+  unit: MeasurementUnit;
   /** The median of `samples`. */
-  ours: number;
+  value: number;
   samples: number[];
   /** The alternative, measured in turns with ours. */
-  other: { what: string; value: number; samples: number[] } | null;
+  baseline: { label: string; value: number; samples: number[] } | null;
   /** The median of the ratios of each turn, ours to the other: noise that lasts longer than a turn cancels out. */
   ratio: number | null;
-  targets: Target[];
+  targets: MeasurementTarget[];
 }
 
-export type Unit =
+export type MeasurementUnit =
   | "ms"
   | "in all"
   | "requests/s"
@@ -24,39 +24,41 @@ export type Unit =
   | "turns"
   | "series";
 
-export interface Target {
-  of: "ours" | "ratio";
-  at: "most" | "least";
+export interface MeasurementTarget {
+  field: "ours" | "ratio";
+  bound: "most" | "least";
   value: number;
 }
 
-export function figure(
+export function createMeasurement(
   bench: string,
-  what: string,
-  unit: Unit,
+  label: string,
+  unit: MeasurementUnit,
   samples: number[],
-  more: { other?: { what: string; samples: number[] }; targets?: Target[] } = {},
-): Figure {
-  const { other, targets = [] } = more;
+  options: { baseline?: { label: string; samples: number[] }; targets?: MeasurementTarget[] } = {},
+): Measurement {
+  const { baseline, targets = [] } = options;
   return {
     bench,
-    what,
+    label,
     unit,
-    ours: median(samples),
+    value: median(samples),
     samples,
-    other: other === undefined ? null : { ...other, value: median(other.samples) },
+    baseline: baseline === undefined ? null : { ...baseline, value: median(baseline.samples) },
     ratio:
-      other === undefined ? null : median(samples.map((ours, turn) => ours / (other.samples[turn] ?? NaN))),
+      baseline === undefined
+        ? null
+        : median(samples.map((sample, run) => sample / (baseline.samples[run] ?? NaN))),
     targets,
   };
 }
 
 /** Null when the figure has no target. */
-export function met(figure: Figure): boolean | null {
-  if (figure.targets.length === 0) return null;
-  return figure.targets.every(({ of, at, value }) => {
-    const measured = (of === "ours" ? figure.ours : figure.ratio) ?? NaN;
-    return at === "most" ? measured <= value : measured >= value;
+export function meetsTargets(measurement: Measurement): boolean | null {
+  if (measurement.targets.length === 0) return null;
+  return measurement.targets.every(({ field, bound, value }) => {
+    const measured = (field === "ours" ? measurement.value : measurement.ratio) ?? NaN;
+    return bound === "most" ? measured <= value : measured >= value;
   });
 }
 

@@ -1,91 +1,119 @@
 import { systemClock } from "../src/clock.ts";
 import { connect } from "../src/redis/client.ts";
-import { Guest, redisPyVersion } from "../test/kit/guest.ts";
-import { codeFor, driver, guides as codes, RUN, type Guide } from "../test/kit/guides.ts";
-import { figure, type Figure } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { ExampleClient, getRedisPyVersion } from "../test/kit/guest.ts";
+import {
+  adaptExampleToCluster,
+  renderGuideDriver,
+  readGuideExamples as codes,
+  RUNNABLE_GUIDES,
+  type RunnableGuide,
+} from "../test/kit/guides.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 const FAULTS = ["kill", "hang", "switchover"] as const;
 type Fault = (typeof FAULTS)[number];
 
 /** redis-cli is a process a write: more would measure that. */
-const EVERY_MS: Record<Guide, number> = { ioredis: 5, "node-redis": 5, "redis-py": 5, cli: 100 };
-const CAP_MS = 30_000;
-const WARM_MS = 1_500;
-const AUDIT_BATCH = 500;
+const WRITE_INTERVAL_MS: Record<RunnableGuide, number> = {
+  ioredis: 5,
+  "node-redis": 5,
+  "redis-py": 5,
+  cli: 100,
+};
+const RECOVERY_TIMEOUT_MS = 30_000;
+const WARM_UP_MS = 1_500;
+const AUDIT_BATCH_SIZE = 500;
 
-interface Outcome {
+interface ClientOutcome {
   gapMs: number;
   errors: number;
   lost: number;
 }
 
 /** The clients of docs/clients.md, with the code that stands there, live through the same failover at once. */
-export async function guides(bench: Bench): Promise<Figure[]> {
-  const names = RUN.filter((guide) => guide !== "redis-py" || redisPyVersion() !== null);
-  const figures: Figure[] = [];
+export async function benchClientGuides(bench: BenchContext): Promise<Measurement[]> {
+  const names = RUNNABLE_GUIDES.filter((guide) => guide !== "redis-py" || getRedisPyVersion() !== null);
+  const measurements: Measurement[] = [];
   for (const fault of FAULTS) {
-    const turns: Outcome[][] = [];
-    for (let turn = 0; turn < bench.runs; turn++) {
-      const outcomes = await turnOf(bench, names, fault);
-      turns.push(outcomes);
-      bench.note(`${fault} ${turn + 1}: ${names.map((name, at) => told(name, outcomes[at])).join(" | ")}`);
+    const runs: ClientOutcome[][] = [];
+    for (let run = 0; run < bench.runs; run++) {
+      const outcomes = await measureFault(bench, names, fault);
+      runs.push(outcomes);
+      bench.log(
+        `${fault} ${run + 1}: ${names.map((name, index) => formatOutcome(name, outcomes[index])).join(" | ")}`,
+      );
     }
-    for (const [at, name] of names.entries()) {
-      const of = (what: keyof Outcome) => turns.map((outcomes) => outcomes[at]?.[what] ?? NaN);
-      figures.push(
-        figure("guides", `${name}, ${fault}: longest write gap`, "ms", of("gapMs")),
-        figure("guides", `${name}, ${fault}: failed writes`, "writes", of("errors")),
-        figure("guides", `${name}, ${fault}: acknowledged writes lost`, "writes", of("lost")),
+    for (const [index, name] of names.entries()) {
+      const getSamples = (field: keyof ClientOutcome) =>
+        runs.map((outcomes) => outcomes[index]?.[field] ?? NaN);
+      measurements.push(
+        createMeasurement("guides", `${name}, ${fault}: longest write gap`, "ms", getSamples("gapMs")),
+        createMeasurement("guides", `${name}, ${fault}: failed writes`, "writes", getSamples("errors")),
+        createMeasurement(
+          "guides",
+          `${name}, ${fault}: acknowledged writes lost`,
+          "writes",
+          getSamples("lost"),
+        ),
       );
     }
   }
-  return figures;
+  return measurements;
 }
 
-async function turnOf(bench: Bench, names: readonly Guide[], fault: Fault): Promise<Outcome[]> {
-  const managed = await Managed.create(bench.scratch);
-  await managed.timed("up");
-  const { name, sentinel, redis } = managed.topology;
+async function measureFault(
+  bench: BenchContext,
+  names: readonly RunnableGuide[],
+  fault: Fault,
+): Promise<ClientOutcome[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  await cluster.timeCommand("up");
+  const { name, sentinel, redis } = cluster.topology;
   const ports = sentinel.nodes.map(({ port }) => port);
-  const guests = names.map((guide) =>
-    Guest.start(
+  const clients = names.map((guide) =>
+    ExampleClient.start(
       guide,
-      `${codeFor(codes().get(guide) ?? "", name, ports)}\n${driver(guide, `${guide}:`, EVERY_MS[guide])}`,
+      `${adaptExampleToCluster(codes().get(guide) ?? "", name, ports)}\n${renderGuideDriver(guide, `${guide}:`, WRITE_INTERVAL_MS[guide])}`,
     ),
   );
-  const end = bench.scratch.onEnd(() => Promise.all(guests.map((guest) => guest.stop())).then(() => {}));
+  const stopClients = bench.cleanup.defer(() =>
+    Promise.all(clients.map((client) => client.stop())).then(() => {}),
+  );
   try {
-    await Promise.all(guests.map((guest) => guest.wrote(5)));
+    await Promise.all(clients.map((client) => client.waitForWrites(5)));
     // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
-    await systemClock.sleep(WARM_MS);
-    const old = managed.masterPort;
-    for (const guest of guests) guest.mark();
-    if (fault === "switchover") await managed.timed("switchover", "--yes");
-    else await managed.fault(redis.nodes[0].id, fault);
-    await managed.movedFrom(old, CAP_MS);
-    await Promise.all(guests.map((guest) => guest.wrote(5, CAP_MS)));
-    return await audited(guests, await managed.currentMasterPort());
+    await systemClock.sleep(WARM_UP_MS);
+    const oldMasterPort = cluster.masterPort;
+    for (const client of clients) client.resetStats();
+    if (fault === "switchover") await cluster.timeCommand("switchover", "--yes");
+    else await cluster.injectFault(redis.nodes[0].id, fault);
+    await cluster.waitForNewMaster(oldMasterPort, RECOVERY_TIMEOUT_MS);
+    await Promise.all(clients.map((client) => client.waitForWrites(5, RECOVERY_TIMEOUT_MS)));
+    return await auditWrites(clients, await cluster.queryMasterPort());
   } finally {
-    await end();
-    await managed.destroy();
+    await stopClients();
+    await cluster.destroy();
   }
 }
 
-async function audited(guests: readonly Guest[], port: number): Promise<Outcome[]> {
-  const seen = guests.map((guest) => ({ gapMs: guest.longestGap(), errors: guest.errors.length }));
-  const keys = guests.map(({ name, acknowledged }) => acknowledged.map((at) => `${name}:${at}`));
-  const lost = await Promise.all(keys.map((each) => lostAt(port, each)));
-  return seen.map((each, at) => ({ ...each, lost: lost[at] ?? NaN }));
+async function auditWrites(clients: readonly ExampleClient[], port: number): Promise<ClientOutcome[]> {
+  const outcomes = clients.map((client) => ({
+    gapMs: client.getLongestGapMs(),
+    errors: client.errors.length,
+  }));
+  const keys = clients.map(({ name, acknowledged }) => acknowledged.map((index) => `${name}:${index}`));
+  const lost = await Promise.all(keys.map((clientKeys) => countMissingKeys(port, clientKeys)));
+  return outcomes.map((outcome, index) => ({ ...outcome, lost: lost[index] ?? NaN }));
 }
 
-async function lostAt(port: number, keys: readonly string[]): Promise<number> {
-  const redis = await connect({ host: "127.0.0.1", port, deadlineMs: 10_000 });
+async function countMissingKeys(port: number, keys: readonly string[]): Promise<number> {
+  const redis = await connect({ host: "127.0.0.1", port, timeoutMs: 10_000 });
   try {
     let lost = 0;
-    for (let at = 0; at < keys.length; at += AUDIT_BATCH) {
-      const values = await redis.call("MGET", ...keys.slice(at, at + AUDIT_BATCH));
+    for (let offset = 0; offset < keys.length; offset += AUDIT_BATCH_SIZE) {
+      const values = await redis.call("MGET", ...keys.slice(offset, offset + AUDIT_BATCH_SIZE));
       if (!Array.isArray(values)) throw new Error(`MGET answered ${String(values)}`);
       lost += values.filter((value) => value === null).length;
     }
@@ -95,7 +123,7 @@ async function lostAt(port: number, keys: readonly string[]): Promise<number> {
   }
 }
 
-function told(name: Guide, outcome: Outcome | undefined): string {
+function formatOutcome(name: RunnableGuide, outcome: ClientOutcome | undefined): string {
   const { gapMs = NaN, errors, lost } = outcome ?? {};
   return `${name} gap ${Math.round(gapMs)} ms, errors ${errors}, lost ${lost}`;
 }

@@ -1,106 +1,143 @@
-import { KubernetesCluster, MACHINE } from "../test/kit/kubernetes-cluster.ts";
+import { KubernetesCluster, NODE_CONTROL_COMMAND } from "../test/kit/kubernetes-cluster.ts";
 import {
-  makeClientPods,
+  createClientPods,
   PodWriter,
-  writingBeside,
-  writingWithout,
-  type Written,
+  measureWritesDuring,
+  measureWritesInNodeOutage,
+  type PodWriteReport,
 } from "../test/kit/pod-writer.ts";
-import { figure, type Figure } from "./figures.ts";
-import type { Bench } from "./scratch.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import type { BenchContext } from "./scratch.ts";
 
-interface Turn {
+interface KubernetesRun {
   firstWriteMs: number;
-  crash: Written;
-  alone: Written;
-  deletion: Written;
+  crash: PodWriteReport;
+  alone: PodWriteReport;
+  deletion: PodWriteReport;
   /** Null where no machine may be touched. */
-  drain: Written | null;
-  loss: Written | null;
-  lossWithSteward: Written | null;
+  drain: PodWriteReport | null;
+  loss: PodWriteReport | null;
+  lossWithSteward: PodWriteReport | null;
 }
 
 /** The chart on the Kubernetes that kubectl reaches. A release for each turn: the kubelet holds back a container that has crashed before. */
-export async function kubernetes(bench: Bench): Promise<Figure[]> {
-  const turns: Turn[] = [];
-  for (let turn = 0; turn < bench.runs; turn++) {
+export async function benchKubernetes(bench: BenchContext): Promise<Measurement[]> {
+  const runs: KubernetesRun[] = [];
+  for (let run = 0; run < bench.runs; run++) {
     const cluster = new KubernetesCluster();
-    const destroy = bench.scratch.onEnd(() => cluster.destroy());
-    turns.push(await measure(cluster));
-    bench.note(JSON.stringify(turns.at(-1)));
+    const destroy = bench.cleanup.defer(() => cluster.destroy());
+    runs.push(await measureRun(cluster));
+    bench.log(JSON.stringify(runs.at(-1)));
     await cluster.kubectl("delete", "namespace", cluster.namespace); // its end would be paid for by the next start
     await destroy();
   }
-  const gaps = (of: Exclude<keyof Turn, "firstWriteMs">) =>
-    turns.flatMap((turn) => turn[of]?.longestGapMs ?? []);
-  const most = (value: number) => ({ targets: [{ of: "ours", at: "most", value } as const] });
-  const other = { what: "Sentinel alone", samples: gaps("alone") };
-  const lost = turns.flatMap(({ crash, deletion, drain, loss, lossWithSteward }) => [
-    crash.confirmedLost,
-    deletion.lost,
-    drain?.lost ?? 0,
-    loss?.confirmedLost ?? 0,
-    lossWithSteward?.confirmedLost ?? 0,
-  ]);
+  const getGaps = (fault: Exclude<keyof KubernetesRun, "firstWriteMs">) =>
+    runs.flatMap((run) => run[fault]?.longestGapMs ?? []);
+  const atMost = (value: number) => ({ targets: [{ field: "ours", bound: "most", value } as const] });
+  const baseline = { label: "Sentinel alone", samples: getGaps("alone") };
+  const lost = runs.flatMap(
+    ({ crash, deletion, drain, loss: nodeLoss, lossWithSteward: nodeLossWithSupervisor }) => [
+      crash.confirmedLost,
+      deletion.lost,
+      drain?.lost ?? 0,
+      nodeLoss?.confirmedLost ?? 0,
+      nodeLossWithSupervisor?.confirmedLost ?? 0,
+    ],
+  );
   return [
-    figure(
+    createMeasurement(
       "kubernetes",
       "helm install to the first write",
       "ms",
-      turns.map(({ firstWriteMs }) => firstWriteMs),
-      most(20_000),
+      runs.map(({ firstWriteMs }) => firstWriteMs),
+      atMost(20_000),
     ),
-    figure("kubernetes", "the master's process crashes: gap", "ms", gaps("crash"), { other, ...most(500) }),
-    figure("kubernetes", "its pod is deleted: gap", "ms", gaps("deletion"), { other, ...most(500) }),
-    ...(MACHINE === undefined
+    createMeasurement("kubernetes", "the master's process crashes: gap", "ms", getGaps("crash"), {
+      baseline,
+      ...atMost(500),
+    }),
+    createMeasurement("kubernetes", "its pod is deleted: gap", "ms", getGaps("deletion"), {
+      baseline,
+      ...atMost(500),
+    }),
+    ...(NODE_CONTROL_COMMAND === undefined
       ? []
       : [
-          figure("kubernetes", "its machine is drained: gap", "ms", gaps("drain"), { other, ...most(500) }),
-          figure("kubernetes", "its machine is lost: gap", "ms", gaps("loss"), { other, ...most(6_000) }),
-          figure("kubernetes", "the same with the steward on it: gap", "ms", gaps("lossWithSteward"), {
-            other,
-            ...most(6_000),
+          createMeasurement("kubernetes", "its machine is drained: gap", "ms", getGaps("drain"), {
+            baseline,
+            ...atMost(500),
           }),
+          createMeasurement("kubernetes", "its machine is lost: gap", "ms", getGaps("loss"), {
+            baseline,
+            ...atMost(6_000),
+          }),
+          createMeasurement(
+            "kubernetes",
+            "the same with the steward on it: gap",
+            "ms",
+            getGaps("lossWithSteward"),
+            {
+              baseline,
+              ...atMost(6_000),
+            },
+          ),
         ]),
-    figure("kubernetes", "confirmed writes lost, worst", "writes", [Math.max(...lost)], most(0)),
+    createMeasurement("kubernetes", "confirmed writes lost, worst", "writes", [Math.max(...lost)], atMost(0)),
   ];
 }
 
-async function measure(cluster: KubernetesCluster): Promise<Turn> {
+async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
   await cluster.create();
   await cluster.apply(await cluster.vedette("render", "--program"));
-  const begun = Date.now();
+  const startedAt = Date.now();
   await cluster.helm("install", "cache", "./chart", "--set", "replica.persistence.size=1Gi");
-  await makeClientPods(cluster);
-  const first = await PodWriter.start(cluster);
-  await cluster.whole();
-  await first.end();
-  const ofMaster = async (fault: (node: string) => Promise<unknown>, heal = async (_node: string) => {}) => {
-    const node = await cluster.master();
-    return writingBeside(cluster, async (writer) => {
+  await createClientPods(cluster);
+  const firstWriter = await PodWriter.start(cluster);
+  await cluster.waitUntilHealthy();
+  await firstWriter.stopAndVerify();
+  const measureMasterFault = async (
+    fault: (node: string) => Promise<unknown>,
+    heal = async (_node: string) => {},
+  ) => {
+    const node = await cluster.getMaster();
+    return measureWritesDuring(cluster, async (writer) => {
       await fault(node);
-      await writer.writesAgain(true);
+      await writer.waitForWrites(true);
       await heal(node);
     });
   };
-  const crash = await ofMaster((node) => cluster.signal(node, "KILL"));
-  const deletion = await ofMaster((node) => cluster.kubectl("delete", "pod", `cache-${node}`));
-  const stewards = (count: number) =>
+  const crash = await measureMasterFault((node) => cluster.signalServer(node, "KILL"));
+  const deletion = await measureMasterFault((node) => cluster.kubectl("delete", "pod", `cache-${node}`));
+  const scaleSupervisor = (count: number) =>
     cluster.kubectl("scale", "statefulset/cache-steward", `--replicas=${count}`);
-  const alone = await ofMaster(
+  const sentinelOnly = await measureMasterFault(
     async (node) => {
-      await stewards(0);
+      await scaleSupervisor(0);
       await cluster.kubectl("wait", "--for=delete", "pod/cache-steward-0");
-      await cluster.signal(node, "STOP"); // a dead one would be started again
+      await cluster.signalServer(node, "STOP"); // a dead one would be started again
     },
-    async (node) => void (await Promise.all([cluster.signal(node, "KILL"), stewards(1)])),
+    async (node) => void (await Promise.all([cluster.signalServer(node, "KILL"), scaleSupervisor(1)])),
   );
-  const lose = async (where: "apart" | "with the steward", how: "drain" | "stop" = "stop") =>
-    MACHINE === undefined
+  const measureNodeLoss = async (
+    placement: "apart" | "with the steward",
+    method: "drain" | "stop" = "stop",
+  ) =>
+    NODE_CONTROL_COMMAND === undefined
       ? null
-      : await writingWithout(cluster, (await cluster.placeMaster(where)).machine, how);
-  const drain = await lose("apart", "drain");
-  const [loss, lossWithSteward] = [await lose("apart"), await lose("with the steward")];
-  const firstWriteMs = (first.writes[0]?.at ?? NaN) - begun;
-  return { firstWriteMs, crash, deletion, alone, drain, loss, lossWithSteward };
+      : await measureWritesInNodeOutage(cluster, (await cluster.placeMaster(placement)).machine, method);
+  const drain = await measureNodeLoss("apart", "drain");
+  const [nodeLoss, nodeLossWithSupervisor] = [
+    await measureNodeLoss("apart"),
+    await measureNodeLoss("with the steward"),
+  ];
+  const firstWriteMs = (firstWriter.writes[0]?.at ?? NaN) - startedAt;
+  return {
+    firstWriteMs,
+    crash,
+    deletion,
+    alone: sentinelOnly,
+    drain,
+    loss: nodeLoss,
+    lossWithSteward: nodeLossWithSupervisor,
+  };
 }

@@ -1,14 +1,14 @@
-import { until } from "../src/clock.ts";
-import { figure, type Figure } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import { fillMixed } from "./mixed-data.ts";
-import type { Bench } from "./scratch.ts";
+import { pollUntil } from "../src/clock.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import { fillWithMixedData } from "./mixed-data.ts";
+import type { BenchContext } from "./scratch.ts";
 
-const CAP_MS = 60_000;
-const WHOLE_MS = 300_000;
+const FAILOVER_TIMEOUT_MS = 60_000;
+const HEALTHY_TIMEOUT_MS = 300_000;
 const GIGABYTE = 1024 ** 3;
 
-interface Turn {
+interface FailoverRun {
   /** From the master's end, and from its freeze, until the Sentinels name another one: ms. */
   crashMs: number;
   hangMs: number;
@@ -17,69 +17,69 @@ interface Turn {
 }
 
 /** What it costs beside much data that the last writes of a master are set aside before it follows. */
-export async function lostWrites(bench: Bench): Promise<Figure[]> {
-  const much = await Managed.create(bench.scratch, { maxmemory: "3gb" });
-  const little = await Managed.create(bench.scratch, { maxmemory: "3gb" });
-  await little.timed("up");
-  await much.timed("up");
-  bench.note("writing 1 GB");
-  await fillMixed(much.masterPort, bench.quick ? GIGABYTE / 16 : GIGABYTE);
-  const turns = { much: [] as Turn[], little: [] as Turn[] };
-  for (let turn = 0; turn < bench.runs; turn++) {
-    turns.little.push(await oneTurn(little));
-    turns.much.push(await oneTurn(much));
+export async function benchLostWrites(bench: BenchContext): Promise<Measurement[]> {
+  const large = await ManagedCluster.create(bench.cleanup, { maxmemory: "3gb" });
+  const small = await ManagedCluster.create(bench.cleanup, { maxmemory: "3gb" });
+  await small.timeCommand("up");
+  await large.timeCommand("up");
+  bench.log("writing 1 GB");
+  await fillWithMixedData(large.masterPort, bench.quick ? GIGABYTE / 16 : GIGABYTE);
+  const runs = { large: [] as FailoverRun[], small: [] as FailoverRun[] };
+  for (let run = 0; run < bench.runs; run++) {
+    runs.small.push(await measureRun(small));
+    runs.large.push(await measureRun(large));
   }
-  await Promise.all([much.destroy(), little.destroy()]);
-  const told = (what: string, key: keyof Turn, most?: number) =>
-    figure(
+  await Promise.all([large.destroy(), small.destroy()]);
+  const summarize = (label: string, key: keyof FailoverRun, maxMs?: number) =>
+    createMeasurement(
       "lost-writes",
-      what,
+      label,
       "ms",
-      turns.much.map((each) => each[key]),
+      runs.large.map((result) => result[key]),
       {
-        other: { what: "hardly any data", samples: turns.little.map((each) => each[key]) },
-        ...(most !== undefined && { targets: [{ of: "ours", at: "most", value: most }] }),
+        baseline: { label: "hardly any data", samples: runs.small.map((result) => result[key]) },
+        ...(maxMs !== undefined && { targets: [{ field: "ours", bound: "most", value: maxMs }] }),
       },
     );
   return [
-    told("beside 1 GB: a woken master follows after", "followsMs", 200),
-    told("beside 1 GB: another master is named after a crash within", "crashMs"),
-    told("beside 1 GB: another master is named after a freeze within", "hangMs"),
+    summarize("beside 1 GB: a woken master follows after", "followsMs", 200),
+    summarize("beside 1 GB: another master is named after a crash within", "crashMs"),
+    summarize("beside 1 GB: another master is named after a freeze within", "hangMs"),
   ];
 }
 
-async function oneTurn(managed: Managed): Promise<Turn> {
-  const crashed = await named(managed);
-  const crashMs = await timed(async () => {
-    await managed.fault(crashed.id, "kill");
-    await managed.movedFrom(crashed.port, CAP_MS);
+async function measureRun(cluster: ManagedCluster): Promise<FailoverRun> {
+  const crashed = await waitForHealthyMaster(cluster);
+  const crashMs = await measureDuration(async () => {
+    await cluster.injectFault(crashed.id, "kill");
+    await cluster.waitForNewMaster(crashed.port, FAILOVER_TIMEOUT_MS);
   });
-  const frozen = await named(managed);
-  const hangMs = await timed(async () => {
-    await managed.fault(frozen.id, "hang");
-    await managed.movedFrom(frozen.port, CAP_MS);
+  const frozen = await waitForHealthyMaster(cluster);
+  const hangMs = await measureDuration(async () => {
+    await cluster.injectFault(frozen.id, "hang");
+    await cluster.waitForNewMaster(frozen.port, FAILOVER_TIMEOUT_MS);
   });
-  const follows = async () =>
-    String(await managed.call(frozen.port, "ROLE").catch(() => "")).startsWith("slave");
-  const followsMs = await timed(async () => {
-    await managed.fault(frozen.id, "continue");
-    if (!(await until(follows, { deadlineMs: CAP_MS, everyMs: 2 })))
+  const isReplica = async () =>
+    String(await cluster.call(frozen.port, "ROLE").catch(() => "")).startsWith("slave");
+  const demotionMs = await measureDuration(async () => {
+    await cluster.injectFault(frozen.id, "continue");
+    if (!(await pollUntil(isReplica, { timeoutMs: FAILOVER_TIMEOUT_MS, intervalMs: 2 })))
       throw new Error(`${frozen.id} follows nobody`);
   });
-  return { crashMs, hangMs, followsMs };
+  return { crashMs, hangMs, followsMs: demotionMs };
 }
 
 /** The master of a cluster that is whole. */
-async function named(managed: Managed) {
-  await managed.calm([], "settled", WHOLE_MS);
-  const { master } = await managed.look();
-  const node = managed.topology.redis.nodes.find(({ id }) => id === master?.node);
+async function waitForHealthyMaster(cluster: ManagedCluster) {
+  await cluster.waitForRecovery([], "settled", HEALTHY_TIMEOUT_MS);
+  const { master } = await cluster.observe();
+  const node = cluster.topology.redis.nodes.find(({ id }) => id === master?.node);
   if (node === undefined) throw new Error("no master is named");
   return node;
 }
 
-async function timed(work: () => Promise<void>): Promise<number> {
-  const begun = performance.now();
+async function measureDuration(work: () => Promise<void>): Promise<number> {
+  const startedAt = performance.now();
   await work();
-  return performance.now() - begun;
+  return performance.now() - startedAt;
 }

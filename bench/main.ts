@@ -3,54 +3,54 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
-import { adopted } from "./adopted.ts";
-import { backup } from "./backup.ts";
-import { clients } from "./clients.ts";
-import { durability } from "./durability.ts";
-import { guides } from "./guides.ts";
-import { failover } from "./failover.ts";
-import { met, type Figure } from "./figures.ts";
-import { kubernetes } from "./kubernetes.ts";
-import { lostWrites } from "./lost-writes.ts";
-import { rehearsal } from "./rehearsal.ts";
-import { table } from "./report.ts";
-import { monitoring } from "./monitoring.ts";
-import { rolling } from "./rolling.ts";
-import { Scratch, type Bench } from "./scratch.ts";
-import { status } from "./status.ts";
-import { steward } from "./steward.ts";
-import { switchover } from "./switchover.ts";
-import { throughput } from "./throughput.ts";
-import { tls } from "./tls.ts";
-import { up } from "./up.ts";
-import { woken } from "./woken.ts";
+import { benchSupervisorRestart } from "./adopted.ts";
+import { benchBackup } from "./backup.ts";
+import { benchClients } from "./clients.ts";
+import { benchDurability } from "./durability.ts";
+import { benchClientGuides } from "./guides.ts";
+import { benchFailover } from "./failover.ts";
+import { meetsTargets, type Measurement } from "./figures.ts";
+import { benchKubernetes } from "./kubernetes.ts";
+import { benchLostWrites } from "./lost-writes.ts";
+import { benchConfigDryRun } from "./rehearsal.ts";
+import { renderResultsTable } from "./report.ts";
+import { benchMonitoring } from "./monitoring.ts";
+import { benchRollingOperations } from "./rolling.ts";
+import { CleanupStack, type BenchContext } from "./scratch.ts";
+import { benchCliStartup } from "./status.ts";
+import { benchSupervisor } from "./steward.ts";
+import { benchSwitchover } from "./switchover.ts";
+import { benchThroughput } from "./throughput.ts";
+import { benchTls } from "./tls.ts";
+import { benchUpAndDown } from "./up.ts";
+import { benchStaleMasterWrites } from "./woken.ts";
 
-const BENCHES: Record<string, (bench: Bench) => Promise<Figure[]>> = {
-  throughput,
-  up,
-  rehearsal,
-  status,
-  steward,
-  adopted,
-  switchover,
-  rolling,
-  failover,
-  clients,
-  guides,
-  durability,
-  woken,
-  "lost-writes": lostWrites,
-  monitoring,
-  backup,
-  tls,
-  kubernetes,
+const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>> = {
+  throughput: benchThroughput,
+  up: benchUpAndDown,
+  rehearsal: benchConfigDryRun,
+  status: benchCliStartup,
+  steward: benchSupervisor,
+  adopted: benchSupervisorRestart,
+  switchover: benchSwitchover,
+  rolling: benchRollingOperations,
+  failover: benchFailover,
+  clients: benchClients,
+  guides: benchClientGuides,
+  durability: benchDurability,
+  woken: benchStaleMasterWrites,
+  "lost-writes": benchLostWrites,
+  monitoring: benchMonitoring,
+  backup: benchBackup,
+  tls: benchTls,
+  kubernetes: benchKubernetes,
 };
 /** Not the one that makes a cluster wherever kubectl leads. */
-const UNASKED = Object.keys(BENCHES).filter((name) => name !== "kubernetes");
-const RUNS = 5;
+const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter((name) => name !== "kubernetes");
+const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;
 
-interface Wish {
+interface BenchOptions {
   names: string[];
   runs: number;
   quick: boolean;
@@ -58,38 +58,43 @@ interface Wish {
 }
 
 /** Returns the exit code: a missed target is a figure like any other, and no failure. */
-export async function main(args: string[], root: string): Promise<number> {
-  const wish = readArgs(args);
-  if (wish === null) return 2;
-  const scratch = new Scratch();
+export async function runBenchmarks(args: string[], root: string): Promise<number> {
+  const options = parseBenchArgs(args);
+  if (options === null) return 2;
+  const scratch = new CleanupStack();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.on(signal, () => void scratch.end().then(() => process.exit(1)));
+    process.on(signal, () => void scratch.dispose().then(() => process.exit(1)));
   }
   try {
-    const figures = await measureAll(wish, scratch);
-    writeResults(figures, wish, root);
-    process.stdout.write(`${table(figures, wish.markdown)}\n`);
+    const measurements = await measureAll(options, scratch);
+    writeResults(measurements, options, root);
+    process.stdout.write(`${renderResultsTable(measurements, options.markdown)}\n`);
     return 0;
   } catch (error) {
     if (!scratch.interrupted.aborted) throw error;
-    note("interrupted");
+    log("interrupted");
     return 1;
   } finally {
-    await scratch.end();
+    await scratch.dispose();
   }
 }
 
-async function measureAll(wish: Wish, scratch: Scratch): Promise<Figure[]> {
-  const figures: Figure[] = [];
-  for (const name of wish.names) {
-    note(`${name} ...`);
-    const bench = { runs: wish.runs, quick: wish.quick, scratch, note: (line: string) => note(`  ${line}`) };
-    figures.push(...((await BENCHES[name]?.(bench)) ?? []));
+async function measureAll(options: BenchOptions, scratch: CleanupStack): Promise<Measurement[]> {
+  const measurements: Measurement[] = [];
+  for (const name of options.names) {
+    log(`${name} ...`);
+    const bench = {
+      runs: options.runs,
+      quick: options.quick,
+      cleanup: scratch,
+      log: (line: string) => log(`  ${line}`),
+    };
+    measurements.push(...((await BENCHMARKS[name]?.(bench)) ?? []));
   }
-  return figures;
+  return measurements;
 }
 
-function readArgs(args: string[]): Wish | null {
+function parseBenchArgs(args: string[]): BenchOptions | null {
   const { values, positionals } = parseArgs({
     args,
     allowPositionals: true,
@@ -100,22 +105,22 @@ function readArgs(args: string[]): Wish | null {
       markdown: { type: "boolean", default: false },
     },
   });
-  const named = [...positionals, ...(values.only ?? [])];
-  const names = named.length > 0 ? named : UNASKED;
-  const unknown = names.filter((name) => !Object.hasOwn(BENCHES, name));
-  const runs = Number(values.runs ?? (values.quick ? QUICK_RUNS : RUNS));
+  const requested = [...positionals, ...(values.only ?? [])];
+  const names = requested.length > 0 ? requested : DEFAULT_BENCHMARKS;
+  const unknown = names.filter((name) => !Object.hasOwn(BENCHMARKS, name));
+  const runs = Number(values.runs ?? (values.quick ? QUICK_RUNS : DEFAULT_RUNS));
   if (unknown.length === 0 && Number.isInteger(runs) && runs > 0) {
     return { names, runs, quick: values.quick, markdown: values.markdown };
   }
-  note(unknown.length > 0 ? `bench: no bench ${unknown.join(", ")}` : "bench: --runs takes a whole number");
-  note(`usage: npm run bench -- [${Object.keys(BENCHES).join("|")}]... [--runs N] [--quick] [--markdown]`);
+  log(unknown.length > 0 ? `bench: no bench ${unknown.join(", ")}` : "bench: --runs takes a whole number");
+  log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   return null;
 }
 
-function writeResults(figures: readonly Figure[], wish: Wish, root: string): void {
-  const at = new Date().toISOString();
-  const file = join(root, "bench", "results", `${at.replaceAll(":", "-").slice(0, 19)}.json`);
-  const machine = {
+function writeResults(measurements: readonly Measurement[], options: BenchOptions, root: string): void {
+  const timestamp = new Date().toISOString();
+  const file = join(root, "bench", "results", `${timestamp.replaceAll(":", "-").slice(0, 19)}.json`);
+  const host = {
     cores: availableParallelism(),
     memoryBytes: totalmem(),
     platform: `${process.platform} ${process.arch}`,
@@ -123,12 +128,15 @@ function writeResults(figures: readonly Figure[], wish: Wish, root: string): voi
     redis:
       /v=([\d.]+)/.exec(execFileSync("redis-server", ["--version"], { encoding: "utf8" }))?.[1] ?? "unknown",
   };
-  const judged = figures.map((figure) => ({ ...figure, met: met(figure) }));
+  const evaluated = measurements.map((measurement) => ({ ...measurement, met: meetsTargets(measurement) }));
   mkdirSync(join(root, "bench", "results"), { recursive: true });
-  writeFileSync(file, `${JSON.stringify({ schema: 1, at, machine, ...wish, figures: judged }, null, 2)}\n`);
-  note(`written to ${relative(root, file)}`);
+  writeFileSync(
+    file,
+    `${JSON.stringify({ schema: 1, at: timestamp, machine: host, ...options, figures: evaluated }, null, 2)}\n`,
+  );
+  log(`written to ${relative(root, file)}`);
 }
 
-function note(line: string): void {
+function log(line: string): void {
   process.stderr.write(`${line}\n`);
 }

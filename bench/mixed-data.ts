@@ -1,8 +1,8 @@
 import { connect } from "../src/redis/client.ts";
-import { memoryInfo, parseInfo } from "../src/redis/info.ts";
+import { getMemoryInfo, parseInfo } from "../src/redis/info.ts";
 
 /** Of each type a hundred keys or so a call, with values that half compress, as those of people do. */
-const FILL = `
+const FILL_SCRIPT = `
 math.randomseed(tonumber(ARGV[1]))
 local function text(n)
   local parts = {}
@@ -25,15 +25,15 @@ for i = 1, 100 do
 end`;
 
 /** Writes to the master on this port until its data takes so much memory. */
-export async function fillMixed(port: number, bytes: number): Promise<void> {
-  const redis = await connect({ host: "127.0.0.1", port, deadlineMs: 60_000 });
+export async function fillWithMixedData(port: number, bytes: number): Promise<void> {
+  const redis = await connect({ host: "127.0.0.1", port, timeoutMs: 60_000 });
   try {
     for (let batch = 0; ; batch += 1) {
       if (batch % 50 === 0) {
         const info = parseInfo(String(await redis.call("INFO", "memory")));
-        if ((memoryInfo(info).usedBytes ?? 0) >= bytes) return;
+        if ((getMemoryInfo(info).usedBytes ?? 0) >= bytes) return;
       }
-      await redis.call("EVAL", FILL, 0, `${bytes}${batch}`);
+      await redis.call("EVAL", FILL_SCRIPT, 0, `${bytes}${batch}`);
     }
   } finally {
     redis.close();

@@ -1,21 +1,21 @@
-import { figure, type Figure } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 /** What it costs that real servers try a configuration before nodes get it: once, and then nothing. */
-export async function rehearsal(bench: Bench): Promise<Figure[]> {
-  const managed = await Managed.create(bench.scratch);
-  const before = process.env["XDG_CACHE_HOME"];
-  const tried: number[] = [];
-  managed.timedAlone("up", "--dry-run"); // reads the programs into the page cache
-  for (let turn = 0; turn < bench.runs * 4; turn++) {
-    process.env["XDG_CACHE_HOME"] = bench.scratch.directory(); // where it is remembered
-    const first = managed.timedAlone("up", "--dry-run");
-    tried.push(first - managed.timedAlone("up", "--dry-run"));
+export async function benchConfigDryRun(bench: BenchContext): Promise<Measurement[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  const originalCacheHome = process.env["XDG_CACHE_HOME"];
+  const samples: number[] = [];
+  cluster.timeCommandSync("up", "--dry-run"); // reads the programs into the page cache
+  for (let run = 0; run < bench.runs * 4; run++) {
+    process.env["XDG_CACHE_HOME"] = bench.cleanup.createTempDir(); // where it is remembered
+    const uncachedMs = cluster.timeCommandSync("up", "--dry-run");
+    samples.push(uncachedMs - cluster.timeCommandSync("up", "--dry-run"));
   }
-  if (before === undefined) delete process.env["XDG_CACHE_HOME"];
-  else process.env["XDG_CACHE_HOME"] = before;
-  await managed.destroy();
-  const targets = [{ of: "ours", at: "most", value: 500 } as const];
-  return [figure("rehearsal", "a new configuration, on top of up", "ms", tried, { targets })];
+  if (originalCacheHome === undefined) delete process.env["XDG_CACHE_HOME"];
+  else process.env["XDG_CACHE_HOME"] = originalCacheHome;
+  await cluster.destroy();
+  const targets = [{ field: "ours", bound: "most", value: 500 } as const];
+  return [createMeasurement("rehearsal", "a new configuration, on top of up", "ms", samples, { targets })];
 }

@@ -1,40 +1,41 @@
-import { met, type Figure, type Target, type Unit } from "./figures.ts";
+import { meetsTargets, type Measurement, type MeasurementTarget, type MeasurementUnit } from "./figures.ts";
 
-const HEAD = ["Bench", "What", "Vedette", "Compared with", "Ratio", "Target", "Met"];
+const HEADER = ["Bench", "What", "Vedette", "Compared with", "Ratio", "Target", "Met"];
 
 /** A table for Markdown, or for a terminal. */
-export function table(figures: readonly Figure[], markdown: boolean): string {
-  const rows = [HEAD, ...figures.map(row)];
-  const widths = HEAD.map((_, column) => Math.max(...rows.map((cells) => cells[column]?.length ?? 0)));
-  const line = (cells: readonly string[]) => cells.map((cell, column) => cell.padEnd(widths[column] ?? 0));
-  const [head = [], ...body] = rows.map(line);
+export function renderResultsTable(measurements: readonly Measurement[], markdown: boolean): string {
+  const rows = [HEADER, ...measurements.map(toTableRow)];
+  const widths = HEADER.map((_, column) => Math.max(...rows.map((cells) => cells[column]?.length ?? 0)));
+  const padCells = (cells: readonly string[]) =>
+    cells.map((cell, column) => cell.padEnd(widths[column] ?? 0));
+  const [header = [], ...body] = rows.map(padCells);
   const rule = widths.map((width) => "-".repeat(width));
-  const join = (cells: readonly string[]) =>
+  const joinCells = (cells: readonly string[]) =>
     markdown ? `| ${cells.join(" | ")} |` : cells.join("  ").trimEnd();
-  return [head, rule, ...body].map(join).join("\n");
+  return [header, rule, ...body].map(joinCells).join("\n");
 }
 
-function row(figure: Figure): string[] {
-  const { bench, what, unit, ours, other, ratio, targets } = figure;
-  const isMet = met(figure);
+function toTableRow(measurement: Measurement): string[] {
+  const { bench, label, unit, value, baseline, ratio, targets } = measurement;
+  const isMet = meetsTargets(measurement);
   return [
     bench,
-    what,
-    amount(ours, unit),
-    other === null ? "" : `${amount(other.value, unit)} (${other.what})`,
+    label,
+    formatAmount(value, unit),
+    baseline === null ? "" : `${formatAmount(baseline.value, unit)} (${baseline.label})`,
     ratio === null || !Number.isFinite(ratio) ? "" : ratio.toFixed(2),
-    targets.map((target) => wish(target, unit)).join(", "),
+    targets.map((target) => formatTarget(target, unit)).join(", "),
     isMet === null ? "" : isMet ? "yes" : "NO",
   ];
 }
 
-function wish({ of, at, value }: Target, unit: Unit): string {
-  return `${at === "most" ? "≤" : "≥"} ${of === "ratio" ? `${value}×` : amount(value, unit)}`;
+function formatTarget({ field, bound, value }: MeasurementTarget, unit: MeasurementUnit): string {
+  return `${bound === "most" ? "≤" : "≥"} ${field === "ratio" ? `${value}×` : formatAmount(value, unit)}`;
 }
 
-function amount(value: number, unit: Unit): string {
-  const whole = ["ms", "requests/s", "writes", "turns", "in all", "series"].includes(unit);
-  const small = unit === "ms" && value < 10;
-  const digits = small ? 2 : whole ? 0 : unit === "MB" || unit === "MB/s" ? 1 : 2;
+function formatAmount(value: number, unit: MeasurementUnit): string {
+  const isInteger = ["ms", "requests/s", "writes", "turns", "in all", "series"].includes(unit);
+  const isSmall = unit === "ms" && value < 10;
+  const digits = isSmall ? 2 : isInteger ? 0 : unit === "MB" || unit === "MB/s" ? 1 : 2;
   return `${value.toFixed(digits)} ${unit}`;
 }

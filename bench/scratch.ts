@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-type Undo = () => Promise<void> | void;
+type Cleanup = () => Promise<void> | void;
 
 /** Everything that the benches started or made, to be taken back in reverse order whatever happens. */
-export class Scratch {
-  private readonly undos: Undo[] = [];
-  private ending: Promise<void> | null = null;
+export class CleanupStack {
+  private readonly cleanups: Cleanup[] = [];
+  private disposal: Promise<void> | null = null;
   private readonly interrupt = new AbortController();
 
   /** Aborted when the end begins: a command under way must not start what has just been undone. */
@@ -16,27 +16,27 @@ export class Scratch {
   }
 
   /** Returns the undo for those that want to be earlier; doing it twice must be harmless. */
-  onEnd(undo: Undo): Undo {
-    this.undos.push(undo);
-    return undo;
+  defer(cleanup: Cleanup): Cleanup {
+    this.cleanups.push(cleanup);
+    return cleanup;
   }
 
-  directory(): string {
+  createTempDir(): string {
     const dir = mkdtempSync(join(tmpdir(), "vedette-bench-"));
-    this.onEnd(() => rmSync(dir, { recursive: true, force: true }));
+    this.defer(() => rmSync(dir, { recursive: true, force: true }));
     return dir;
   }
 
-  end(): Promise<void> {
-    this.ending ??= this.undoAll();
-    return this.ending;
+  dispose(): Promise<void> {
+    this.disposal ??= this.runCleanups();
+    return this.disposal;
   }
 
-  private async undoAll(): Promise<void> {
+  private async runCleanups(): Promise<void> {
     this.interrupt.abort();
-    for (let undo = this.undos.pop(); undo !== undefined; undo = this.undos.pop()) {
+    for (let cleanup = this.cleanups.pop(); cleanup !== undefined; cleanup = this.cleanups.pop()) {
       try {
-        await undo();
+        await cleanup();
       } catch (error) {
         process.stderr.write(`bench: clearing up: ${String(error)}\n`);
       }
@@ -45,11 +45,11 @@ export class Scratch {
 }
 
 /** What a bench works with. */
-export interface Bench {
+export interface BenchContext {
   /** Turns of each measurement. */
   runs: number;
   /** Shorter and smaller: to see that a bench works. Its figures are no figures. */
   quick: boolean;
-  scratch: Scratch;
-  note: (line: string) => void;
+  cleanup: CleanupStack;
+  log: (line: string) => void;
 }

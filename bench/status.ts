@@ -1,32 +1,35 @@
-import { figure, type Figure } from "./figures.ts";
-import { Managed, timeAlone } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { ManagedCluster, timeNodeProcess } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 /** A command line that is not quick is not typed: its wall time against that of a Node.js that does nothing. */
-export async function status(bench: Bench): Promise<Figure[]> {
-  const managed = await Managed.create(bench.scratch);
-  await managed.timed("up");
-  const samples = { status: [] as number[], version: [] as number[], nothing: [] as number[] };
-  const turns = bench.runs * 4;
-  for (let turn = -1; turn < turns; turn++) {
+export async function benchCliStartup(bench: BenchContext): Promise<Measurement[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  await cluster.timeCommand("up");
+  const samples = { status: [] as number[], version: [] as number[], emptyNode: [] as number[] };
+  const runCount = bench.runs * 4;
+  for (let run = -1; run < runCount; run++) {
     const measured = {
-      status: managed.timedAlone("status"),
-      nothing: timeAlone(["-e", "0"], managed.dir),
-      version: managed.timedAlone("--version"),
+      status: cluster.timeCommandSync("status"),
+      emptyNode: timeNodeProcess(["-e", "0"], cluster.dir),
+      version: cluster.timeCommandSync("--version"),
     };
-    if (turn < 0) continue; // the files were not in the page cache yet
+    if (run < 0) continue; // the files were not in the page cache yet
     samples.status.push(measured.status);
-    samples.nothing.push(measured.nothing);
+    samples.emptyNode.push(measured.emptyNode);
     samples.version.push(measured.version);
   }
-  await managed.destroy();
-  const other = { what: "node -e 0", samples: samples.nothing };
-  const inTime = { of: "ours", at: "most", value: 200 } as const;
+  await cluster.destroy();
+  const baseline = { label: "node -e 0", samples: samples.emptyNode };
+  const timeTarget = { field: "ours", bound: "most", value: 200 } as const;
   return [
-    figure("status", "vedette status", "ms", samples.status, {
-      other,
-      targets: [{ of: "ratio", at: "most", value: 5 }, inTime],
+    createMeasurement("status", "vedette status", "ms", samples.status, {
+      baseline,
+      targets: [{ field: "ratio", bound: "most", value: 5 }, timeTarget],
     }),
-    figure("status", "vedette --version", "ms", samples.version, { other, targets: [inTime] }),
+    createMeasurement("status", "vedette --version", "ms", samples.version, {
+      baseline,
+      targets: [timeTarget],
+    }),
   ];
 }

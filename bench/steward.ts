@@ -1,51 +1,59 @@
 import { systemClock } from "../src/clock.ts";
-import { usageOf } from "../src/runtimes/local/usage.ts";
-import { figure, type Figure } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { getProcessUsage } from "../src/runtimes/local/usage.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 const MEGABYTE = 1024 * 1024;
 
 /** What the steward costs while nothing happens, with 1, 5 and 20 clusters on the machine. */
-export async function steward(bench: Bench): Promise<Figure[]> {
-  const clusters: Managed[] = [];
-  const figures: Figure[] = [];
+export async function benchSupervisor(bench: BenchContext): Promise<Measurement[]> {
+  const clusters: ManagedCluster[] = [];
+  const measurements: Measurement[] = [];
   for (const count of bench.quick ? [1, 3] : [1, 5, 20]) {
     while (clusters.length < count) {
-      const managed = await Managed.create(bench.scratch, { maxmemory: "16mb" });
-      await managed.timed("up");
-      clusters.push(managed);
+      const cluster = await ManagedCluster.create(bench.cleanup, { maxmemory: "16mb" });
+      await cluster.timeCommand("up");
+      clusters.push(cluster);
     }
-    figures.push(...(await idle(bench, "steward", clusters)));
+    measurements.push(...(await measureIdleUsage(bench, "steward", clusters)));
   }
-  await Promise.all(clusters.map((managed) => managed.destroy()));
-  return figures;
+  await Promise.all(clusters.map((cluster) => cluster.destroy()));
+  return measurements;
 }
 
 /** Memory and CPU of the worst of the clusters' stewards over a while of doing nothing. */
-export async function idle(bench: Bench, name: string, clusters: readonly Managed[]): Promise<Figure[]> {
-  const [restMs, watchMs] = bench.quick ? [2_000, 8_000] : [10_000, 40_000];
-  const pids = await Promise.all(clusters.map((managed) => managed.stewardPid()));
-  await systemClock.sleep(restMs); // its own start is no idling
-  const before = pids.map(usage);
-  const begun = performance.now();
-  await systemClock.sleep(watchMs);
-  const elapsed = performance.now() - begun;
-  const after = pids.map(usage);
+export async function measureIdleUsage(
+  bench: BenchContext,
+  name: string,
+  clusters: readonly ManagedCluster[],
+): Promise<Measurement[]> {
+  const [settleMs, windowMs] = bench.quick ? [2_000, 8_000] : [10_000, 40_000];
+  const pids = await Promise.all(clusters.map((cluster) => cluster.getSupervisorPid()));
+  await systemClock.sleep(settleMs); // its own start is no idling
+  const before = pids.map(requireProcessUsage);
+  const startedAt = performance.now();
+  await systemClock.sleep(windowMs);
+  const elapsed = performance.now() - startedAt;
+  const after = pids.map(requireProcessUsage);
   const memory = Math.max(...after.map(({ rssBytes }) => rssBytes / MEGABYTE));
   const cpu = Math.max(
-    ...after.map(({ cpuMs }, at) => (100 * (cpuMs - (before[at]?.cpuMs ?? NaN))) / elapsed),
+    ...after.map(({ cpuMs }, index) => (100 * (cpuMs - (before[index]?.cpuMs ?? NaN))) / elapsed),
   );
-  const what = clusters.length === 1 ? "idle, 1 cluster" : `idle, the worst of ${clusters.length} clusters`;
-  bench.note(`${what}: ${memory.toFixed(1)} MB, ${cpu.toFixed(2)} % of a core`);
+  const label = clusters.length === 1 ? "idle, 1 cluster" : `idle, the worst of ${clusters.length} clusters`;
+  bench.log(`${label}: ${memory.toFixed(1)} MB, ${cpu.toFixed(2)} % of a core`);
   return [
-    figure(name, `${what}: memory`, "MB", [memory], { targets: [{ of: "ours", at: "most", value: 80 }] }),
-    figure(name, `${what}: CPU`, "% of a core", [cpu], { targets: [{ of: "ours", at: "most", value: 1 }] }),
+    createMeasurement(name, `${label}: memory`, "MB", [memory], {
+      targets: [{ field: "ours", bound: "most", value: 80 }],
+    }),
+    createMeasurement(name, `${label}: CPU`, "% of a core", [cpu], {
+      targets: [{ field: "ours", bound: "most", value: 1 }],
+    }),
   ];
 }
 
-function usage(pid: number) {
-  const found = usageOf(pid);
-  if (found === null) throw new Error(`the steward (pid ${pid}) is gone`);
-  return found;
+function requireProcessUsage(pid: number) {
+  const processUsage = getProcessUsage(pid);
+  if (processUsage === null) throw new Error(`the steward (pid ${pid}) is gone`);
+  return processUsage;
 }

@@ -1,18 +1,18 @@
-import { systemClock, until } from "../src/clock.ts";
-import { unsettled } from "../src/cluster/settled.ts";
+import { systemClock, pollUntil } from "../src/clock.ts";
+import { listConvergenceIssues } from "../src/cluster/settled.ts";
 import { connect } from "../src/redis/client.ts";
-import { figure, type Figure } from "./figures.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
 import { StickyLoad } from "./sticky-load.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
-const CLIENTS = 4;
+const CLIENT_COUNT = 4;
 /** Sentinel tells an old master that is alive after some 11 s; by hand one waits for that. ms. */
-const WHOLE_DEADLINE_MS = 120_000;
+const HEALTHY_TIMEOUT_MS = 120_000;
 /** A plain failover costs half a minute each, and every one of them loses writes. */
-const MOST_PLAIN_TURNS = 5;
+const MAX_BASELINE_RUNS = 5;
 
-interface Turn {
+interface SwitchoverRun {
   pausedMs: number;
   gapMs: number;
   acknowledged: number;
@@ -20,98 +20,115 @@ interface Turn {
 }
 
 /** Moving the master under a writing load, with `vedette switchover` and with SENTINEL FAILOVER as documentation has it. */
-export async function switchover(bench: Bench): Promise<Figure[]> {
-  const ours = await turns(bench, "switchover", bench.runs, ["up"], planned);
-  const plain = Math.min(bench.runs, MOST_PLAIN_TURNS);
-  const theirs = await turns(bench, "SENTINEL FAILOVER", plain, ["up", "--no-steward"], bare);
-  const other = (samples: number[]) => ({ what: "SENTINEL FAILOVER", samples });
-  const of = (all: readonly Turn[], key: keyof Turn) => all.map((turn) => turn[key]);
+export async function benchSwitchover(bench: BenchContext): Promise<Measurement[]> {
+  const switchoverRuns = await measureRuns(bench, "switchover", bench.runs, ["up"], runSwitchover);
+  const baselineRunCount = Math.min(bench.runs, MAX_BASELINE_RUNS);
+  const baselineRuns = await measureRuns(
+    bench,
+    "SENTINEL FAILOVER",
+    baselineRunCount,
+    ["up", "--no-steward"],
+    runSentinelFailover,
+  );
+  const toBaseline = (samples: number[]) => ({ label: "SENTINEL FAILOVER", samples });
+  const getSamples = (runs: readonly SwitchoverRun[], key: keyof SwitchoverRun) =>
+    runs.map((run) => run[key]);
   return [
-    figure("switchover", "writes paused", "ms", of(ours, "pausedMs"), {
-      targets: [{ of: "ours", at: "most", value: 300 }],
+    createMeasurement("switchover", "writes paused", "ms", getSamples(switchoverRuns, "pausedMs"), {
+      targets: [{ field: "ours", bound: "most", value: 300 }],
     }),
-    figure("switchover", "longest gap of a client", "ms", of(ours, "gapMs"), {
-      other: other(of(theirs, "gapMs")),
+    createMeasurement("switchover", "longest gap of a client", "ms", getSamples(switchoverRuns, "gapMs"), {
+      baseline: toBaseline(getSamples(baselineRuns, "gapMs")),
     }),
-    figure("switchover", `acknowledged writes lost, worst of ${ours.length}`, "writes", [worst(ours)], {
-      other: other([worst(theirs)]),
-      targets: [{ of: "ours", at: "most", value: 0 }],
-    }),
-    figure("switchover", "acknowledged writes a turn", "writes", of(ours, "acknowledged"), {
-      other: other(of(theirs, "acknowledged")),
-    }),
+    createMeasurement(
+      "switchover",
+      `acknowledged writes lost, worst of ${switchoverRuns.length}`,
+      "writes",
+      [getMaxLost(switchoverRuns)],
+      {
+        baseline: toBaseline([getMaxLost(baselineRuns)]),
+        targets: [{ field: "ours", bound: "most", value: 0 }],
+      },
+    ),
+    createMeasurement(
+      "switchover",
+      "acknowledged writes a turn",
+      "writes",
+      getSamples(switchoverRuns, "acknowledged"),
+      {
+        baseline: toBaseline(getSamples(baselineRuns, "acknowledged")),
+      },
+    ),
   ];
 }
 
-function worst(all: readonly Turn[]): number {
-  return Math.max(...all.map(({ lost }) => lost));
+function getMaxLost(runs: readonly SwitchoverRun[]): number {
+  return Math.max(...runs.map(({ lost }) => lost));
 }
 
-async function turns(
-  bench: Bench,
+async function measureRuns(
+  bench: BenchContext,
   name: string,
   count: number,
-  up: string[],
-  move: (managed: Managed) => Promise<number>,
-): Promise<Turn[]> {
-  const managed = await Managed.create(bench.scratch);
-  await managed.timed(...up);
-  const done: Turn[] = [];
-  for (let turn = 0; turn < count; turn++) {
-    await calm(managed);
-    const load = new StickyLoad(managed.topology, `${turn}:`).start(CLIENTS);
-    await until(async () => load.acknowledged.length > 500, { deadlineMs: 30_000 });
-    const from = performance.now();
-    const pausedMs = await move(managed);
-    const then = load.acknowledged.length;
-    await until(async () => load.acknowledged.length > then + 500, { deadlineMs: 30_000 });
-    await load.end();
-    const lost = await load.lost();
-    const gapMs = load.longestGap(from);
-    done.push({ pausedMs, gapMs, acknowledged: load.acknowledged.length, lost });
-    bench.note(
-      `${name} ${turn + 1}: gap ${Math.round(gapMs)} ms, ${lost} of ${load.acknowledged.length} lost`,
-    );
+  upArgs: string[],
+  moveMaster: (cluster: ManagedCluster) => Promise<number>,
+): Promise<SwitchoverRun[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  await cluster.timeCommand(...upArgs);
+  const runs: SwitchoverRun[] = [];
+  for (let run = 0; run < count; run++) {
+    await waitUntilStable(cluster);
+    const load = new StickyLoad(cluster.topology, `${run}:`).start(CLIENT_COUNT);
+    await pollUntil(async () => load.acknowledged.length > 500, { timeoutMs: 30_000 });
+    const startedAt = performance.now();
+    const pausedMs = await moveMaster(cluster);
+    const ackedBefore = load.acknowledged.length;
+    await pollUntil(async () => load.acknowledged.length > ackedBefore + 500, { timeoutMs: 30_000 });
+    await load.stop();
+    const lost = await load.countLostWrites();
+    const gapMs = load.getLongestGapMs(startedAt);
+    runs.push({ pausedMs, gapMs, acknowledged: load.acknowledged.length, lost });
+    bench.log(`${name} ${run + 1}: gap ${Math.round(gapMs)} ms, ${lost} of ${load.acknowledged.length} lost`);
   }
-  await managed.destroy();
-  return done;
+  await cluster.destroy();
+  return runs;
 }
 
 /** Whole, and the last move old enough for the next one. */
-async function calm(managed: Managed): Promise<void> {
-  const { topology } = managed;
-  const needed = 4 * topology.sentinel.periods.publish;
-  let since = systemClock.monotonic();
-  const met = await until(
+async function waitUntilStable(cluster: ManagedCluster): Promise<void> {
+  const { topology } = cluster;
+  const stableMs = 4 * topology.sentinel.periods.publish;
+  let healthySince = systemClock.monotonic();
+  const result = await pollUntil(
     async () => {
-      const whole = unsettled(topology, await managed.look()).length === 0;
-      if (!whole) since = systemClock.monotonic();
-      return systemClock.monotonic() - since >= needed;
+      const isHealthy = listConvergenceIssues(topology, await cluster.observe()).length === 0;
+      if (!isHealthy) healthySince = systemClock.monotonic();
+      return systemClock.monotonic() - healthySince >= stableMs;
     },
-    { deadlineMs: WHOLE_DEADLINE_MS, everyMs: 100 },
+    { timeoutMs: HEALTHY_TIMEOUT_MS, intervalMs: 100 },
   );
-  if (met === null) throw new Error(`the cluster in ${managed.dir} did not become whole`);
+  if (result === null) throw new Error(`the cluster in ${cluster.dir} did not become whole`);
 }
 
-async function planned(managed: Managed): Promise<number> {
-  const { pausedMs } = JSON.parse(await managed.output("switchover", "--yes", "--json")) as {
+async function runSwitchover(cluster: ManagedCluster): Promise<number> {
+  const { pausedMs } = JSON.parse(await cluster.runCommand("switchover", "--yes", "--json")) as {
     pausedMs: number;
   };
   return pausedMs;
 }
 
 /** Returns when every Sentinel names another master and the old one has become its replica. */
-async function bare(managed: Managed): Promise<number> {
-  const { topology } = managed;
-  const from = (await managed.look()).master?.node;
+async function runSentinelFailover(cluster: ManagedCluster): Promise<number> {
+  const { topology } = cluster;
+  const oldMaster = (await cluster.observe()).master?.node;
   const [{ host, port }] = topology.sentinel.nodes;
-  const sentinel = await connect({ host, port, deadlineMs: 1_000 });
+  const sentinel = await connect({ host, port, timeoutMs: 1_000 });
   await sentinel.call("SENTINEL", "FAILOVER", topology.name);
   sentinel.close();
-  const over = async () => {
-    const now = await managed.look();
-    return now.master?.node !== from && unsettled(topology, now).length === 0;
+  const isComplete = async () => {
+    const snapshot = await cluster.observe();
+    return snapshot.master?.node !== oldMaster && listConvergenceIssues(topology, snapshot).length === 0;
   };
-  await until(over, { deadlineMs: WHOLE_DEADLINE_MS, everyMs: 100 });
+  await pollUntil(isComplete, { timeoutMs: HEALTHY_TIMEOUT_MS, intervalMs: 100 });
   return 0;
 }

@@ -1,27 +1,34 @@
-import { tlsArguments } from "../src/render/start-facts.ts";
-import { tlsFilesOf } from "../src/topology/security.ts";
-import { figure, type Figure } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
-import { CASES, takeTurns, type Side } from "./throughput.ts";
+import { buildRedisCliTlsArgs } from "../src/render/start-facts.ts";
+import { getTlsFiles } from "../src/topology/security.ts";
+import { createMeasurement, type Measurement } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
+import { THROUGHPUT_CASES, sampleThroughput, type BenchServer } from "./throughput.ts";
 
 /** What TLS costs: the same cluster with it and without, clients, replicas and Sentinels included. */
-export async function tls(bench: Bench): Promise<Figure[]> {
-  const [secured, plain] = [await started(bench, "security: { tls: on }"), await started(bench, "")];
-  const figures: Figure[] = [];
-  for (const each of CASES) {
-    const [ours = [], theirs = []] = await takeTurns(bench, each, [secured, plain]);
-    const what = `${each.test.toUpperCase()}, ${each.pipeline === 1 ? "not pipelined" : `${each.pipeline} a round trip`}`;
-    figures.push(figure("tls", what, "requests/s", ours, { other: { what: "plain text", samples: theirs } }));
-    bench.note(`${what}: ${(figures.at(-1)?.ratio ?? NaN).toFixed(3)} of plain text`);
+export async function benchTls(bench: BenchContext): Promise<Measurement[]> {
+  const [secured, plain] = [
+    await startBenchServer(bench, "security: { tls: on }"),
+    await startBenchServer(bench, ""),
+  ];
+  const measurements: Measurement[] = [];
+  for (const testCase of THROUGHPUT_CASES) {
+    const [tlsRates = [], plainRates = []] = await sampleThroughput(bench, testCase, [secured, plain]);
+    const label = `${testCase.test.toUpperCase()}, ${testCase.pipeline === 1 ? "not pipelined" : `${testCase.pipeline} a round trip`}`;
+    measurements.push(
+      createMeasurement("tls", label, "requests/s", tlsRates, {
+        baseline: { label: "plain text", samples: plainRates },
+      }),
+    );
+    bench.log(`${label}: ${(measurements.at(-1)?.ratio ?? NaN).toFixed(3)} of plain text`);
   }
-  return figures;
+  return measurements;
 }
 
-async function started({ scratch }: Bench, keys: string): Promise<Side> {
-  const managed = await Managed.create(scratch, {}, keys);
-  await managed.timed("up");
-  const { security } = managed.topology;
-  const args = security.tls === null ? [] : tlsArguments(tlsFilesOf(security.tls, "client"));
-  return { port: managed.masterPort, access: managed.context().access, args };
+async function startBenchServer({ cleanup }: BenchContext, extraConfig: string): Promise<BenchServer> {
+  const cluster = await ManagedCluster.create(cleanup, {}, extraConfig);
+  await cluster.timeCommand("up");
+  const { security } = cluster.topology;
+  const args = security.tls === null ? [] : buildRedisCliTlsArgs(getTlsFiles(security.tls, "client"));
+  return { port: cluster.masterPort, access: cluster.createContext().access, args };
 }

@@ -1,115 +1,122 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { unsettled } from "../src/cluster/settled.ts";
+import { listConvergenceIssues } from "../src/cluster/settled.ts";
 import type { Topology } from "../src/topology/model.ts";
-import { ByHand, timeUntil, type Server } from "./by-hand.ts";
-import { figure, type Figure, type Target } from "./figures.ts";
-import { Managed } from "./managed.ts";
-import type { Bench } from "./scratch.ts";
+import { UnmanagedCluster, measureTimeUntil, type UnmanagedServer } from "./by-hand.ts";
+import { createMeasurement, type Measurement, type MeasurementTarget } from "./figures.ts";
+import { ManagedCluster } from "./managed.ts";
+import type { BenchContext } from "./scratch.ts";
 
 /** The alternative may wait for Sentinel's INFO period several times. A turn that takes longer counts as this. */
-const CAP_MS = 60_000;
-const KEYS = 10_000;
+const STARTUP_TIMEOUT_MS = 60_000;
+const KEY_COUNT = 10_000;
 
 const PHASES = ["up, new", "down", "up, with data"] as const;
-type Times = Record<(typeof PHASES)[number], number>;
+type PhaseDurations = Record<(typeof PHASES)[number], number>;
 
 /** From nothing to "all links up, all Sentinels know every replica and agree", and back. */
-export async function up(bench: Bench): Promise<Figure[]> {
-  const ours: Times[] = [];
-  const theirs: Times[] = [];
-  for (let turn = 0; turn < bench.runs; turn++) {
-    ours.push(await managedTurn(bench));
-    theirs.push(await handTurn(bench));
-    bench.note(`turn ${turn + 1}: ${told(ours.at(-1))} | by hand: ${told(theirs.at(-1))}`);
+export async function benchUpAndDown(bench: BenchContext): Promise<Measurement[]> {
+  const managedRuns: PhaseDurations[] = [];
+  const unmanagedRuns: PhaseDurations[] = [];
+  for (let run = 0; run < bench.runs; run++) {
+    managedRuns.push(await measureManagedRun(bench));
+    unmanagedRuns.push(await measureUnmanagedRun(bench));
+    bench.log(
+      `turn ${run + 1}: ${formatDurations(managedRuns.at(-1))} | by hand: ${formatDurations(unmanagedRuns.at(-1))}`,
+    );
   }
   return PHASES.map((phase) => {
-    const targets: Target[] = phase === "down" ? [] : [{ of: "ours", at: "most", value: 5_000 }];
-    const other = { what: "by hand, stock settings", samples: theirs.map((times) => times[phase]) };
-    return figure(
+    const targets: MeasurementTarget[] =
+      phase === "down" ? [] : [{ field: "ours", bound: "most", value: 5_000 }];
+    const baseline = {
+      label: "by hand, stock settings",
+      samples: unmanagedRuns.map((times) => times[phase]),
+    };
+    return createMeasurement(
       "up",
       phase,
       "ms",
-      ours.map((times) => times[phase]),
-      { other, targets },
+      managedRuns.map((times) => times[phase]),
+      { baseline, targets },
     );
   });
 }
 
-async function managedTurn(bench: Bench): Promise<Times> {
-  const managed = await Managed.create(bench.scratch);
-  const fresh = await managed.timed("up");
-  await fill(managed.masterPort);
-  const down = await managed.timed("down");
-  const again = await managed.timed("up");
-  await managed.destroy();
-  return { "up, new": fresh, down, "up, with data": again };
+async function measureManagedRun(bench: BenchContext): Promise<PhaseDurations> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  const firstStartMs = await cluster.timeCommand("up");
+  await writeTestKeys(cluster.masterPort);
+  const stopMs = await cluster.timeCommand("down");
+  const secondStartMs = await cluster.timeCommand("up");
+  await cluster.destroy();
+  return { "up, new": firstStartMs, down: stopMs, "up, with data": secondStartMs };
 }
 
-async function handTurn(bench: Bench): Promise<Times> {
-  const { topology, dir } = await Managed.create(bench.scratch); // never started: it lends its ports
-  const hand = new ByHand(bench.scratch, stockServers(topology, join(dir, "by-hand")));
+async function measureUnmanagedRun(bench: BenchContext): Promise<PhaseDurations> {
+  const { topology, dir } = await ManagedCluster.create(bench.cleanup); // never started: it lends its ports
+  const cluster = new UnmanagedCluster(bench.cleanup, buildStockServers(topology, join(dir, "by-hand")));
   const start = async () => {
-    hand.start();
-    const whole = async () => unsettled(topology, await hand.look(topology)).length === 0;
-    return (await timeUntil(CAP_MS, whole)) ?? CAP_MS;
+    cluster.start();
+    const isHealthy = async () =>
+      listConvergenceIssues(topology, await cluster.observe(topology)).length === 0;
+    return (await measureTimeUntil(STARTUP_TIMEOUT_MS, isHealthy)) ?? STARTUP_TIMEOUT_MS;
   };
-  const fresh = await start();
-  await fill(topology.redis.nodes[0].port);
-  const begun = performance.now();
-  await hand.stop();
-  const down = performance.now() - begun;
-  const again = await start();
-  await hand.stop("SIGKILL");
-  return { "up, new": fresh, down, "up, with data": again };
+  const firstStartMs = await start();
+  await writeTestKeys(topology.redis.nodes[0].port);
+  const startedAt = performance.now();
+  await cluster.stop();
+  const stopMs = performance.now() - startedAt;
+  const secondStartMs = await start();
+  await cluster.stop("SIGKILL");
+  return { "up, new": firstStartMs, down: stopMs, "up, with data": secondStartMs };
 }
 
 /** Static files as guides show them: the same roles and limits, and Redis's own settings for everything else. */
-function stockServers(topology: Topology, dir: string): Server[] {
+function buildStockServers(topology: Topology, dir: string): UnmanagedServer[] {
   const [master] = topology.redis.nodes;
-  const data = topology.redis.nodes.map((node): Server => {
-    const own = join(dir, node.id);
+  const redisServers = topology.redis.nodes.map((node): UnmanagedServer => {
+    const nodeDir = join(dir, node.id);
     const lines = [
       "bind 127.0.0.1",
       `port ${node.port}`,
-      `dir ${own}`,
-      `logfile ${join(own, "log")}`,
+      `dir ${nodeDir}`,
+      `logfile ${join(nodeDir, "log")}`,
       "appendonly yes",
       "appendfsync everysec",
       "maxmemory 256mb",
       "maxmemory-policy allkeys-lru",
       ...(node === master ? [] : [`replicaof 127.0.0.1 ${master.port}`]),
     ];
-    return { id: node.id, dir: own, conf: `${lines.join("\n")}\n`, sentinel: false };
+    return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: false };
   });
-  const sentinels = topology.sentinel.nodes.map((node): Server => {
-    const own = join(dir, node.id);
+  const sentinels = topology.sentinel.nodes.map((node): UnmanagedServer => {
+    const nodeDir = join(dir, node.id);
     const lines = [
       "bind 127.0.0.1",
       `port ${node.port}`,
-      `dir ${own}`,
-      `logfile ${join(own, "log")}`,
+      `dir ${nodeDir}`,
+      `logfile ${join(nodeDir, "log")}`,
       `sentinel monitor ${topology.name} 127.0.0.1 ${master.port} 2`,
       `sentinel down-after-milliseconds ${topology.name} 5000`,
       `sentinel failover-timeout ${topology.name} 10000`,
       `sentinel parallel-syncs ${topology.name} 1`,
     ];
-    return { id: node.id, dir: own, conf: `${lines.join("\n")}\n`, sentinel: true };
+    return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: true };
   });
-  return [...data, ...sentinels];
+  return [...redisServers, ...sentinels];
 }
 
-async function fill(port: number): Promise<void> {
+async function writeTestKeys(port: number): Promise<void> {
   const args = [
     "-h",
     "127.0.0.1",
     "-p",
     String(port),
     "-n",
-    String(KEYS),
+    String(KEY_COUNT),
     "-r",
-    String(KEYS),
+    String(KEY_COUNT),
     "-d",
     "64",
     "-t",
@@ -119,6 +126,6 @@ async function fill(port: number): Promise<void> {
   await promisify(execFile)("redis-benchmark", args);
 }
 
-function told(times: Times | undefined): string {
+function formatDurations(times: PhaseDurations | undefined): string {
   return PHASES.map((phase) => `${phase} ${((times?.[phase] ?? NaN) / 1000).toFixed(1)} s`).join(", ");
 }

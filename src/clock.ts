@@ -11,7 +11,7 @@ export interface Clock {
 }
 
 /** As long as a timer can be, 24 days in ms: a frozen process answers whenever it wakes. */
-export const WHENEVER_MS = 2 ** 31 - 1;
+export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export const systemClock: Clock = {
   now: () => Date.now(),
@@ -26,15 +26,15 @@ export const systemClock: Clock = {
 };
 
 /** How `until` asks, and for how long. */
-export interface Until {
+export interface PollOptions {
   /** ms. */
-  deadlineMs: number;
-  everyMs?: number;
+  timeoutMs: number;
+  intervalMs?: number;
   /**
    * For a condition that is work: after an answer that took long it rests longer, up to this (ms). On a busy machine the asking
    * would hold up what it waits for.
    */
-  slowestMs?: number;
+  maxIntervalMs?: number;
   clock?: Clock;
   signal?: AbortSignal;
   /**
@@ -44,10 +44,10 @@ export interface Until {
 }
 
 /** How often progress is looked at within a deadline: it may cost more than the condition. */
-const PROGRESS_SHARE = 10;
+const PROGRESS_CHECKS_PER_TIMEOUT = 10;
 
 /** With `slowestMs`: how many times as long as an answer took it rests. */
-const REST_SHARE = 4;
+const BACKOFF_FACTOR = 4;
 
 /**
  * Asks `condition` again and again until it gives something other than null, undefined or false.
@@ -55,49 +55,56 @@ const REST_SHARE = 4;
  * Returns that value, or null once `deadlineMs` has passed (the condition is asked at least once, and once
  * more at the deadline).
  */
-export async function until<T>(
+export async function pollUntil<T>(
   condition: () => Promise<T | null | undefined | false>,
-  options: Until,
+  options: PollOptions,
 ): Promise<T | null> {
-  const { deadlineMs, everyMs = 50, slowestMs = everyMs, clock = systemClock, signal, progress } = options;
-  let moved = clock.monotonic();
-  let asked = moved;
-  let reached = await progress?.();
+  const {
+    timeoutMs,
+    intervalMs = 50,
+    maxIntervalMs = intervalMs,
+    clock = systemClock,
+    signal,
+    progress,
+  } = options;
+  let lastProgressAt = clock.monotonic();
+  let progressReadAt = lastProgressAt;
+  let lastProgress = await progress?.();
   for (;;) {
-    const begun = clock.monotonic();
+    const startedAt = clock.monotonic();
     const value = await condition();
     if (value !== null && value !== undefined && value !== false) return value;
     const now = clock.monotonic();
-    if (progress !== undefined && now - asked >= deadlineMs / PROGRESS_SHARE) {
-      const further = await progress();
-      if (!Object.is(further, reached)) moved = now;
-      reached = further;
-      asked = now;
+    if (progress !== undefined && now - progressReadAt >= timeoutMs / PROGRESS_CHECKS_PER_TIMEOUT) {
+      const currentProgress = await progress();
+      if (!Object.is(currentProgress, lastProgress)) lastProgressAt = now;
+      lastProgress = currentProgress;
+      progressReadAt = now;
     }
-    const left = moved + deadlineMs - now;
-    if (left <= 0 || signal?.aborted) return null;
-    const restMs = Math.max(everyMs, Math.min(slowestMs, REST_SHARE * (now - begun)));
-    await clock.sleep(Math.min(restMs, left), signal);
+    const remainingMs = lastProgressAt + timeoutMs - now;
+    if (remainingMs <= 0 || signal?.aborted) return null;
+    const sleepMs = Math.max(intervalMs, Math.min(maxIntervalMs, BACKOFF_FACTOR * (now - startedAt)));
+    await clock.sleep(Math.min(sleepMs, remainingMs), signal);
   }
 }
 
 /** As `until`, for whoever has to tell how far it came: returns what was read last, whether that was enough or not. */
-export async function readUntil<T>(
+export async function pollLastValue<T>(
   read: () => Promise<T>,
-  isEnough: (last: T) => boolean,
-  options: Until,
+  isDone: (last: T) => boolean,
+  options: PollOptions,
 ): Promise<T> {
   let last: T | undefined;
-  await until(async () => isEnough((last = await read())), options);
+  await pollUntil(async () => isDone((last = await read())), options);
   return last as T; // `until` asks at least once
 }
 
 /** As `until`, for as long as it takes. Throws the reason of `signal` once that has aborted. */
-export async function untilFound<T>(
-  options: Pick<Until, "everyMs" | "clock"> & { signal: AbortSignal },
+export async function pollIndefinitely<T>(
+  options: Pick<PollOptions, "intervalMs" | "clock"> & { signal: AbortSignal },
   condition: () => Promise<T | null>,
 ): Promise<T> {
-  const found = await until(condition, { ...options, deadlineMs: Infinity });
-  if (found === null || options.signal.aborted) throw options.signal.reason;
-  return found;
+  const result = await pollUntil(condition, { ...options, timeoutMs: Infinity });
+  if (result === null || options.signal.aborted) throw options.signal.reason;
+  return result;
 }

@@ -20,7 +20,7 @@ export class VedetteError extends Error {
 }
 
 /** The refusal of an operation that has changed nothing yet. */
-export function untouched(message: string, next: string): VedetteError {
+export function createRefusalError(message: string, next: string): VedetteError {
   return new VedetteError(`${message}; nothing was touched`, { next });
 }
 
@@ -34,36 +34,36 @@ export class UsageError extends VedetteError {
 }
 
 /** Text of others as a part of one line of ours: what follows a line end would look as if we had said it. */
-export function oneLine(text: string): string {
+export function toSingleLine(text: string): string {
   return text.replaceAll(/\s*[\n\v\f\r\u0085\u2028\u2029]\s*/g, " ");
 }
 
 /** The chain of messages from `error` down to its root cause, joined as one sentence. */
-export function explain(error: unknown): string {
-  if (!(error instanceof Error)) return oneLine(String(error));
-  const said = error.message || error.name;
-  const own = error instanceof VedetteError ? said : oneLine(said);
-  if (error.cause === undefined) return own;
-  const cause = explain(error.cause);
-  return own.includes(cause) ? own : `${own}: ${cause}`;
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return toSingleLine(String(error));
+  const rawMessage = error.message || error.name;
+  const message = error instanceof VedetteError ? rawMessage : toSingleLine(rawMessage);
+  if (error.cause === undefined) return message;
+  const cause = describeError(error.cause);
+  return message.includes(cause) ? message : `${message}: ${cause}`;
 }
 
 /** The `code` of a Node.js system error (`ENOENT`, `ECONNREFUSED`, …), or null. */
-export function errorCode(error: unknown): string | null {
+export function getErrorCode(error: unknown): string | null {
   if (typeof error !== "object" || error === null || !("code" in error)) return null;
   return typeof error.code === "string" ? error.code : null;
 }
 
 /** For `catch`: what stands for a system error of this code. Any other is thrown on. */
-export function unless<T>(code: string, value: T): (error: unknown) => T {
+export function fallbackOnErrorCode<T>(code: string, value: T): (error: unknown) => T {
   return (error) => {
-    if (errorCode(error) === code) return value;
+    if (getErrorCode(error) === code) return value;
     throw error;
   };
 }
 
 /** Null when it throws, whatever for. */
-export function orNull<T>(read: () => T): T | null {
+export function tryOrNull<T>(read: () => T): T | null {
   try {
     return read();
   } catch {

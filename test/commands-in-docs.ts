@@ -1,29 +1,29 @@
 import { parse } from "shell-quote";
-import type { Code } from "./markdown.ts";
+import type { CodeSnippet } from "./markdown.ts";
 
 /** The languages of blocks that are typed at a shell; the rest is configuration, programs, output. */
-const SHELL = new Set(["sh", "bash", "shell", "console"]);
+const SHELL_LANGUAGES = new Set(["sh", "bash", "shell", "console"]);
 
 /** The words of every `PROGRAM …` in shell blocks, behind the prompt of other blocks, and in code within sentences. */
-export function callsOf(program: string, code: readonly Code[]): string[][] {
+export function findInvocations(executable: string, code: readonly CodeSnippet[]): string[][] {
   return code
-    .flatMap(typedLines)
-    .flatMap(simpleCommands)
-    .flatMap((words) => {
-      const [first, ...others] = words.slice(words.findIndex((word) => !isBefore(word)));
-      return first === program ? [others] : [];
+    .flatMap(listCommandLines)
+    .flatMap(splitShellCommands)
+    .flatMap((argv) => {
+      const [first, ...args] = argv.slice(argv.findIndex((word) => !isCommandPrefix(word)));
+      return first === executable ? [args] : [];
     });
 }
 
-function typedLines({ language, text }: Code): string[] {
+function listCommandLines({ language, text }: CodeSnippet): string[] {
   if (language === null) return [text];
   const lines = text.replaceAll("\\\n", " ").split("\n");
-  if (SHELL.has(language)) return lines.map((line) => line.replace(/^\$ /, ""));
+  if (SHELL_LANGUAGES.has(language)) return lines.map((line) => line.replace(/^\$ /, ""));
   return lines.filter((line) => line.startsWith("$ ")).map((line) => line.slice(2));
 }
 
 /** Each of those that `&&`, `|`, `;` and their like put in one line, without where its output goes. */
-function simpleCommands(line: string): string[][] {
+function splitShellCommands(line: string): string[][] {
   const commands: string[][] = [[]];
   let skip = false;
   for (const entry of parse(line, (name) => `$${name}`)) {
@@ -35,10 +35,10 @@ function simpleCommands(line: string): string[][] {
     } else if (typeof entry === "object" && "op" in entry && /^[<>]/.test(entry.op)) skip = true;
     else commands.push([]);
   }
-  return commands.filter((words) => words.length > 0);
+  return commands.filter((argv) => argv.length > 0);
 }
 
 /** The words that may stand before a program: settings of its environment, and programs that run another. */
-function isBefore(word: string): boolean {
+function isCommandPrefix(word: string): boolean {
   return /^[A-Z_][A-Z0-9_]*=/.test(word) || ["npx", "sudo", "do", "then", "time"].includes(word);
 }

@@ -3,38 +3,39 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { packageBelow } from "./kit/cli.ts";
+import { copyPackageTo } from "./kit/cli.ts";
 
 let dir: string;
 let vedette: string;
 let dist: string;
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "vedette-dist-"));
-  vedette = packageBelow(dir);
+  vedette = copyPackageTo(dir);
   dist = dirname(vedette);
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-const named = (name: RegExp) =>
-  readdirSync(dist).flatMap((each) => (name.test(each) ? [join(dist, each)] : []));
-const node = (...args: string[]) => execFileSync(process.execPath, args, { encoding: "utf8", stdio: "pipe" });
+const findDistFiles = (pattern: RegExp) =>
+  readdirSync(dist).flatMap((each) => (pattern.test(each) ? [join(dist, each)] : []));
+const runNode = (...args: string[]) =>
+  execFileSync(process.execPath, args, { encoding: "utf8", stdio: "pipe" });
 
 it("every part of what is built can be loaded: most commands of tests run from the sources", () => {
-  const [script = ""] = named(/^programs-\w+\.cjs$/);
+  const [script = ""] = findDistFiles(/^programs-\w+\.cjs$/);
   const text = readFileSync(script, "latin1");
   // As esbuild writes a module that is set up when it is first imported. Those of the programs themselves would run them.
   const modules = [...text.matchAll(/(init_\w+)=\s*__esm\(\s*\{\s*"src\/(?!cli\/(?:bin|\w+-main)\.ts)/g)];
   expect(modules.length).toBeGreaterThan(500);
-  const all = modules.map(([, setUp]) => `${setUp}();`).join("");
-  writeFileSync(script, `${text}\n${all}console.log("all");`);
-  expect(node(vedette, "--version")).toMatch(/^all\n/);
-  const chunks = named(/^(?:index|library-\w+)\.js$/);
+  const initCalls = modules.map(([, initializer]) => `${initializer}();`).join("");
+  writeFileSync(script, `${text}\n${initCalls}console.log("all");`);
+  expect(runNode(vedette, "--version")).toMatch(/^all\n/);
+  const chunks = findDistFiles(/^(?:index|library-\w+)\.js$/);
   expect(chunks.length).toBeGreaterThan(1);
-  node("--input-type=module", "-e", chunks.map((file) => `import ${JSON.stringify(file)};`).join(""));
+  runNode("--input-type=module", "-e", chunks.map((file) => `import ${JSON.stringify(file)};`).join(""));
 });
 
 it("a command writes nothing into the install directory", () => {
   const before = readdirSync(dist);
-  expect(node(vedette, "--version")).toMatch(/^\d+\.\d+\.\d+/);
+  expect(runNode(vedette, "--version")).toMatch(/^\d+\.\d+\.\d+/);
   expect(readdirSync(dist)).toEqual(before);
 });

@@ -1,53 +1,53 @@
 import { readFileSync } from "node:fs";
 import { parser } from "@prometheus-io/lezer-promql";
 import { describe, expect, it } from "vitest";
-import { alertRules } from "../src/render/alert-rules.ts";
-import { BOARDS } from "../src/render/dashboards/catalog.ts";
-import { recordingRules } from "../src/render/recording-rules.ts";
-import { StewardMetrics } from "../src/steward/metrics.ts";
-import { ALERTS } from "../src/topology/alerts.ts";
+import { buildAlertRules } from "../src/render/alert-rules.ts";
+import { DASHBOARD_DEFINITIONS } from "../src/render/dashboards/catalog.ts";
+import { buildRecordingRules } from "../src/render/recording-rules.ts";
+import { SupervisorMetrics } from "../src/steward/metrics.ts";
+import { ALERT_DEFAULTS } from "../src/topology/alerts.ts";
 import { loadTopology } from "../src/topology/load.ts";
-import { formatted } from "./markdown.ts";
+import { formatMarkdown } from "./markdown.ts";
 
 const FILE = "docs/monitoring.md";
 const { topology } = loadTopology(null, "/srv/app");
 const { monitoring } = topology;
 if (monitoring === null) throw new Error("monitoring is on by default");
 
-const code = (text: string) => `\`${text.replaceAll("|", String.raw`\|`)}\``;
-const table = (titles: readonly string[], rows: readonly (readonly string[])[]) =>
+const formatInlineCode = (text: string) => `\`${text.replaceAll("|", String.raw`\|`)}\``;
+const renderTable = (titles: readonly string[], rows: readonly (readonly string[])[]) =>
   [titles, titles.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
 
 const SECTIONS: Record<string, () => Promise<string>> = {
   recording: async () =>
-    table(
+    renderTable(
       ["series", "what it is"],
-      recordingRules(monitoring).map(({ record, help }) => [code(record), help]),
+      buildRecordingRules(monitoring).map(({ record, help }) => [formatInlineCode(record), help]),
     ),
   alerts: async () =>
-    alertRules(topology, monitoring)
+    buildAlertRules(topology, monitoring)
       .map((rule) => {
-        const { threshold } = ALERTS[rule.alert];
+        const { threshold } = ALERT_DEFAULTS[rule.alert];
         const limit = threshold === null ? "" : `, threshold ${threshold}`;
-        const hold = rule.for === null ? "at once" : `after ${rule.for}`;
-        const more = `[Runbook](runbooks/${rule.alert}.md)`;
-        return `### ${rule.alert}\n\n_${rule.severity}_, ${hold}${limit}. ${rule.description} ${more}.\n\n\`\`\`promql\n${rule.expr}\n\`\`\``;
+        const delay = rule.for === null ? "at once" : `after ${rule.for}`;
+        const runbookLink = `[Runbook](runbooks/${rule.alert}.md)`;
+        return `### ${rule.alert}\n\n_${rule.severity}_, ${delay}${limit}. ${rule.description} ${runbookLink}.\n\n\`\`\`promql\n${rule.expr}\n\`\`\``;
       })
       .join("\n\n"),
   steward: async () => {
-    const metrics = new StewardMetrics("0.0.0", "local");
-    metrics.noteBackup({ time: 0, bytes: 0 });
-    metrics.notePeriod(0);
-    const all = await metrics.registry.getMetricsAsJSON();
-    return table(
+    const metrics = new SupervisorMetrics("0.0.0", "local");
+    metrics.recordBackup({ time: 0, bytes: 0 });
+    metrics.recordBackupPeriod(0);
+    const entries = await metrics.registry.getMetricsAsJSON();
+    return renderTable(
       ["metric", "type", "what it is"],
-      all.map(({ name, type, help }) => [code(name), String(type), help]),
+      entries.map(({ name, type, help }) => [formatInlineCode(name), String(type), help]),
     );
   },
   panels: async () =>
-    BOARDS.map(
+    DASHBOARD_DEFINITIONS.map(
       ({ title, panels }) =>
-        `### ${title}\n\n${table(
+        `### ${title}\n\n${renderTable(
           ["panel", "what it means"],
           panels.map((panel) => [panel.title, panel.description]),
         )}`,
@@ -60,21 +60,21 @@ describe("docs/monitoring.md", () => {
   it("tells of every series, alert, figure and panel that there is", async () => {
     let filled = text;
     for (const [name, section] of Object.entries(SECTIONS)) {
-      const place = new RegExp(`<!-- ${name} -->[\\s\\S]*?<!-- end -->`);
-      expect(filled).toMatch(place);
+      const sectionPattern = new RegExp(`<!-- ${name} -->[\\s\\S]*?<!-- end -->`);
+      expect(filled).toMatch(sectionPattern);
       const content = await section();
-      filled = filled.replace(place, () => `<!-- ${name} -->\n\n${content}\n\n<!-- end -->`);
+      filled = filled.replace(sectionPattern, () => `<!-- ${name} -->\n\n${content}\n\n<!-- end -->`);
     }
-    await expect(await formatted(filled)).toMatchFileSnapshot(`../${FILE}`);
+    await expect(await formatMarkdown(filled)).toMatchFileSnapshot(`../${FILE}`);
   });
 
   it("has queries that Prometheus would take", () => {
     const blocks = [...text.matchAll(/```promql\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
     expect(blocks.length).toBeGreaterThan(0);
     for (const query of blocks.flatMap((block) => block.split("\n\n"))) {
-      let broken = false;
-      parser.parse(query).iterate({ enter: ({ type }) => void (broken ||= type.isError) });
-      expect([query, broken]).toEqual([query, false]);
+      let hasError = false;
+      parser.parse(query).iterate({ enter: ({ type }) => void (hasError ||= type.isError) });
+      expect([query, hasError]).toEqual([query, false]);
     }
   });
 });

@@ -3,7 +3,7 @@
  * much between those that wait much; and those of containers one after the other, for three engines at once slow each other
  * down. Where a file stands here is a matter of time and of nothing else.
  */
-export const FIRST = [
+export const TEST_START_ORDER = [
   "test/node-start.test.ts",
   "test/chart.test.ts",
   "test/docker/compose.test.ts",

@@ -6,14 +6,14 @@ import ts from "typescript";
  * empty list for a file that keeps the rule.
  */
 
-export interface Source {
+export interface ParsedSource {
   /** Relative to the repository, with `/`. */
   path: string;
   text: string;
   tree: ts.SourceFile;
 }
 
-interface Import {
+interface SourceImport {
   line: number;
   specifier: string;
   /** Path relative to the repository for an import of our own, else null. */
@@ -22,13 +22,16 @@ interface Import {
   lazy: boolean;
 }
 
-const PARSING = { languageVersion: ts.ScriptTarget.Latest, jsDocParsingMode: ts.JSDocParsingMode.ParseNone };
+const PARSE_OPTIONS = {
+  languageVersion: ts.ScriptTarget.Latest,
+  jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
+};
 
-export function parse(path: string, text: string): Source {
-  return { path, text, tree: ts.createSourceFile(path, text, PARSING, true) };
+export function parseSource(path: string, text: string): ParsedSource {
+  return { path, text, tree: ts.createSourceFile(path, text, PARSE_OPTIONS, true) };
 }
 
-function lineOf(source: Source, node: ts.Node): number {
+function getLineNumber(source: ParsedSource, node: ts.Node): number {
   return source.tree.getLineAndCharacterOfPosition(node.getStart()).line + 1;
 }
 
@@ -47,18 +50,18 @@ function isTypeOnlyImport(node: ts.ImportDeclaration): boolean {
 }
 
 /** Most rules ask for them, and each walk through all sources takes a second. */
-const imports = new WeakMap<Source, Import[]>();
+const importCache = new WeakMap<ParsedSource, SourceImport[]>();
 
-export function importsOf(source: Source): Import[] {
-  const known = imports.get(source);
-  if (known !== undefined) return known;
-  const found: Import[] = [];
-  imports.set(source, found);
+export function listImports(source: ParsedSource): SourceImport[] {
+  const cached = importCache.get(source);
+  if (cached !== undefined) return cached;
+  const found: SourceImport[] = [];
+  importCache.set(source, found);
   const add = (node: ts.Node, specifier: ts.Node | undefined, typeOnly: boolean, lazy = false) => {
     if (!specifier || !ts.isStringLiteralLike(specifier)) return;
-    const own = specifier.text.startsWith(".");
-    const target = own ? posix.normalize(posix.join(dirname(source.path), specifier.text)) : null;
-    found.push({ line: lineOf(source, node), specifier: specifier.text, target, typeOnly, lazy });
+    const isRelative = specifier.text.startsWith(".");
+    const target = isRelative ? posix.normalize(posix.join(dirname(source.path), specifier.text)) : null;
+    found.push({ line: getLineNumber(source, node), specifier: specifier.text, target, typeOnly, lazy });
   };
   walk(source.tree, (node) => {
     if (ts.isImportDeclaration(node)) add(node, node.moduleSpecifier, isTypeOnlyImport(node));
@@ -72,11 +75,11 @@ export function importsOf(source: Source): Import[] {
 }
 
 /** The packages that are loaded with a file, by itself or by what it imports. */
-export function packagesAtStart(sources: readonly Source[], entry: string): string[] {
+export function listStartupPackages(sources: readonly ParsedSource[], entry: string): string[] {
   const [reached, packages] = [new Set([entry]), new Set<string>()];
   for (const path of reached) {
     const source = sources.find((each) => each.path === path);
-    for (const { specifier, target, typeOnly, lazy } of source ? importsOf(source) : []) {
+    for (const { specifier, target, typeOnly, lazy } of source ? listImports(source) : []) {
       if (typeOnly || lazy) continue;
       if (target === null) packages.add(specifier);
       else reached.add(target);
@@ -88,7 +91,7 @@ export function packagesAtStart(sources: readonly Source[], entry: string): stri
 // --- Import directions ---------------------------------------------------------------------------------------
 
 // Downward only. Parts of the same height do not know each other, but for what `siblings` allows.
-const height: Record<string, number> = {
+const MODULE_LAYERS: Record<string, number> = {
   index: 10,
   library: 9,
   cli: 8,
@@ -105,30 +108,31 @@ const height: Record<string, number> = {
   clock: 2,
 };
 
-function partOf(path: string): string {
+function getTopLevelModule(path: string): string {
   return (path.split("/")[1] ?? "").replace(/\.ts$/, "");
 }
 
 /** A runtime reports in the words of the snapshot; cluster knows a runtime by its interface only. */
-function siblingAllowed(from: string, target: string, typeOnly: boolean): boolean {
+function isSiblingImportAllowed(from: string, target: string, typeOnly: boolean): boolean {
   if (!typeOnly) return false;
-  if (partOf(from) === "runtimes") return /^src\/cluster\/(snapshot|upkeep-seen)\.ts$/.test(target);
-  return partOf(from) === "cluster" && target === "src/runtimes/runtime.ts";
+  if (getTopLevelModule(from) === "runtimes")
+    return /^src\/cluster\/(snapshot|upkeep-seen)\.ts$/.test(target);
+  return getTopLevelModule(from) === "cluster" && target === "src/runtimes/runtime.ts";
 }
 
 // Within operations, too: whoever looks for a thing reads downward from the verb. Files beside the rooms are verbs, but for
 // the ground that everything stands on.
-const ground = /^(context|look|reasons|steps|preconditions|programs|verb|write-files)\.ts$/;
+const BASE_FILES = /^(context|look|reasons|steps|preconditions|programs|verb|write-files)\.ts$/;
 // ARCHITECTURE.md has the same floors.
-const verbs = 8;
-const rooms: Record<string, number> = {
+const OPERATION_LAYER = 8;
+const SUBMODULE_LAYERS: Record<string, number> = {
   adopt: 10,
   drill: 10,
   restore: 9,
   kubernetes: 9,
-  benchmark: verbs,
-  security: verbs,
-  support: verbs,
+  benchmark: OPERATION_LAYER,
+  security: OPERATION_LAYER,
+  support: OPERATION_LAYER,
   run: 7,
   actions: 6,
   examine: 5,
@@ -144,51 +148,53 @@ const rooms: Record<string, number> = {
 };
 
 /** The room of a file of operations and its height, or null for a room that is not known. */
-function roomOf(path: string): { room: string; height: number } | null {
+function getSubmodule(path: string): { name: string; layer: number } | null {
   const [, , first = "", ...below] = path.split("/");
   if (below.length === 0)
-    return ground.test(first) ? { room: "ground", height: 0 } : { room: "verbs", height: verbs };
-  const known = rooms[first];
-  return known === undefined ? null : { room: first, height: known };
+    return BASE_FILES.test(first) ? { name: "ground", layer: 0 } : { name: "verbs", layer: OPERATION_LAYER };
+  const knownLayer = SUBMODULE_LAYERS[first];
+  return knownLayer === undefined ? null : { name: first, layer: knownLayer };
 }
 
 /** The imports from within operations that a file of operations may not have. */
-export function roomDirections(source: Source): string[] {
-  if (partOf(source.path) !== "operations") return [];
-  const own = roomOf(source.path);
+export function checkOperationLayers(source: ParsedSource): string[] {
+  if (getTopLevelModule(source.path) !== "operations") return [];
+  const own = getSubmodule(source.path);
   if (own === null) return [`${source.path}:1: no room of operations that test/source-rules.ts knows`];
-  return importsOf(source).flatMap(({ line, target }) => {
-    const other = target !== null && partOf(target) === "operations" ? roomOf(target) : null;
-    if (other === null || other.room === own.room || other.height < own.height) return [];
-    return [`${source.path}:${line}: ${own.room} may not import ${target}`];
+  return listImports(source).flatMap(({ line, target }) => {
+    const other = target !== null && getTopLevelModule(target) === "operations" ? getSubmodule(target) : null;
+    if (other === null || other.name === own.name || other.layer < own.layer) return [];
+    return [`${source.path}:${line}: ${own.name} may not import ${target}`];
   });
 }
 
-export function importDirections(source: Source): string[] {
-  const own = partOf(source.path);
-  if (!(own in height)) return [`${source.path}:1: "${own}" is no part that test/source-rules.ts knows`];
-  const complaints: string[] = [];
-  for (const { line, target, typeOnly } of importsOf(source)) {
+export function checkImportLayers(source: ParsedSource): string[] {
+  const own = getTopLevelModule(source.path);
+  if (!(own in MODULE_LAYERS))
+    return [`${source.path}:1: "${own}" is no part that test/source-rules.ts knows`];
+  const violations: string[] = [];
+  for (const { line, target, typeOnly } of listImports(source)) {
     if (target === null) continue;
-    const other = partOf(target);
-    const below = (height[other] ?? Infinity) < (height[own] ?? 0);
-    if (other !== own && !below && !siblingAllowed(source.path, target, typeOnly))
-      complaints.push(`${source.path}:${line}: ${own} may not import ${target}`);
+    const other = getTopLevelModule(target);
+    const isLowerLayer = (MODULE_LAYERS[other] ?? Infinity) < (MODULE_LAYERS[own] ?? 0);
+    if (other !== own && !isLowerLayer && !isSiblingImportAllowed(source.path, target, typeOnly))
+      violations.push(`${source.path}:${line}: ${own} may not import ${target}`);
     const runtime = /^src\/runtimes\/(docker|kubernetes|local|state|watch)\//.exec(target)?.[1];
     // From outside a Kubernetes there is no `Runtime`, and a room of verbs in its place.
-    const isItsRoom = runtime === "kubernetes" && source.path.startsWith("src/operations/kubernetes/");
-    if (runtime !== undefined && !isItsRoom && !["cli", "library", "runtimes"].includes(own))
-      complaints.push(`${source.path}:${line}: only cli and library choose a runtime, not ${own}`);
+    const isKubernetesOperation =
+      runtime === "kubernetes" && source.path.startsWith("src/operations/kubernetes/");
+    if (runtime !== undefined && !isKubernetesOperation && !["cli", "library", "runtimes"].includes(own))
+      violations.push(`${source.path}:${line}: only cli and library choose a runtime, not ${own}`);
   }
-  return complaints;
+  return violations;
 }
 
 /**
  * `await import("ioredis")` has its named exports in Node and loses them in the bundle: esbuild gives a lazily
  * imported CommonJS package a default export only.
  */
-export function lazyImportsAreOurs(source: Source): string[] {
-  return importsOf(source)
+export function checkLazyImports(source: ParsedSource): string[] {
+  return listImports(source)
     .filter(({ lazy, target, specifier }) => lazy && target === null && !specifier.startsWith("node:"))
     .map(
       ({ line, specifier }) =>
@@ -201,7 +207,7 @@ export function lazyImportsAreOurs(source: Source): string[] {
 // The files that meet the world, or read its replies, in folders that are pure otherwise.
 const impureFiles = /^src\/(topology\/load|cluster\/(observe[^/]*|ask|[^/]*-seen))\.ts$/;
 
-export function isPure(path: string): boolean {
+export function isPureFile(path: string): boolean {
   if (impureFiles.test(path)) return false;
   return (
     /^src\/(topology|render|cluster)\//.test(path) ||
@@ -233,14 +239,14 @@ const impureCalls = new Set([
 ]);
 const impureProperties = /^(Date\.now|Math\.random|performance\.now|process\..*)$/;
 
-function impureImport({ specifier, target, typeOnly }: Import): boolean {
+function isImpureImport({ specifier, target, typeOnly }: SourceImport): boolean {
   if (typeOnly) return false;
-  if (target !== null) return !isPure(target) && target !== "src/errors.ts";
+  if (target !== null) return !isPureFile(target) && target !== "src/errors.ts";
   return specifier.startsWith("node:") ? !pureNodeModules.has(specifier) : impurePackages.has(specifier);
 }
 
 /** Names that the file itself gives to something: `process` may be a node's process there. */
-function ownNames(source: Source): Set<string> {
+function collectDeclaredNames(source: ParsedSource): Set<string> {
   const names = new Set<string>();
   walk(source.tree, (node) => {
     const declares = ts.isParameter(node) || ts.isVariableDeclaration(node) || ts.isBindingElement(node);
@@ -249,75 +255,78 @@ function ownNames(source: Source): Set<string> {
   return names;
 }
 
-function impureExpression(node: ts.Node, own: Set<string>): string | null {
+function findImpureExpression(node: ts.Node, declaredNames: Set<string>): string | null {
   if (ts.isPropertyAccessExpression(node) && ts.isIdentifier(node.expression)) {
-    if (own.has(node.expression.text)) return null;
+    if (declaredNames.has(node.expression.text)) return null;
     const name = `${node.expression.text}.${node.name.text}`;
     return impureProperties.test(name) ? name : null;
   }
   if (ts.isCallExpression(node) && ts.isIdentifier(node.expression))
-    return impureCalls.has(node.expression.text) && !own.has(node.expression.text)
+    return impureCalls.has(node.expression.text) && !declaredNames.has(node.expression.text)
       ? node.expression.text
       : null;
-  const today = ts.isNewExpression(node) && node.expression.getText() === "Date" && !node.arguments?.length;
-  return today ? "new Date()" : null;
+  const isCurrentDate =
+    ts.isNewExpression(node) && node.expression.getText() === "Date" && !node.arguments?.length;
+  return isCurrentDate ? "new Date()" : null;
 }
 
-export function purity(source: Source): string[] {
-  if (!isPure(source.path)) return [];
-  const complaints = importsOf(source)
-    .filter(impureImport)
+export function checkPurity(source: ParsedSource): string[] {
+  if (!isPureFile(source.path)) return [];
+  const violations = listImports(source)
+    .filter(isImpureImport)
     .map(({ line, specifier }) => `${source.path}:${line}: a pure file may not import ${specifier}`);
-  const own = ownNames(source);
+  const declaredNames = collectDeclaredNames(source);
   walk(source.tree, (node) => {
-    const what = impureExpression(node, own);
-    if (what) complaints.push(`${source.path}:${lineOf(source, node)}: a pure file may not use ${what}`);
+    const expression = findImpureExpression(node, declaredNames);
+    if (expression)
+      violations.push(`${source.path}:${getLineNumber(source, node)}: a pure file may not use ${expression}`);
   });
-  return complaints;
+  return violations;
 }
 
 // --- Exports, length, sleeps ---------------------------------------------------------------------------------
 
-export function noDefaultExport(source: Source): string[] {
+export function checkNoDefaultExport(source: ParsedSource): string[] {
   const isDefault = (statement: ts.Statement) =>
     ts.isExportAssignment(statement) ||
     (ts.canHaveModifiers(statement) &&
       ts.getModifiers(statement)?.some((modifier) => modifier.kind === ts.SyntaxKind.DefaultKeyword));
   return source.tree.statements
     .filter((statement) => isDefault(statement))
-    .map((statement) => `${source.path}:${lineOf(source, statement)}: default export`);
+    .map((statement) => `${source.path}:${getLineNumber(source, statement)}: default export`);
 }
 
 /** A barrel exports other files' things and has nothing of its own. */
-export function noBarrel(source: Source): string[] {
+export function checkNoBarrel(source: ParsedSource): string[] {
   const { statements } = source.tree;
-  const passesOn = (statement: ts.Statement) => ts.isExportDeclaration(statement);
-  const barrel =
-    statements.some(passesOn) && statements.every((each) => passesOn(each) || ts.isImportDeclaration(each));
-  return barrel && source.path !== "src/index.ts"
+  const isReExport = (statement: ts.Statement) => ts.isExportDeclaration(statement);
+  const isBarrel =
+    statements.some(isReExport) &&
+    statements.every((each) => isReExport(each) || ts.isImportDeclaration(each));
+  return isBarrel && source.path !== "src/index.ts"
     ? [`${source.path}:1: only re-exports: import from the file`]
     : [];
 }
 
 /** `// allow-NAME: reason` in the text; the reason has to be one. */
-function allowed(name: string, text: string): boolean {
+function hasAllowDirective(name: string, text: string): boolean {
   return new RegExp(`// allow-${name}: .{10,}`).test(text);
 }
 
-export const longestFile = 500;
+export const MAX_FILE_LINES = 500;
 
 /** `// allow-long-file: why it is better in one piece` makes an exception. */
-export function fileLength(source: Source): string[] {
+export function checkFileLength(source: ParsedSource): string[] {
   const lines = source.text.trimEnd().split("\n").length;
-  if (lines <= longestFile || allowed("long-file", source.text)) return [];
-  return [`${source.path}:1: ${lines} lines: split it along its second subject (at most ${longestFile})`];
+  if (lines <= MAX_FILE_LINES || hasAllowDirective("long-file", source.text)) return [];
+  return [`${source.path}:1: ${lines} lines: split it along its second subject (at most ${MAX_FILE_LINES})`];
 }
 
-function literalNumber(node: ts.Node | undefined): number | null {
+function evaluateNumericLiteral(node: ts.Node | undefined): number | null {
   if (node && ts.isNumericLiteral(node)) return Number(node.text);
   if (!node || !ts.isBinaryExpression(node) || node.operatorToken.kind !== ts.SyntaxKind.AsteriskToken)
     return null;
-  const [left, right] = [literalNumber(node.left), literalNumber(node.right)];
+  const [left, right] = [evaluateNumericLiteral(node.left), evaluateNumericLiteral(node.right)];
   return left === null || right === null ? null : left * right;
 }
 
@@ -325,69 +334,74 @@ function literalNumber(node: ts.Node | undefined): number | null {
  * A wait of a fixed 100 ms or more: wait for a condition with `until`, or name the deadline. An exception is
  * `// allow-sleep: why there is no condition to wait for` on the same line or the one above.
  */
-export function noFixedSleep(source: Source): string[] {
+export function checkNoFixedSleep(source: ParsedSource): string[] {
   const lines = source.text.split("\n");
-  const complaints: string[] = [];
+  const violations: string[] = [];
   walk(source.tree, (node) => {
     if (!ts.isCallExpression(node)) return;
     const callee = ts.isPropertyAccessExpression(node.expression) ? node.expression.name : node.expression;
     if (!ts.isIdentifier(callee) || !["sleep", "delay", "setTimeout"].includes(callee.text)) return;
     // `socket.setTimeout` is a deadline, not a wait.
     if (callee.text === "setTimeout" && callee !== node.expression) return;
-    const ms = node.arguments.map(literalNumber).find((value) => value !== null && value >= 100);
-    const line = lineOf(source, node);
-    if (ms !== undefined && !allowed("sleep", lines.slice(Math.max(0, line - 2), line).join("\n")))
-      complaints.push(`${source.path}:${line}: ${callee.text} of a fixed ${ms} ms`);
+    const ms = node.arguments.map(evaluateNumericLiteral).find((value) => value !== null && value >= 100);
+    const line = getLineNumber(source, node);
+    if (ms !== undefined && !hasAllowDirective("sleep", lines.slice(Math.max(0, line - 2), line).join("\n")))
+      violations.push(`${source.path}:${line}: ${callee.text} of a fixed ${ms} ms`);
   });
-  return complaints;
+  return violations;
 }
 
 /** Where text leaves the program: each of them takes out what others have put into it to steer a terminal. */
-const waysOut = /^src\/cli\/(io|bin|prompts|progress|steward-main|console-main|pod-main|guide-main)\.ts$/;
+const outputFiles = /^src\/cli\/(io|bin|prompts|progress|steward-main|console-main|pod-main|guide-main)\.ts$/;
 const harmlessUses = new Set(["isTTY", "columns", "once"]);
 
 /** A command's output goes through its `io`. */
-export function noOtherWayOut(source: Source): string[] {
-  if (waysOut.test(source.path)) return [];
-  const complaints: string[] = [];
+export function checkNoDirectOutput(source: ParsedSource): string[] {
+  if (outputFiles.test(source.path)) return [];
+  const violations: string[] = [];
   walk(source.tree, (node) => {
     if (!ts.isPropertyAccessExpression(node)) return;
     const name = node.getText(source.tree);
     const use = ts.isPropertyAccessExpression(node.parent) ? node.parent.name.text : "";
     const isStream = /^process\.std(out|err)$/.test(name) && !harmlessUses.has(use);
     if (isStream || /^console\.\w+$/.test(name))
-      complaints.push(`${source.path}:${lineOf(source, node)}: ${name}: say it through the command's io`);
+      violations.push(
+        `${source.path}:${getLineNumber(source, node)}: ${name}: say it through the command's io`,
+      );
   });
-  return complaints;
+  return violations;
 }
 
 /** The choice of question belongs to the verb (operations/verb.ts), where any face finds it. */
-export function verbsAsk(source: Source): string[] {
+export function checkNoPromptInCli(source: ParsedSource): string[] {
   if (!source.path.startsWith("src/cli/") || /\/(carry-out|io)\.ts$/.test(source.path)) return [];
-  const complaints: string[] = [];
+  const violations: string[] = [];
   walk(source.tree, (node) => {
-    if (!ts.isCallExpression(node) || !/^(agreed|askYes|askWord)$/.test(node.expression.getText(source.tree)))
+    if (
+      !ts.isCallExpression(node) ||
+      !/^(confirmAction|promptYesNo|promptText)$/.test(node.expression.getText(source.tree))
+    )
       return;
-    complaints.push(`${source.path}:${lineOf(source, node)}: let the verb propose the question`);
+    violations.push(`${source.path}:${getLineNumber(source, node)}: let the verb propose the question`);
   });
-  return complaints;
+  return violations;
 }
 
 /**
  * An answer for programs is shaped beside the operation whose result it is, where any face finds it. A command may put such results side by
  * side under `schema` and `cluster`, and no more.
  */
-export function operationsAnswer(source: Source): string[] {
+export function checkNoJsonBuilderInCli(source: ParsedSource): string[] {
   if (!source.path.startsWith("src/cli/")) return [];
-  const complaints: string[] = [];
-  const complain = (node: ts.Node) =>
-    complaints.push(`${source.path}:${lineOf(source, node)}: shape the answer beside its operation`);
+  const violations: string[] = [];
+  const report = (node: ts.Node) =>
+    violations.push(`${source.path}:${getLineNumber(source, node)}: shape the answer beside its operation`);
   walk(source.tree, (node) => {
-    if (ts.isFunctionDeclaration(node) && node.name?.text.endsWith("Json")) complain(node);
-    if (ts.isCallExpression(node) && node.expression.getText(source.tree) === "json")
-      walk(node, (inner) => void (ts.isArrowFunction(inner) && complain(inner)));
+    if (ts.isFunctionDeclaration(node) && /(?<!^print)Json$/.test(node.name?.text ?? "")) report(node);
+    if (ts.isCallExpression(node) && node.expression.getText(source.tree) === "printJson")
+      walk(node, (inner) => void (ts.isArrowFunction(inner) && report(inner)));
   });
-  return complaints;
+  return violations;
 }
 
 const writingModules = /^(node:fs(\/promises)?|write-file-atomic|.*\/state\/files\.ts)$/;
@@ -397,8 +411,9 @@ const readingNames = /^(read\w*|stat\w*|existsSync|createReadStream)$/;
  * The state directory is the runtime's: what others must know goes through its store, and could lie elsewhere. A file above the runtimes
  * may know where that directory is, or write files, but not both.
  */
-export function runtimesWriteState(source: Source): string[] {
-  if (partOf(source.path) === "runtimes" || !/\b(stateDir|statePaths)\b/.test(source.text)) return [];
+export function checkNoDirectStateWrites(source: ParsedSource): string[] {
+  if (getTopLevelModule(source.path) === "runtimes" || !/\b(stateDir|getStatePaths)\b/.test(source.text))
+    return [];
   return source.tree.statements.filter(ts.isImportDeclaration).flatMap((node) => {
     if (!writingModules.test(node.moduleSpecifier.getText().slice(1, -1))) return [];
     const bindings = node.importClause?.namedBindings;
@@ -408,18 +423,18 @@ export function runtimesWriteState(source: Source): string[] {
       .filter((name) => !readingNames.test(name))
       .map(
         (name) =>
-          `${source.path}:${lineOf(source, node)}: ${name} beside the state directory: use ctx.runtime.store`,
+          `${source.path}:${getLineNumber(source, node)}: ${name} beside the state directory: use ctx.runtime.store`,
       );
   });
 }
 
 /** Test files of one worker share their modules: one that `vi.mock` replaces stays so for the files that come after. */
-export function noReplacedModule(source: Source): string[] {
-  const complaints: string[] = [];
+export function checkNoModuleMock(source: ParsedSource): string[] {
+  const violations: string[] = [];
   walk(source.tree, (node) => {
     if (!ts.isCallExpression(node) || node.expression.getText(source.tree) !== "vi.mock") return;
-    const line = lineOf(source, node);
-    complaints.push(`${source.path}:${line}: replaces a module: hand the function what it needs instead`);
+    const line = getLineNumber(source, node);
+    violations.push(`${source.path}:${line}: replaces a module: hand the function what it needs instead`);
   });
-  return complaints;
+  return violations;
 }

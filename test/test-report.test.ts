@@ -5,51 +5,58 @@ import { join, resolve } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { formatSummary, selectRetries, summarize, type Outcome, type Run } from "../scripts/test-report.mjs";
 
-const LIVE = "test/live/a.test.ts";
+const LIVE_FILE = "test/live/a.test.ts";
 const TIMEOUT = { name: "WaitTimeoutError", message: "not settled:\nlogs", line: 12 };
 const LOST_WRITE = { name: "AssertionError", message: "expected [ 7 ] to equal []", line: 20 };
 
-function outcome(test: string | null, errors: Outcome["errors"] = [], file = LIVE): Outcome {
+function createOutcome(test: string | null, errors: Outcome["errors"] = [], file = LIVE_FILE): Outcome {
   return { file, test, status: errors.length > 0 ? "failed" : "passed", errors };
 }
 
-function run(...outcomes: Outcome[]): Run {
+function createRun(...outcomes: Outcome[]): Run {
   return { outcomes, exitCode: outcomes.some(({ status }) => status === "failed") ? 1 : 0 };
 }
 
-const summaryOf = (first: Run, retry: Run | null = null) => formatSummary(summarize(first, retry));
+const getSummaryLines = (first: Run, retry: Run | null = null) => formatSummary(summarize(first, retry));
 
 describe("selectRetries", () => {
   it("selects a live file whose only errors are wait timeouts", () => {
-    expect(selectRetries(run(outcome("a", [TIMEOUT]), outcome(null, [TIMEOUT]), outcome("b")))).toEqual([
-      LIVE,
-    ]);
+    expect(
+      selectRetries(
+        createRun(createOutcome("a", [TIMEOUT]), createOutcome(null, [TIMEOUT]), createOutcome("b")),
+      ),
+    ).toEqual([LIVE_FILE]);
   });
 
   it.each<[string, Outcome[]]>([
-    ["a failed assertion", [outcome("a", [LOST_WRITE])]],
-    ["a failed assertion and a timeout in one test", [outcome("a", [TIMEOUT, LOST_WRITE])]],
-    ["a failed assertion in another test of the file", [outcome("a", [TIMEOUT]), outcome("b", [LOST_WRITE])]],
-    ["a failure without an error", [{ ...outcome("a"), status: "failed" }]],
-    ["a timeout in a unit test", [outcome("a", [TIMEOUT], "src/a.test.ts")]],
+    ["a failed assertion", [createOutcome("a", [LOST_WRITE])]],
+    ["a failed assertion and a timeout in one test", [createOutcome("a", [TIMEOUT, LOST_WRITE])]],
+    [
+      "a failed assertion in another test of the file",
+      [createOutcome("a", [TIMEOUT]), createOutcome("b", [LOST_WRITE])],
+    ],
+    ["a failure without an error", [{ ...createOutcome("a"), status: "failed" }]],
+    ["a timeout in a unit test", [createOutcome("a", [TIMEOUT], "src/a.test.ts")]],
     [
       "timeouts in many files",
-      Array.from({ length: 9 }, (_, n) => outcome("a", [TIMEOUT], `test/live/${n}.test.ts`)),
+      Array.from({ length: 9 }, (_, n) => createOutcome("a", [TIMEOUT], `test/live/${n}.test.ts`)),
     ],
   ])("selects nothing after %s", (_, outcomes) => {
-    expect(selectRetries(run(...outcomes))).toEqual([]);
+    expect(selectRetries(createRun(...outcomes))).toEqual([]);
   });
 });
 
 describe("the summary", () => {
   it("is one line when nothing failed", () => {
-    const skipped: Outcome = { ...outcome("b"), status: "skipped" };
-    expect(summaryOf(run(outcome("a"), outcome("a"), skipped))).toEqual(["2 passed, 0 failed, 1 skipped"]);
+    const skipped: Outcome = { ...createOutcome("b"), status: "skipped" };
+    expect(getSummaryLines(createRun(createOutcome("a"), createOutcome("a"), skipped))).toEqual([
+      "2 passed, 0 failed, 1 skipped",
+    ]);
   });
 
   it("lists a timeout whose retry passed", () => {
-    expect(summaryOf(run(outcome("a", [TIMEOUT])), run(outcome("a")))).toEqual([
-      `RETRIED ${LIVE}:12: a: WaitTimeoutError: not settled:`,
+    expect(getSummaryLines(createRun(createOutcome("a", [TIMEOUT])), createRun(createOutcome("a")))).toEqual([
+      `RETRIED ${LIVE_FILE}:12: a: WaitTimeoutError: not settled:`,
       "1 passed, 0 failed, 0 skipped",
     ]);
   });
@@ -57,23 +64,33 @@ describe("the summary", () => {
   it.each<[string, Run, Run | null, RegExp]>([
     [
       "an assertion fails and then passes",
-      run(outcome("a", [LOST_WRITE])),
-      run(outcome("a")),
+      createRun(createOutcome("a", [LOST_WRITE])),
+      createRun(createOutcome("a")),
       /:20: a: Assert/,
     ],
     [
       "a test passes and then fails in the retry of its file",
-      run(outcome("a", [TIMEOUT]), outcome("b")),
-      run(outcome("a"), outcome("b", [LOST_WRITE])),
+      createRun(createOutcome("a", [TIMEOUT]), createOutcome("b")),
+      createRun(createOutcome("a"), createOutcome("b", [LOST_WRITE])),
       /b: Assert/,
     ],
-    ["a test times out twice", run(outcome("a", [TIMEOUT])), run(outcome("a", [TIMEOUT])), /not settled/],
-    ["the retry leaves out the file", run(outcome("a", [TIMEOUT])), run(), /not settled/],
-    ["Vitest fails outside a test", { ...run(outcome("a")), exitCode: 1 }, null, /outside a test/],
+    [
+      "a test times out twice",
+      createRun(createOutcome("a", [TIMEOUT])),
+      createRun(createOutcome("a", [TIMEOUT])),
+      /not settled/,
+    ],
+    ["the retry leaves out the file", createRun(createOutcome("a", [TIMEOUT])), createRun(), /not settled/],
+    [
+      "Vitest fails outside a test",
+      { ...createRun(createOutcome("a")), exitCode: 1 },
+      null,
+      /outside a test/,
+    ],
     ["Vitest writes no report", { outcomes: null, exitCode: 1 }, null, /without a report/],
-    ["no test runs", run(), null, /no test ran/],
+    ["no test runs", createRun(), null, /no test ran/],
   ])("counts a failure when %s", (_, first, retry, reason) => {
-    const lines = summaryOf(first, retry);
+    const lines = getSummaryLines(first, retry);
     expect(lines.at(-2)).toMatch(/^FAILED /);
     expect(lines.at(-2)).toMatch(reason);
     expect(lines.at(-1)).toMatch(/, 1 failed, 0 skipped$/);

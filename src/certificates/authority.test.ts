@@ -6,80 +6,88 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { hasOpenssl } from "../../test/kit/tls-cluster.ts";
-import { issue, makeAuthority } from "./authority.ts";
-import { certificateFacts, isServers, whyUnfit } from "./pem.ts";
+import { issueCertificate, createCertificateAuthority } from "./authority.ts";
+import { parseCertificateInfo, canActAsServer, findKeyPairProblem } from "./pem.ts";
 
 const DAY_MS = 86_400_000;
 const now = Math.floor(Date.now() / 1000) * 1000;
-const span = { from: now, until: now + 365 * DAY_MS };
+const validity = { notBefore: now, notAfter: now + 365 * DAY_MS };
 const hosts = ["127.0.0.1", "10.0.0.5", "::1", "localhost", "redis-master"];
-const authority = await makeAuthority({ name: "my cluster CA", ...span, until: now + 3650 * DAY_MS });
-const pair = await issue(authority, { name: "node", hosts, ...span });
+const ca = await createCertificateAuthority({
+  name: "my cluster CA",
+  ...validity,
+  notAfter: now + 3650 * DAY_MS,
+});
+const pair = await issueCertificate(ca, { name: "node", hosts, ...validity });
 
 it("issues certificates for every name, from a little before now until their end", () => {
-  expect(certificateFacts(pair.cert)).toEqual({
+  expect(parseCertificateInfo(pair.cert)).toEqual({
     name: "node",
     hosts: ["127.0.0.1", "10.0.0.5", "0:0:0:0:0:0:0:1", "localhost", "redis-master"],
-    from: now - 3_600_000,
-    until: span.until,
+    notBefore: now - 3_600_000,
+    notAfter: validity.notAfter,
     issuer: "my cluster CA",
   });
-  expect(whyUnfit(authority.cert, pair, now)).toBeNull();
+  expect(findKeyPairProblem(ca.cert, pair, now)).toBeNull();
 });
 
 it("issues none that lives longer than the authority", async () => {
-  const short = await makeAuthority({ name: "short", from: now, until: now + DAY_MS });
-  const issued = await issue(short, { name: "x", hosts: [], ...span });
-  expect(certificateFacts(issued.cert).until).toBe(now + DAY_MS);
+  const shortLivedCa = await createCertificateAuthority({
+    name: "short",
+    notBefore: now,
+    notAfter: now + DAY_MS,
+  });
+  const issued = await issueCertificate(shortLivedCa, { name: "x", hosts: [], ...validity });
+  expect(parseCertificateInfo(issued.cert).notAfter).toBe(now + DAY_MS);
 });
 
 it("tells what does not belong together", async () => {
-  const other = await makeAuthority({ name: "other", ...span });
-  const another = await issue(other, { name: "node", hosts, ...span });
-  expect(whyUnfit(other.cert, pair, now)).toMatch(/not signed by other/);
-  expect(whyUnfit(authority.cert, { ...pair, key: another.key }, now)).toMatch(/key is not that/);
-  expect(whyUnfit(authority.cert, pair, span.until)).toMatch(/run out/);
-  expect(whyUnfit(authority.cert, pair, now - DAY_MS)).toMatch(/valid from/);
-  expect(() => certificateFacts("half a certificate")).toThrow();
+  const otherCa = await createCertificateAuthority({ name: "other", ...validity });
+  const otherPair = await issueCertificate(otherCa, { name: "node", hosts, ...validity });
+  expect(findKeyPairProblem(otherCa.cert, pair, now)).toMatch(/not signed by other/);
+  expect(findKeyPairProblem(ca.cert, { ...pair, key: otherPair.key }, now)).toMatch(/key is not that/);
+  expect(findKeyPairProblem(ca.cert, pair, validity.notAfter)).toMatch(/run out/);
+  expect(findKeyPairProblem(ca.cert, pair, now - DAY_MS)).toMatch(/valid from/);
+  expect(() => parseCertificateInfo("half a certificate")).toThrow();
 });
 
 it.skipIf(!hasOpenssl())("is believed by OpenSSL", () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-ca-"));
-  const [ca, cert] = [join(dir, "ca"), join(dir, "cert")];
-  writeFileSync(ca, authority.cert);
-  writeFileSync(cert, pair.cert);
-  const said = execFileSync("openssl", ["verify", "-x509_strict", "-CAfile", ca, cert]);
-  expect(String(said)).toContain("OK");
+  const [caFile, certFile] = [join(dir, "ca"), join(dir, "cert")];
+  writeFileSync(caFile, ca.cert);
+  writeFileSync(certFile, pair.cert);
+  const output = execFileSync("openssl", ["verify", "-x509_strict", "-CAfile", caFile, certFile]);
+  expect(String(output)).toContain("OK");
   rmSync(dir, { recursive: true });
 });
 
 it("issues none to a client that a server could show", async () => {
-  const client = await issue(authority, { name: "client", hosts: [], ...span });
-  expect([isServers(pair.cert), isServers(client.cert)]).toEqual([true, false]);
-  expect(whyUnfit(authority.cert, client, now)).toMatch(/not be used for serverAuth/);
-  expect(whyUnfit(authority.cert, client, now, true)).toBeNull();
+  const client = await issueCertificate(ca, { name: "client", hosts: [], ...validity });
+  expect([canActAsServer(pair.cert), canActAsServer(client.cert)]).toEqual([true, false]);
+  expect(findKeyPairProblem(ca.cert, client, now)).toMatch(/not be used for serverAuth/);
+  expect(findKeyPairProblem(ca.cert, client, now, true)).toBeNull();
   const server = createServer({ ...client }, (socket) => socket.end()).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as { port: number };
   // As Redis, Sentinel and redis-cli ask: names are nothing to them.
-  const asked = connect({
+  const connection = connect({
     host: "127.0.0.1",
     port,
-    ca: authority.cert,
+    ca: ca.cert,
     checkServerIdentity: () => undefined,
   });
-  await expect(once(asked, "secureConnect")).rejects.toThrow(/purpose/);
+  await expect(once(connection, "secureConnect")).rejects.toThrow(/purpose/);
   server.close();
 });
 
 it("is believed by Node's own TLS, both ways", async () => {
   const server = createServer(
-    { ...pair, ca: authority.cert, requestCert: true, rejectUnauthorized: true },
+    { ...pair, ca: ca.cert, requestCert: true, rejectUnauthorized: true },
     (socket) => socket.end("hello"),
   ).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as { port: number };
-  const client = connect({ host: "127.0.0.1", port, ca: authority.cert, ...pair });
+  const client = connect({ host: "127.0.0.1", port, ca: ca.cert, ...pair });
   const [text] = (await once(client.setEncoding("utf8"), "data")) as [string];
   expect([text, client.authorized]).toEqual(["hello", true]);
   client.destroy();

@@ -1,7 +1,7 @@
 import { webcrypto } from "node:crypto";
 import "reflect-metadata"; // x509 throws without it, and does not load it itself
 import * as x509 from "@peculiar/x509";
-import type { Pem } from "./pem.ts";
+import type { PemKeyPair } from "./pem.ts";
 
 export interface CertificateRequest {
   /** The common name. */
@@ -9,27 +9,31 @@ export interface CertificateRequest {
   /** Host names and addresses that it is good for; none for a client, which is no server anywhere. */
   hosts: readonly string[];
   /** From when, and until when: ms since the epoch. */
-  from: number;
-  until: number;
+  notBefore: number;
+  notAfter: number;
 }
 
-const EC = { name: "ECDSA", namedCurve: "P-256" } as const;
-const SIGNING = { name: "ECDSA", hash: "SHA-256" } as const;
+const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
+const SIGNING_ALGORITHM = { name: "ECDSA", hash: "SHA-256" } as const;
 
 /** Of two machines one may be a little behind: ms. */
-const SKEW_MS = 3_600_000;
+const CLOCK_SKEW_MS = 3_600_000;
 
 x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
 
 /** An authority that signs itself, and nothing but certificates of nodes and clients. */
-export async function makeAuthority({ name, from, until }: Omit<CertificateRequest, "hosts">): Promise<Pem> {
-  const keys = await newKeys();
+export async function createCertificateAuthority({
+  name,
+  notBefore,
+  notAfter,
+}: Omit<CertificateRequest, "hosts">): Promise<PemKeyPair> {
+  const keys = await generateKeyPair();
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
-    serialNumber: serial(),
-    name: subject(name),
-    notBefore: new Date(from - SKEW_MS),
-    notAfter: new Date(until),
-    signingAlgorithm: SIGNING,
+    serialNumber: generateSerialNumber(),
+    name: buildSubject(name),
+    notBefore: new Date(notBefore - CLOCK_SKEW_MS),
+    notAfter: new Date(notAfter),
+    signingAlgorithm: SIGNING_ALGORITHM,
     keys,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
@@ -45,18 +49,21 @@ export async function makeAuthority({ name, from, until }: Omit<CertificateReque
  * else: Redis, Sentinel and redis-cli look at the authority and not at names, so an application could show it in the place of a
  * node that is down, and would be told passwords.
  */
-export async function issue(authority: Pem, { name, hosts, from, until }: CertificateRequest): Promise<Pem> {
-  const issuer = new x509.X509Certificate(authority.cert);
-  const keys = await newKeys();
+export async function issueCertificate(
+  ca: PemKeyPair,
+  { name, hosts, notBefore, notAfter }: CertificateRequest,
+): Promise<PemKeyPair> {
+  const issuer = new x509.X509Certificate(ca.cert);
+  const keys = await generateKeyPair();
   const cert = await x509.X509CertificateGenerator.create({
-    serialNumber: serial(),
-    subject: subject(name),
+    serialNumber: generateSerialNumber(),
+    subject: buildSubject(name),
     issuer: issuer.subjectName.toJSON(),
-    notBefore: new Date(from - SKEW_MS),
-    notAfter: new Date(Math.min(until, issuer.notAfter.getTime())),
-    signingAlgorithm: SIGNING,
+    notBefore: new Date(notBefore - CLOCK_SKEW_MS),
+    notAfter: new Date(Math.min(notAfter, issuer.notAfter.getTime())),
+    signingAlgorithm: SIGNING_ALGORITHM,
     publicKey: keys.publicKey,
-    signingKey: await importKey(authority.key),
+    signingKey: await importKey(ca.key),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -64,7 +71,7 @@ export async function issue(authority: Pem, { name, hosts, from, until }: Certif
         ...(hosts.length === 0 ? [] : [x509.ExtendedKeyUsage.serverAuth]),
         x509.ExtendedKeyUsage.clientAuth,
       ]),
-      ...(hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(hosts.map(altName))]),
+      ...(hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(hosts.map(toSubjectAltName))]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ],
@@ -72,23 +79,23 @@ export async function issue(authority: Pem, { name, hosts, from, until }: Certif
   return { cert: `${cert.toString("pem")}\n`, key: await exportKey(keys.privateKey) };
 }
 
-function altName(host: string): { type: "ip" | "dns"; value: string } {
+function toSubjectAltName(host: string): { type: "ip" | "dns"; value: string } {
   return { type: /^[\d.]+$|:/.test(host) ? "ip" : "dns", value: host };
 }
 
-function subject(name: string): x509.JsonName {
+function buildSubject(name: string): x509.JsonName {
   return [{ O: ["Vedette"] }, { CN: [name] }];
 }
 
-function serial(): string {
+function generateSerialNumber(): string {
   // A leading bit of 0: the number must not be negative.
   const bytes = webcrypto.getRandomValues(new Uint8Array(16));
   bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x40;
   return Buffer.from(bytes).toString("hex");
 }
 
-async function newKeys(): Promise<webcrypto.CryptoKeyPair> {
-  return webcrypto.subtle.generateKey(EC, true, ["sign", "verify"]);
+async function generateKeyPair(): Promise<webcrypto.CryptoKeyPair> {
+  return webcrypto.subtle.generateKey(KEY_ALGORITHM, true, ["sign", "verify"]);
 }
 
 async function exportKey(key: webcrypto.CryptoKey): Promise<string> {
@@ -99,5 +106,5 @@ async function exportKey(key: webcrypto.CryptoKey): Promise<string> {
 async function importKey(pem: string): Promise<webcrypto.CryptoKey> {
   const [der] = x509.PemConverter.decode(pem);
   if (der === undefined) throw new Error("the key of the authority holds no key");
-  return webcrypto.subtle.importKey("pkcs8", der, EC, false, ["sign"]);
+  return webcrypto.subtle.importKey("pkcs8", der, KEY_ALGORITHM, false, ["sign"]);
 }

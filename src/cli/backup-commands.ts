@@ -1,22 +1,22 @@
-import { DRY_RUN, JSON_OPTION, inGroup } from "./command.ts";
+import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "./command.ts";
 
-const TO = [
+const TO_OPTION = [
   "--to <place>",
   "another place than the one in vedette.yaml: a directory, or s3://bucket/folder",
 ] as const;
-const IDENTITY = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
-const FULL = ["--full", "read every key for the digest, instead of some"] as const;
+const IDENTITY_OPTION = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
+const FULL_OPTION = ["--full", "read every key for the digest, instead of some"] as const;
 
 /** The commands that keep data, and get it back. */
-export const BACKUPS = inGroup("Data", [
+export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup",
     summary: "save all data from the most caught-up replica, and prove it by loading it",
-    daily: true,
+    common: true,
     options: [
       ["--from <node>", "from this node"],
-      TO,
-      FULL,
+      TO_OPTION,
+      FULL_OPTION,
       [
         "--scheduled",
         "have Vedette's supervisor (steward) make the scheduled one now, with its own credentials",
@@ -24,59 +24,59 @@ export const BACKUPS = inGroup("Data", [
       ["--cron", "print lines for cron and units for systemd that do it by a schedule, instead"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/backup.ts")).make,
+    load: async () => (await import("./commands/backup.ts")).runBackupCommand,
   },
   {
     usage: "backup list",
     summary: "every backup: size, age, whether it is good",
     options: [
       ["--skip-hidden", "do not search a versioned bucket for backups behind delete markers"],
-      TO,
+      TO_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/kept-backups.ts")).list,
+    load: async () => (await import("./commands/kept-backups.ts")).runBackupListCommand,
   },
   {
     usage: "backup archive",
     summary: "add what is new in append-only files to the archive, as the steward does all the time",
-    options: [TO, JSON_OPTION],
-    load: async () => (await import("./commands/backup-archive.ts")).run,
+    options: [TO_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/backup-archive.ts")).runBackupArchiveCommand,
   },
   {
     usage: "backup show <id>",
     summary: "one backup: where it is from and what is in it; latest is the newest good one",
-    options: [TO, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).show,
+    options: [TO_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/kept-backups.ts")).runBackupShowCommand,
   },
   {
     usage: "backup verify [ids...]",
     summary: "load backups into a server of their own and compare them with their source",
-    options: [["--all", "every one"], FULL, IDENTITY, TO, JSON_OPTION],
-    load: async () => (await import("./commands/backup.ts")).verify,
+    options: [["--all", "every one"], FULL_OPTION, IDENTITY_OPTION, TO_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/backup.ts")).runBackupVerifyCommand,
   },
   {
     usage: "backup prune",
     summary: "show which backups may go and why the others stay",
-    options: [["--apply", "delete those that may go"], TO, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).prune,
+    options: [["--apply", "delete those that may go"], TO_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/kept-backups.ts")).runBackupPruneCommand,
   },
   {
     usage: "backup delete <ids...>",
     summary: "delete backups; not the last good one",
-    options: [["--force", "even the last good one"], TO, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).remove,
+    options: [["--force", "even the last good one"], TO_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/kept-backups.ts")).runBackupDeleteCommand,
   },
   {
     usage: "backup release <ids...>",
     summary: "let backups go that are kept since many keys went after them: it was meant so",
-    options: [TO, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).release,
+    options: [TO_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/kept-backups.ts")).runBackupReleaseCommand,
   },
   {
     usage: "backup adopt <name>",
     summary: "make what a lost cluster has left this cluster's own, as backup list names it",
-    options: [TO, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).adopt,
+    options: [TO_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/kept-backups.ts")).runBackupAdoptCommand,
   },
   {
     usage: "restore [id]",
@@ -96,11 +96,11 @@ export const BACKUPS = inGroup("Data", [
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not free"],
       ["--into <file>", "into another cluster, named by its file"],
       ["--look", "redis-cli on a server that has loaded it; no cluster is touched"],
-      TO,
-      IDENTITY,
-      DRY_RUN,
+      TO_OPTION,
+      IDENTITY_OPTION,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/restore.ts")).run,
+    load: async () => (await import("./commands/restore.ts")).runRestoreCommand,
   },
 ]);

@@ -1,5 +1,5 @@
-import { asProcess } from "./io.ts";
-import { main } from "./main.ts";
+import { runAsProcess } from "./io.ts";
+import { runCli } from "./main.ts";
 
 /** The `vedette` process. */
-export const ended = asProcess(main);
+export const ended = runAsProcess(runCli);

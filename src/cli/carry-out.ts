@@ -1,29 +1,29 @@
 import type { Context } from "../operations/context.ts";
-import type { Verb } from "../operations/verb.ts";
+import type { Operation } from "../operations/verb.ts";
 import type { Invocation } from "./command.ts";
-import { agreed, json } from "./io.ts";
-import { PLAIN, type Colours } from "./print/colours.ts";
+import { confirmAction, printJson } from "./io.ts";
+import { NO_COLORS, type Colors } from "./print/colours.ts";
 
 /** The presentation of a verb in a terminal. */
-export interface Screens<Plan, Result> {
+export interface OperationPresenter<Plan, Result> {
   /** Empty where there is nothing to do; left out where the question, or the command itself, says all of it. */
-  plan?: (plan: Plan, colours: Colours) => string;
-  result: (result: Result, colours: Colours) => string;
+  plan?: (plan: Plan, colors: Colors) => string;
+  result: (result: Result, colors: Colors) => string;
   /** Listens for Ctrl-C, for verbs that heed it; without it the process ends where it is, and the next call goes on. */
-  interrupt?: (plan: Plan) => AbortSignal;
+  createSignal?: (plan: Plan) => AbortSignal;
   /** Of a command that could be interrupted before, in place of `interrupt`. */
   signal?: AbortSignal;
   /** True for what was done and has not led where it should: exit code 1. */
-  failed?: (result: Result) => boolean;
+  hasFailed?: (result: Result) => boolean;
   /** The work that remains to be done once the result is out: files to write, or an error to end with. */
-  afterwards?: (result: Result) => void | Promise<void>;
+  afterResult?: (result: Result) => void | Promise<void>;
 }
 
 /**
  * Shows what a verb would do, asks where that costs something, and does it: what the commands that change a cluster have in
  * common. Returns the exit code.
  */
-export async function carryOut<
+export async function runOperationInCli<
   Request,
   Plan extends object,
   Result extends object,
@@ -31,25 +31,27 @@ export async function carryOut<
 >(
   { io, options }: Pick<Invocation, "io" | "options">,
   ctx: On,
-  verb: Verb<Request, Plan, Result, On>,
+  operation: Operation<Request, Plan, Result, On>,
   request: Request,
-  screens: Screens<Plan, Result>,
+  presenter: OperationPresenter<Plan, Result>,
 ): Promise<number> {
   const { name: cluster } = ctx.topology;
-  const { plan, question } = await verb.propose(ctx, request, options.dryRun === true);
+  const { plan, question } = await operation.propose(ctx, request, options.dryRun === true);
   if (options.dryRun === true) {
-    const words = (colours: Colours) => screens.plan?.(plan, colours) || question?.text || "nothing to do";
-    if (options.json === true) json(io, { schema: 1, cluster, ...plan, question, words: words(PLAIN) });
-    else io.out(words(io.colours));
+    const renderPlan = (colors: Colors) =>
+      presenter.plan?.(plan, colors) || question?.text || "nothing to do";
+    if (options.json === true)
+      printJson(io, { schema: 1, cluster, ...plan, question, words: renderPlan(NO_COLORS) });
+    else io.out(renderPlan(io.colors));
     return 0;
   }
-  const shown = options.json === true ? "" : (screens.plan?.(plan, io.colours) ?? "");
-  if (shown !== "") io.note(shown);
-  if (question !== null && !(await agreed(io, options.yes === true, question, cluster))) return 1;
-  const signal = screens.interrupt?.(plan) ?? screens.signal ?? new AbortController().signal;
-  const result = await verb.run(ctx, request, plan, signal);
-  if (options.json === true) json(io, { schema: 1, cluster, ...(verb.answer?.(result) ?? result) });
-  else io.out(screens.result(result, io.colours));
-  await screens.afterwards?.(result);
-  return screens.failed?.(result) === true ? 1 : 0;
+  const planText = options.json === true ? "" : (presenter.plan?.(plan, io.colors) ?? "");
+  if (planText !== "") io.log(planText);
+  if (question !== null && !(await confirmAction(io, options.yes === true, question, cluster))) return 1;
+  const signal = presenter.createSignal?.(plan) ?? presenter.signal ?? new AbortController().signal;
+  const result = await operation.run(ctx, request, plan, signal);
+  if (options.json === true) printJson(io, { schema: 1, cluster, ...(operation.toJson?.(result) ?? result) });
+  else io.out(presenter.result(result, io.colors));
+  await presenter.afterResult?.(result);
+  return presenter.hasFailed?.(result) === true ? 1 : 0;
 }

@@ -1,30 +1,30 @@
-import { BACKUPS } from "./backup-commands.ts";
-import { DRY_RUN, JSON_OPTION, inGroup, type CommandSpec } from "./command.ts";
-import { SECURITY } from "./security-commands.ts";
-import { TESTING } from "./testing-commands.ts";
-import { WATCHING } from "./watching-commands.ts";
+import { BACKUP_COMMANDS } from "./backup-commands.ts";
+import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup, type CommandSpec } from "./command.ts";
+import { SECURITY_COMMANDS } from "./security-commands.ts";
+import { TESTING_COMMANDS } from "./testing-commands.ts";
+import { MONITORING_COMMANDS } from "./watching-commands.ts";
 
-const LIFECYCLE = inGroup("Lifecycle", [
+const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "up",
     summary: "start the cluster, or what is missing of it",
-    daily: true,
+    common: true,
     options: [
       ["--force-master <node>", "start with this node as master, whatever the records say"],
       ["--no-steward", "do not start Vedette's supervisor (steward)"],
       ["--finish", "let clients come in the way of before no more, though some may"],
       ["--stand-in", "only unless the cluster was stopped (an up that is cut short has this called)"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/up.ts")).run,
+    load: async () => (await import("./commands/up.ts")).runUpCommand,
   },
   {
     usage: "down",
     summary: "stop everything, keep all data",
-    daily: true,
-    options: [["--force", "kill instead of stopping cleanly"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/down.ts")).down,
+    common: true,
+    options: [["--force", "kill instead of stopping cleanly"], DRY_RUN_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/down.ts")).runDownCommand,
   },
   {
     usage: "restart [node]",
@@ -35,10 +35,10 @@ const LIFECYCLE = inGroup("Lifecycle", [
         "--wait <duration>",
         "fail unless the node is in sync after so long (else: as long as it comes further)",
       ],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/restart.ts")).run,
+    load: async () => (await import("./commands/restart.ts")).runRestartCommand,
   },
   {
     usage: "upgrade",
@@ -50,22 +50,26 @@ const LIFECYCLE = inGroup("Lifecycle", [
       ],
       ["--back", "the version they ran before the last upgrade"],
       ["--accept <names>", "continue despite these risks of the preflight report (comma-separated)"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/upgrade.ts")).run,
+    load: async () => (await import("./commands/upgrade.ts")).runUpgradeCommand,
   },
   {
     usage: "start <node>",
     summary: "start one node",
-    options: [["--force-master", "start it as master, whatever the Sentinels say"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/one-node.ts")).start,
+    options: [
+      ["--force-master", "start it as master, whatever the Sentinels say"],
+      DRY_RUN_OPTION,
+      JSON_OPTION,
+    ],
+    load: async () => (await import("./commands/one-node.ts")).runStartCommand,
   },
   {
     usage: "stop <node>",
     summary: "stop one node and keep it stopped",
-    options: [["--force", "kill it"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/one-node.ts")).stop,
+    options: [["--force", "kill it"], DRY_RUN_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/one-node.ts")).runStopCommand,
   },
   {
     usage: "pause",
@@ -73,44 +77,52 @@ const LIFECYCLE = inGroup("Lifecycle", [
     options: [
       ["--for <duration>", "how long, such as 30m or 2h; it ends by itself then"],
       ["--reason <text>", "the reason: shown wherever the cluster is"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/pause.ts")).pause,
+    load: async () => (await import("./commands/pause.ts")).runPauseCommand,
   },
   {
     usage: "resume",
     summary: "end a pause",
-    options: [["--expired", "only a pause whose time is over (its timer calls this)"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/pause.ts")).resume,
+    options: [
+      ["--expired", "only a pause whose time is over (its timer calls this)"],
+      DRY_RUN_OPTION,
+      JSON_OPTION,
+    ],
+    load: async () => (await import("./commands/pause.ts")).runResumeCommand,
   },
   {
     usage: "reinit <node>",
     summary: "rebuild a replica from the master's data",
     options: [
       ["--no-keep", "delete its old data first, where the disk cannot hold both"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/reinit.ts")).run,
+    load: async () => (await import("./commands/reinit.ts")).runReinitCommand,
   },
   {
     usage: "reset",
     summary: "have the Sentinels forget what is no longer there",
-    options: [["--all", "reset every Sentinel, also those without stale entries"], DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/reset.ts")).run,
+    options: [
+      ["--all", "reset every Sentinel, also those without stale entries"],
+      DRY_RUN_OPTION,
+      JSON_OPTION,
+    ],
+    load: async () => (await import("./commands/reset.ts")).runResetCommand,
   },
   {
     usage: "switchover",
     summary: "move the master to another node without losing a write",
-    daily: true,
+    common: true,
     options: [
       ["--to <node>", "which one (default: the best replica)"],
       ["--reason <text>", "why, for the history"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/switchover.ts")).run,
+    load: async () => (await import("./commands/switchover.ts")).runSwitchoverCommand,
   },
   {
     usage: "adopt [server]",
@@ -122,16 +134,16 @@ const LIFECYCLE = inGroup("Lifecycle", [
       ["--back", "one step back: that server is master again, or is left as it was"],
       ["--finish", "that server is gone for good"],
       ["--accept <names>", "continue despite these risks of the preflight report (comma-separated)"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/adopt.ts")).run,
+    load: async () => (await import("./commands/adopt.ts")).runAdoptCommand,
   },
   {
     usage: "clean",
     summary: "stop everything and delete all data and state",
-    options: [DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/down.ts")).clean,
+    options: [DRY_RUN_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/down.ts")).runCleanCommand,
   },
   {
     usage: "service install",
@@ -141,22 +153,22 @@ const LIFECYCLE = inGroup("Lifecycle", [
       ["--user", "a unit of the user's own systemd"],
       ["-o, --out <dir>", "only write the unit there (for images and packages)"],
     ],
-    load: async () => (await import("./commands/service.ts")).run,
+    load: async () => (await import("./commands/service.ts")).runServiceInstallCommand,
   },
 ]);
 
-const CONNECTING = inGroup("Connecting", [
+const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
   {
     usage: "connect [node]",
     summary: "redis-cli on a node; behind `--`, a command for it",
     options: [["--role <role>", "`master`, or `replica` for the replica that lags least"]],
-    load: async () => (await import("./commands/connect.ts")).connect,
+    load: async () => (await import("./commands/connect.ts")).runConnectCommand,
   },
   {
     usage: "connect-master",
     summary: "redis-cli on the master that the Sentinels name",
-    daily: true,
-    load: async () => (await import("./commands/connect.ts")).connectMaster,
+    common: true,
+    load: async () => (await import("./commands/connect.ts")).runConnectMasterCommand,
   },
   {
     usage: "connect-info",
@@ -165,11 +177,11 @@ const CONNECTING = inGroup("Connecting", [
       ["--client <name>", "ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli or url"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/connect-info.ts")).run,
+    load: async () => (await import("./commands/connect-info.ts")).runConnectInfoCommand,
   },
 ]);
 
-const DATA = inGroup("Data", [
+const DATA_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "lost-writes [id]",
     summary: "writes that a failover dropped: which they were, and put them back",
@@ -180,17 +192,17 @@ const DATA = inGroup("Data", [
       ["--forget", "delete them for good"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/lost-writes.ts")).run,
+    load: async () => (await import("./commands/lost-writes.ts")).runLostWritesCommand,
   },
   {
     usage: "flush-all",
     summary: "delete all keys",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/flush-all.ts")).run,
+    load: async () => (await import("./commands/flush-all.ts")).runFlushAllCommand,
   },
 ]);
 
-const CONFIGURATION = inGroup("Configuration", [
+const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   {
     usage: "init",
     summary: "write a commented vedette.yaml",
@@ -202,13 +214,13 @@ const CONFIGURATION = inGroup("Configuration", [
       ],
       ["--force", "replace a file that is there"],
     ],
-    load: async () => (await import("./commands/init.ts")).run,
+    load: async () => (await import("./commands/init.ts")).runInitCommand,
   },
   {
     usage: "validate",
     summary: "check vedette.yaml, and have a real server try it",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/validate.ts")).run,
+    load: async () => (await import("./commands/validate.ts")).runValidateCommand,
   },
   {
     usage: "render",
@@ -217,37 +229,37 @@ const CONFIGURATION = inGroup("Configuration", [
       ["-o, --out <dir>", "where to (default config)"],
       ["--program", "on Kubernetes: only Vedette's program, which its Helm chart leaves out"],
       ["--kube-version <version>", "on Kubernetes: for this version of it (default: today's)"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
     ],
-    load: async () => (await import("./commands/render.ts")).run,
+    load: async () => (await import("./commands/render.ts")).runRenderCommand,
   },
   {
     usage: "config show",
     summary: "every key's value and where it comes from",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/config-show.ts")).run,
+    load: async () => (await import("./commands/config-show.ts")).runConfigShowCommand,
   },
   {
     usage: "version",
     summary: "the versions of Vedette, Node.js and Redis",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/version.ts")).run,
+    load: async () => (await import("./commands/version.ts")).runVersionCommand,
   },
   {
     usage: "completion [shell]",
     summary: "tab completion for bash, zsh, fish or powershell",
-    load: async () => (await import("./commands/completion.ts")).run,
+    load: async () => (await import("./commands/completion.ts")).runCompletionCommand,
   },
 ]);
 
 /** Every command, in the order of the help. README, completion and the tests read this table. */
 export const COMMANDS: readonly CommandSpec[] = [
-  ...LIFECYCLE,
-  ...WATCHING,
-  ...CONNECTING,
-  ...TESTING,
-  ...BACKUPS,
-  ...SECURITY,
-  ...DATA,
-  ...CONFIGURATION,
+  ...LIFECYCLE_COMMANDS,
+  ...MONITORING_COMMANDS,
+  ...CONNECTION_COMMANDS,
+  ...TESTING_COMMANDS,
+  ...BACKUP_COMMANDS,
+  ...SECURITY_COMMANDS,
+  ...DATA_COMMANDS,
+  ...CONFIGURATION_COMMANDS,
 ];

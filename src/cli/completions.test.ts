@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { completions } from "./completions.ts";
+import { buildCompletionTree } from "./completions.ts";
 
-const known = {
+const candidates = {
   redis: ["redis-master", "redis-slave-1"],
   sentinels: ["redis-sentinel-1"],
   files: ["vedette.yaml", "$(touch here).yaml", "a;b.yaml", "`id`.yaml", "größer.yaml"],
@@ -10,10 +10,10 @@ const known = {
 afterEach(() => vi.restoreAllMocks());
 
 /** The completions offered in place of the last word. */
-function offered(...words: string[]): string[] {
+function getCompletions(...words: string[]): string[] {
   const lines: string[] = [];
   vi.spyOn(console, "log").mockImplementation((line: string) => void lines.push(line));
-  completions(known).parse(words);
+  buildCompletionTree(candidates).parse(words);
   return lines.slice(0, -1).map((line) => line.split("\t")[0] ?? "");
 }
 
@@ -61,11 +61,11 @@ describe("completion offers", () => {
     [["up", "--runtime", "k"], ["kubernetes"]],
     [["restore", "redis"], []],
   ])("%j: %j", (words, expected) => {
-    expect(offered(...words)).toEqual(expected);
+    expect(getCompletions(...words)).toEqual(expected);
   });
 
   it("every command at the beginning, each once", () => {
-    const words = offered("");
+    const words = getCompletions("");
     expect(words).toEqual([...new Set(words)]);
     expect(words).toEqual(expect.arrayContaining(["up", "down", "config", "service", "connect-slave-1"]));
     expect(words).not.toContain("complete");

@@ -3,30 +3,33 @@ import { createHmac } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import * as z from "zod";
-import type { House } from "../console/app.ts";
-import type { Desk, Order, Proposed } from "../console/orders.ts";
+import type { ConsoleDependencies } from "../console/app.ts";
+import type { JobRunner, JobRequest, JobPreview } from "../console/orders.ts";
 import { VedetteError } from "../errors.ts";
-import { consolePassword } from "../runtimes/state/companion-files.ts";
-import { OrderFiles } from "../runtimes/order-files.ts";
+import { getConsolePassword } from "../runtimes/state/companion-files.ts";
+import { JobFiles } from "../runtimes/order-files.ts";
 import { readText } from "../runtimes/state/files.ts";
-import { ownIdentity, type ProcessIdentity } from "../runtimes/state/identity.ts";
-import { packageFile } from "../runtimes/state/package-root.ts";
-import { CONSOLE, isPrivate, type ConsoleSettings } from "../topology/console.ts";
+import { getOwnProcessIdentity, type ProcessIdentity } from "../runtimes/state/identity.ts";
+import { resolvePackageFile } from "../runtimes/state/package-root.ts";
+import { CONSOLE_ID, isConsoleOnLoopback, type ConsoleSettings } from "../topology/console.ts";
 import type { Topology } from "../topology/model.ts";
-import { tlsFilesOf } from "../topology/security.ts";
-import { askVedette, commandLine } from "./steward-child.ts";
+import { getTlsFiles } from "../topology/security.ts";
+import { captureCliOutput, buildCliArgs } from "./steward-child.ts";
 
 /** The surroundings that a console of this cluster works with, wherever it listens. */
-export function houseOf(topology: Topology, place: ConsoleSettings): House {
-  const password = passwordOf(topology);
+export function createConsoleDependencies(
+  topology: Topology,
+  settings: ConsoleSettings,
+): ConsoleDependencies {
+  const password = createPasswordGetter(topology);
   return {
-    place,
-    tls: isPrivate(place) ? null : () => certificateOf(topology),
+    settings,
+    tls: isConsoleOnLoopback(settings) ? null : () => readConsoleCertificate(topology),
     password,
-    linkToken: () => deriveLinkToken(password(), ownIdentity()),
-    desk: new OrderDesk(topology),
-    ask: (...words) => askVedette(topology, ...words),
-    findings: () => readFileSync(packageFile("docs/findings.md"), "utf8"),
+    linkToken: () => deriveLinkToken(password(), getOwnProcessIdentity()),
+    jobRunner: new CliJobRunner(topology),
+    runCli: (...args) => captureCliOutput(topology, ...args),
+    readFindingsDoc: () => readFileSync(resolvePackageFile("docs/findings.md"), "utf8"),
   };
 }
 
@@ -39,13 +42,13 @@ export function deriveLinkToken(password: string, { pid, start, boot }: ProcessI
 }
 
 /** Made where there is none; but a cluster that was deleted must not come back because somebody asks its console. */
-function passwordOf({ stateDir }: Topology): House["password"] {
-  let known = consolePassword(stateDir);
-  return () => (known = existsSync(stateDir) ? consolePassword(stateDir) : known);
+function createPasswordGetter({ stateDir }: Topology): ConsoleDependencies["password"] {
+  let lastPassword = getConsolePassword(stateDir);
+  return () => (lastPassword = existsSync(stateDir) ? getConsolePassword(stateDir) : lastPassword);
 }
 
-function certificateOf({ name, security: { tls } }: Topology): { cert: string; key: string } {
-  const files = tls === null ? null : tlsFilesOf(tls, CONSOLE);
+function readConsoleCertificate({ name, security: { tls } }: Topology): { cert: string; key: string } {
+  const files = tls === null ? null : getTlsFiles(tls, CONSOLE_ID);
   const [cert, key] = files === null ? [null, null] : [readText(files.cert), readText(files.key)];
   if (cert !== null && key !== null) return { cert, key };
   throw new VedetteError(`serving the console of ${name} to other machines: it has no certificate`, {
@@ -53,31 +56,31 @@ function certificateOf({ name, security: { tls } }: Topology): { cert: string; k
   });
 }
 
-const Answer = z.object({
+const dryRunOutputSchema = z.object({
   words: z.string(),
   question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-by-hand"]) }).nullable(),
 });
 
 /** Has `vedette` itself propose and carry out what a page orders. */
-export class OrderDesk extends OrderFiles implements Desk {
-  async propose({ words }: Order): Promise<Proposed> {
+export class CliJobRunner extends JobFiles implements JobRunner {
+  async preview({ args }: JobRequest): Promise<JobPreview> {
     const { topology } = this;
-    const command = commandLine(topology, [...words, "--dry-run", "--json"]);
+    const command = buildCliArgs(topology, [...args, "--dry-run", "--json"]);
     try {
       const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: topology.baseDir });
-      return Answer.parse(JSON.parse(stdout));
+      return dryRunOutputSchema.parse(JSON.parse(stdout));
     } catch (cause) {
-      const said = (cause as { stderr?: unknown }).stderr;
-      if (typeof said !== "string" || !said.includes("vedette: ")) throw cause;
+      const stderr = (cause as { stderr?: unknown }).stderr;
+      if (typeof stderr !== "string" || !stderr.includes("vedette: ")) throw cause;
       // Not as the cause: it has the whole command line.
-      throw new VedetteError(said.slice(said.indexOf("vedette: ") + "vedette: ".length).trim());
+      throw new VedetteError(stderr.slice(stderr.indexOf("vedette: ") + "vedette: ".length).trim());
     }
   }
 
-  begin({ words, reason }: Order, by: string, isSure: boolean): string {
-    const command = commandLine(this.topology, [...words, ...(isSure ? ["--yes"] : [])]);
-    const isTold = words.some((word) => word.startsWith("--reason="));
-    const env = { VEDETTE_FOR: by, ...(!isTold && reason !== "" && { VEDETTE_REASON: reason }) };
-    return this.spawn({ words, by, reason }, command, env);
+  start({ args, reason }: JobRequest, by: string, isConfirmed: boolean): string {
+    const command = buildCliArgs(this.topology, [...args, ...(isConfirmed ? ["--yes"] : [])]);
+    const hasReasonOption = args.some((word) => word.startsWith("--reason="));
+    const env = { VEDETTE_FOR: by, ...(!hasReasonOption && reason !== "" && { VEDETTE_REASON: reason }) };
+    return this.spawn({ words: args, by, reason }, command, env);
   }
 }

@@ -1,14 +1,15 @@
 import { parseArgs } from "node:util";
-import { explain } from "../errors.ts";
+import { describeError } from "../errors.ts";
 import { serveConsole } from "../console/serve.ts";
-import { context } from "../operations/context.ts";
+import { createContext } from "../operations/context.ts";
 import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
-import { secretsAtHand } from "../runtimes/state/secrets.ts";
+import { readAvailableSecrets } from "../runtimes/state/secrets.ts";
 import { loadTopology } from "../topology/load.ts";
-import { houseOf } from "./console-house.ts";
-import { harmless } from "./print/text.ts";
+import { createConsoleDependencies } from "./console-house.ts";
+import { escapeControlChars } from "./print/text.ts";
 
-const say = (line: string) => void process.stdout.write(`${new Date().toISOString()} ${harmless(line)}\n`);
+const log = (line: string) =>
+  void process.stdout.write(`${new Date().toISOString()} ${escapeControlChars(line)}\n`);
 
 /**
  * The console's process: `node dist/console.js --dir DIR [-f FILE]`, which `vedette up` starts beside the nodes, and the steward again
@@ -21,19 +22,21 @@ async function main(args: string[]): Promise<void> {
   });
   process.chdir(values.dir ?? ".");
   const { topology } = loadTopology(values.file ?? null, process.cwd(), "local");
-  if (topology.console === null) return say("vedette.yaml has no console any more");
-  const secrets = secretsAtHand(topology, say);
-  const ctx = context(topology, new LocalRuntime(topology, secrets), secrets, say);
-  const end = new AbortController();
-  for (const name of ["SIGTERM", "SIGINT"] as const) process.once(name, () => end.abort());
+  if (topology.console === null) return log("vedette.yaml has no console any more");
+  const secrets = readAvailableSecrets(topology, log);
+  const ctx = createContext(topology, new LocalRuntime(topology, secrets), secrets, log);
+  const shutdown = new AbortController();
+  for (const name of ["SIGTERM", "SIGINT"] as const) process.once(name, () => shutdown.abort());
   process.on("SIGHUP", () => {}); // the terminal that started us may go
-  await serveConsole(ctx, houseOf(topology, topology.console), end.signal, (url) => say(`serves ${url}`));
+  await serveConsole(ctx, createConsoleDependencies(topology, topology.console), shutdown.signal, (url) =>
+    log(`serves ${url}`),
+  );
 }
 
 main(process.argv.slice(2)).then(
   () => process.exit(0),
   (error: unknown) => {
-    say(`console: ${explain(error)}`);
+    log(`console: ${describeError(error)}`);
     process.exit(1);
   },
 );

@@ -1,50 +1,50 @@
 import { join } from "node:path";
 import { systemClock } from "../clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
-import { context, type Context } from "../operations/context.ts";
-import { glance } from "../operations/look.ts";
+import { describeError } from "../errors.ts";
+import { createContext, type Context } from "../operations/context.ts";
+import { observeWithoutLogs } from "../operations/look.ts";
 import { SentinelSubscription } from "../operations/events/sentinel-events.ts";
 import { ConnectionPool } from "../redis/pool.ts";
-import { POD_STATE, TOPOLOGY_FILE } from "../render/kubernetes/places.ts";
-import { Pods, rolesOf } from "../runtimes/kubernetes/pods.ts";
+import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/places.ts";
+import { ClusterPods, computeRoleLabels } from "../runtimes/kubernetes/pods.ts";
 import { installPasswords } from "../runtimes/kubernetes/prepare-pod.ts";
 import { readSecrets } from "../runtimes/state/secrets.ts";
-import { WatchingRuntime } from "../runtimes/watch/watching-runtime.ts";
-import { Spreader } from "../steward/spreader.ts";
+import { WatchOnlyRuntime } from "../runtimes/watch/watching-runtime.ts";
+import { FailoverPropagator } from "../steward/spreader.ts";
 import { loadTopology } from "../topology/load.ts";
-import { nodeAt, type NodeId } from "../topology/model.ts";
-import { harmless } from "./print/text.ts";
+import { findNodeByAddress, type NodeId } from "../topology/model.ts";
+import { escapeControlChars } from "./print/text.ts";
 
 /** The steward is faster: what it has not done between two looks it does not do. */
-const EVERY_MS = 2_000;
+const OBSERVE_INTERVAL_MS = 2_000;
 
-const say = (line: string) => void process.stdout.write(`${harmless(line)}\n`);
+const log = (line: string) => void process.stdout.write(`${escapeControlChars(line)}\n`);
 
 /** On Kubernetes: leads clients to the master while the steward does not, whose machine may be lost. render/kubernetes/steward.ts has why. */
 async function main(namespace: string): Promise<void> {
-  const { topology } = loadTopology(join(POD_STATE, TOPOLOGY_FILE), POD_STATE, "kubernetes");
-  const pods = new Pods(topology, namespace);
+  const { topology } = loadTopology(join(POD_STATE_DIR, TOPOLOGY_FILE), POD_STATE_DIR, "kubernetes");
+  const pods = new ClusterPods(topology, namespace);
   const pool = new ConnectionPool(() => {});
-  let standIn: StandIn | undefined;
-  let [before, told] = ["", ""];
+  let standby: StandbyPropagator | undefined;
+  let [previousRoles, lastError] = ["", ""];
   for (;;) {
     try {
       installPasswords(topology); // there may be new ones
       const secrets = readSecrets(topology);
-      const ctx = { ...context(topology, new WatchingRuntime(topology, secrets), secrets, say), pool };
-      const seen = await glance(ctx);
-      const roles = JSON.stringify(rolesOf(seen));
+      const ctx = { ...createContext(topology, new WatchOnlyRuntime(topology, secrets), secrets, log), pool };
+      const snapshot = await observeWithoutLogs(ctx);
+      const roles = JSON.stringify(computeRoleLabels(snapshot));
       // A guide that sees no master may be cut off itself.
-      if (seen.master !== null && roles === before) await pods.lead(seen);
-      (standIn ??= new StandIn(ctx)).note(ctx, seen, await pods.besideSteward());
-      [before, told] = [roles, ""];
+      if (snapshot.master !== null && roles === previousRoles) await pods.syncRoleLabels(snapshot);
+      (standby ??= new StandbyPropagator(ctx)).update(ctx, snapshot, await pods.listNodesOnSupervisorHost());
+      [previousRoles, lastError] = [roles, ""];
     } catch (error) {
-      const why = explain(error);
-      if (why !== told) say(why);
-      told = why;
+      const message = describeError(error);
+      if (message !== lastError) log(message);
+      lastError = message;
     }
-    await systemClock.sleep(EVERY_MS);
+    await systemClock.sleep(OBSERVE_INTERVAL_MS);
   }
 }
 
@@ -52,35 +52,35 @@ async function main(namespace: string): Promise<void> {
  * Spreads what the Sentinels decide about a master that has fallen silent on the steward's machine. All other failovers are the steward's.
  * It knows of no pause or operation, and a steward that lives after all spreads, too: it says nothing that the leader would not a second later.
  */
-class StandIn {
+class StandbyPropagator {
   private readonly subscriptions: SentinelSubscription[];
-  private seen: Snapshot | null = null;
-  private besideSteward: NodeId[] = [];
+  private snapshot: Snapshot | null = null;
+  private colocatedNodes: NodeId[] = [];
 
   constructor(private readonly ctx: Context) {
     const { topology } = ctx;
-    const spreader = new Spreader(ctx, {
-      lastLook: () => this.seen,
-      isAsking: () => false,
-      concerns: ({ asked, from }) =>
-        !asked && this.besideSteward.includes(nodeAt(topology, from.host, from.port)?.id ?? ""),
-      spreading: () => {},
-      spread: ({ leader, to }) => say(`has told the others that ${leader} made ${to} master`),
+    const propagator = new FailoverPropagator(ctx, {
+      getLastSnapshot: () => this.snapshot,
+      isRequestingFailover: () => false,
+      shouldPropagate: ({ forced, from }) =>
+        !forced && this.colocatedNodes.includes(findNodeByAddress(topology, from.host, from.port)?.id ?? ""),
+      onPropagating: () => {},
+      onPropagated: ({ leader, to }) => log(`has told the others that ${leader} made ${to} master`),
     });
     this.subscriptions = topology.sentinel.nodes.map(
       (node) =>
         new SentinelSubscription(ctx, node, {
-          event: (heard) => spreader.hear(heard),
-          lost: () => spreader.forget(node.id),
+          onEvent: (event) => propagator.onEvent(event),
+          onLost: () => propagator.resetProgress(node.id),
         }),
     );
   }
 
-  note({ access }: Context, seen: Snapshot, besideSteward: NodeId[]): void {
+  update({ access }: Context, snapshot: Snapshot, colocatedNodes: NodeId[]): void {
     this.ctx.access = access;
-    this.seen = seen;
-    this.besideSteward = besideSteward;
-    for (const each of this.subscriptions) each.follow(seen);
+    this.snapshot = snapshot;
+    this.colocatedNodes = colocatedNodes;
+    for (const subscription of this.subscriptions) subscription.updateFromSnapshot(snapshot);
   }
 }
 

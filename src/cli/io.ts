@@ -1,18 +1,18 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { constants, setPriority, userInfo, type UserInfo } from "node:os";
 import picocolors from "picocolors";
-import { errorCode, orNull, UsageError, VedetteError } from "../errors.ts";
-import type { Question } from "../operations/verb.ts";
-import { coloursFor, type Colours } from "./print/colours.ts";
+import { getErrorCode, tryOrNull, UsageError, VedetteError } from "../errors.ts";
+import type { ConfirmationPrompt } from "../operations/verb.ts";
+import { createColors, type Colors } from "./print/colours.ts";
 
 /** Where a command reads and writes. Tests pass their own. */
 export interface Io {
   /** Results: stdout. */
   out(text: string): void;
   /** Progress and errors: stderr, so that results can be piped. */
-  note(text: string): void;
+  log(text: string): void;
   /** They paint only when stdout is a terminal that wants colour. */
-  colours: Colours;
+  colors: Colors;
   /** True when a person can be asked. */
   interactive: boolean;
   /** True when stdout is a terminal. */
@@ -32,11 +32,11 @@ const PRESERVED_VARIABLES = /^(?:PATH|LANG|LC_\w+|TZ|TERM|COLORTERM|NO_COLOR|FOR
 /** The group `nogroup`, for a uid without an account. */
 const NO_GROUP = 65_534;
 
-export function processIo(): Io {
+export function createProcessIo(): Io {
   return {
     out: (text) => void process.stdout.write(text.endsWith("\n") ? text : `${text}\n`),
-    note: (text) => void process.stderr.write(text.endsWith("\n") ? text : `${text}\n`),
-    colours: coloursFor(isTerminal(process.stdout) && picocolors.isColorSupported),
+    log: (text) => void process.stderr.write(text.endsWith("\n") ? text : `${text}\n`),
+    colors: createColors(isTerminal(process.stdout) && picocolors.isColorSupported),
     interactive: isTerminal(process.stdin) && isTerminal(process.stderr),
     terminal: isTerminal(process.stdout),
     lowerPriority,
@@ -62,21 +62,21 @@ function becomeUser(uid: number): string {
 /** Returns the account of a uid, or null if it has none. Needs root: Node.js can only look up the effective user. */
 function findAccount(uid: number): UserInfo<string> | null {
   process.seteuid?.(uid);
-  const account = orNull(() => userInfo());
+  const account = tryOrNull(() => userInfo());
   process.seteuid?.(0);
   return account;
 }
 
 function lowerPriority(): void {
   try {
-    for (const thread of ownThreads()) setPriority(thread, constants.priority.PRIORITY_BELOW_NORMAL);
+    for (const thread of listOwnThreadIds()) setPriority(thread, constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
     // not allowed here: then we are as quick as everybody
   }
 }
 
 /** On Linux each thread has a priority of its own, and those that pack were started when our modules were read. */
-function ownThreads(): number[] {
+function listOwnThreadIds(): number[] {
   return process.platform === "linux" ? readdirSync("/proc/self/task").map(Number) : [process.pid];
 }
 
@@ -86,52 +86,52 @@ function isTerminal(stream: { isTTY?: boolean }): boolean {
 }
 
 /** Asks before something is destroyed, and answers a no. Without a person to ask only `--yes` goes on. `name` is the cluster's. */
-export async function agreed(
+export async function confirmAction(
   io: Io,
   yes: boolean,
-  { text, answer }: Question,
+  { text, answer }: ConfirmationPrompt,
   name: string,
 ): Promise<boolean> {
-  const isByHand = answer === "name-by-hand";
-  if (yes && !isByHand) return true;
+  const requiresTerminal = answer === "name-by-hand";
+  if (yes && !requiresTerminal) return true;
   if (!io.interactive)
     throw new UsageError(`${text} (there is no terminal to ask at)`, {
-      next: isByHand
+      next: requiresTerminal
         ? "--yes does not do here: type the command at a terminal; nothing was touched"
         : "add --yes (with make: YES=1) if this is what you want; nothing was touched",
     });
-  const { askWord, askYes } = await import("./prompts.ts");
-  const forName = `${text} Type the cluster's name, ${name}, to go on:`;
-  const isAgreed = answer === "yes" ? await askYes(text) : (await askWord(forName)) === name;
-  if (!isAgreed) io.note("nothing was touched");
-  return isAgreed;
+  const { promptText, promptYesNo } = await import("./prompts.ts");
+  const namePrompt = `${text} Type the cluster's name, ${name}, to go on:`;
+  const isConfirmed = answer === "yes" ? await promptYesNo(text) : (await promptText(namePrompt)) === name;
+  if (!isConfirmed) io.log("nothing was touched");
+  return isConfirmed;
 }
 
-export function json(io: Io, value: unknown): void {
+export function printJson(io: Io, value: unknown): void {
   io.out(JSON.stringify(value, null, 2));
 }
 
 /** Writes a file that an option names, and says so. */
-export function writeNamed(io: Io, file: string, text: string): void {
+export function writeOutputFile(io: Io, file: string, text: string): void {
   try {
     writeFileSync(file, text);
   } catch (cause) {
     throw new VedetteError(`writing ${file}`, { cause, next: "name a file in a directory that exists" });
   }
-  io.note(`wrote ${file}`);
+  io.log(`wrote ${file}`);
 }
 
 /** Has a command line be this process: with its arguments, its terminal and its exit code. */
-export async function asProcess(command: (typed: string[], io: Io) => Promise<number>): Promise<void> {
+export async function runAsProcess(command: (argv: string[], io: Io) => Promise<number>): Promise<void> {
   // `vedette restart | head`, or a connection to this machine that breaks, must not leave a cluster half restarted: whatever ends
   // by itself goes on unread. What does not end by itself listens for this, too (`untilInterrupted`).
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error) => {
-      if (!["EPIPE", "EIO"].includes(errorCode(error) ?? "")) throw error;
+      if (!["EPIPE", "EIO"].includes(getErrorCode(error) ?? "")) throw error;
     });
   }
   process.on("SIGHUP", () => {});
-  process.exitCode = await command(process.argv.slice(2), processIo());
+  process.exitCode = await command(process.argv.slice(2), createProcessIo());
 }
 
 /**
@@ -139,24 +139,28 @@ export async function asProcess(command: (typed: string[], io: Io) => Promise<nu
  * before they end. Its reason is the error to end with. Pressing Ctrl-C again changes nothing: all clean-up has
  * deadlines, and a master left frozen is worse than a second of waiting. `first` says what happens before the end.
  */
-export function interruptible(io: Io, doing: string, first = "putting things back, a moment"): AbortSignal {
-  const end = new AbortController();
+export function createInterruptSignal(
+  io: Io,
+  activity: string,
+  cleanupMessage = "putting things back, a moment",
+): AbortSignal {
+  const controller = new AbortController();
   const interrupt = () => {
-    if (end.signal.aborted) return;
-    io.note(`interrupted: ${first}`);
-    end.abort(new VedetteError(`${doing}: interrupted`));
+    if (controller.signal.aborted) return;
+    io.log(`interrupted: ${cleanupMessage}`);
+    controller.abort(new VedetteError(`${activity}: interrupted`));
   };
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, interrupt);
-  return end.signal;
+  return controller.signal;
 }
 
 /**
  * Aborts at the first Ctrl-C or SIGTERM, with the terminal, and when nobody reads any more (`vedette logs --follow | head`):
  * for commands that go on until then and end well.
  */
-export function untilInterrupted(): AbortSignal {
-  const end = new AbortController();
-  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(name, () => end.abort());
-  process.stdout.once("error", () => end.abort());
-  return end.signal;
+export function createStopSignal(): AbortSignal {
+  const controller = new AbortController();
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(name, () => controller.abort());
+  process.stdout.once("error", () => controller.abort());
+  return controller.signal;
 }

@@ -1,5 +1,5 @@
-import { asProcess } from "./io.ts";
-import { plugin } from "./kubernetes/plugin.ts";
+import { runAsProcess } from "./io.ts";
+import { runKubectlPlugin } from "./kubernetes/plugin.ts";
 
 /** The `kubectl-vedette` process, which kubectl finds on PATH. */
-export const ended = asProcess(plugin);
+export const ended = runAsProcess(runKubectlPlugin);

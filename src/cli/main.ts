@@ -1,22 +1,25 @@
 import { CommanderError } from "commander";
-import { errorCode, explain, UsageError, VedetteError } from "../errors.ts";
-import { OwnerSwitchRequired } from "../topology/ownership.ts";
-import { RunsElsewhere, type Invocation, type Run } from "./command.ts";
+import { getErrorCode, describeError, UsageError, VedetteError } from "../errors.ts";
+import { OwnerSwitchRequiredError } from "../topology/ownership.ts";
+import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "./command.ts";
 import type { Io } from "./io.ts";
-import { leaving } from "./print/colours.ts";
-import { viaMake, withNpx } from "./with-make.ts";
-import { buildProgram, splitArguments, usageError } from "./program.ts";
+import { sanitizeOutput } from "./print/colours.ts";
+import { isStartedByMake, prefixCommandsWithNpx } from "./with-make.ts";
+import { buildArgumentParser, splitArguments, toUsageError } from "./program.ts";
 
 /** Runs one command line and returns its exit code: 0 fine, 1 unhealthy or failed, 2 wrong usage. */
-export async function main(argv: readonly string[], terminal: Io): Promise<number> {
-  const { args, rest } = splitArguments(argv);
-  const io = clean(terminal, viaMake() && isForPeople(args) ? withNpx : (text) => text);
+export async function runCli(argv: readonly string[], terminal: Io): Promise<number> {
+  const { args, passthroughArgs } = splitArguments(argv);
+  const io = withSanitizedOutput(
+    terminal,
+    isStartedByMake() && isHumanReadableOutput(args) ? prefixCommandsWithNpx : (text) => text,
+  );
   let code = 0;
   try {
-    const perform = async (run: Run, invocation: Invocation) => {
+    const dispatch = async (run: CommandHandler, invocation: Invocation) => {
       code = await runAsOwner(run, invocation, argv);
     };
-    const program = buildProgram(io, rest, perform, args.includes("--all"));
+    const program = buildArgumentParser(io, passthroughArgs, dispatch, args.includes("--all"));
     if (args.length === 0) {
       program.outputHelp();
       return 2;
@@ -24,23 +27,27 @@ export async function main(argv: readonly string[], terminal: Io): Promise<numbe
     await program.parseAsync(args, { from: "user" });
     return code;
   } catch (error) {
-    const said = error instanceof CommanderError ? await usageError(error, args) : error;
-    return fail(io, said, argv.includes("--debug"));
+    const failure = error instanceof CommanderError ? await toUsageError(error, args) : error;
+    return reportError(io, failure, argv.includes("--debug"));
   }
 }
 
 /** Runs a command. If root opens another user's cluster, drops privileges and runs the command again, which reloads all files as that user. */
-async function runAsOwner(run: Run, invocation: Invocation, typed: readonly string[]): Promise<number> {
+async function runAsOwner(
+  run: CommandHandler,
+  invocation: Invocation,
+  argv: readonly string[],
+): Promise<number> {
   try {
-    return await hereOrThere(run, invocation, typed);
+    return await runLocallyOrRemotely(run, invocation, argv);
   } catch (error) {
-    if (!(error instanceof OwnerSwitchRequired)) throw error;
+    if (!(error instanceof OwnerSwitchRequiredError)) throw error;
     const { io, options } = invocation;
     const name = io.becomeUser(error.uid);
-    if (options.json !== true) io.note(`acting as ${name}, who owns this cluster`);
-    return hereOrThere(run, invocation, typed).catch((failure: unknown) => {
-      if (explain(failure).includes("EACCES"))
-        io.note(
+    if (options.json !== true) io.log(`acting as ${name}, who owns this cluster`);
+    return runLocallyOrRemotely(run, invocation, argv).catch((failure: unknown) => {
+      if (describeError(failure).includes("EACCES"))
+        io.log(
           `${name} lacks a permission. To run as root instead, review the project directory and give it to root: chown -R root DIRECTORY`,
         );
       throw failure;
@@ -48,36 +55,40 @@ async function runAsOwner(run: Run, invocation: Invocation, typed: readonly stri
   }
 }
 
-async function hereOrThere(run: Run, invocation: Invocation, typed: readonly string[]): Promise<number> {
+async function runLocallyOrRemotely(
+  run: CommandHandler,
+  invocation: Invocation,
+  argv: readonly string[],
+): Promise<number> {
   try {
     return await run(invocation);
   } catch (error) {
-    if (!(error instanceof RunsElsewhere)) throw error;
-    const { fromOutside } = await import("./kubernetes/from-outside.ts");
-    return fromOutside({ ...invocation, topology: error.topology }, typed);
+    if (!(error instanceof RemoteExecutionRequired)) throw error;
+    const { runKubernetesCommand } = await import("./kubernetes/from-outside.ts");
+    return runKubernetesCommand({ ...invocation, topology: error.topology }, argv);
   }
 }
 
 /** All that a command says goes through here: no command has to think of what others have put into names, errors and logs. */
-function clean(io: Io, typed: (text: string) => string): Io {
-  const said = (text: string) => typed(leaving(text));
-  return { ...io, out: (text) => io.out(said(text)), note: (text) => io.note(said(text)) };
+function withSanitizedOutput(io: Io, transform: (text: string) => string): Io {
+  const sanitize = (text: string) => transform(sanitizeOutput(text));
+  return { ...io, out: (text) => io.out(sanitize(text)), log: (text) => io.log(sanitize(text)) };
 }
 
 /** False for JSON, and for events, which have a column for who did something. */
-function isForPeople(args: readonly string[]): boolean {
+function isHumanReadableOutput(args: readonly string[]): boolean {
   return !args.some((word) => word.startsWith("--json") || word === "events");
 }
 
 /** Says what went wrong and what to do next; a stack trace only with --debug. */
-function fail(io: Io, error: unknown, debug: boolean): number {
+function reportError(io: Io, error: unknown, debug: boolean): number {
   if (error === null) return 0;
-  io.note(`vedette: ${explain(error)}`);
-  if (error instanceof VedetteError && error.next !== null) io.note(`  ${error.next}`);
-  if (debug && error instanceof Error) io.note(error.stack ?? "");
+  io.log(`vedette: ${describeError(error)}`);
+  if (error instanceof VedetteError && error.next !== null) io.log(`  ${error.next}`);
+  if (debug && error instanceof Error) io.log(error.stack ?? "");
   // EACCES, ENOSPC and their like are failures of the world, though nobody foresaw them here.
-  if (!(error instanceof VedetteError) && errorCode(error) === null) {
-    io.note("  this is a bug in vedette: run the command again with --debug and report what it prints");
+  if (!(error instanceof VedetteError) && getErrorCode(error) === null) {
+    io.log("  this is a bug in vedette: run the command again with --debug and report what it prints");
   }
   return error instanceof UsageError ? 2 : 1;
 }

@@ -3,23 +3,23 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { UsageError } from "../errors.ts";
-import { chooseRuntime } from "./open-runtime.ts";
+import { loadTopologyWithRuntime } from "./open-runtime.ts";
 
 let dir: string;
 let file: string;
-let notes: string[];
+let warnings: string[];
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "vedette-choice-"));
   file = join(dir, "vedette.yaml");
-  notes = [];
+  warnings = [];
 });
 
-function says(runtime: string | null): void {
+function writeRuntimeConfig(runtime: string | null): void {
   writeFileSync(file, runtime === null ? "" : `runtime: ${runtime}\n`);
 }
 
 /** Writes the `cluster.json` that `up` leaves behind. */
-function startedWith(runtime: string): void {
+function markStartedWith(runtime: string): void {
   mkdirSync(join(dir, ".vedette/mymaster"), { recursive: true });
   writeFileSync(
     join(dir, ".vedette/mymaster/cluster.json"),
@@ -27,7 +27,8 @@ function startedWith(runtime: string): void {
   );
 }
 
-const chosen = (asked?: string) => chooseRuntime(file, asked, (line) => notes.push(line)).topology;
+const selectTopology = (requested?: string) =>
+  loadTopologyWithRuntime(file, requested, (line) => warnings.push(line)).topology;
 
 describe("the runtime of a cluster that was never started", () => {
   it.each([
@@ -35,25 +36,25 @@ describe("the runtime of a cluster that was never started", () => {
     ["docker", undefined, "docker"],
     [null, "docker", "docker"],
     ["docker", "local", "local"],
-  ])("is, with %s in the file and %s asked for, %s", (inFile, asked, runtime) => {
-    says(inFile);
-    expect(chosen(asked).runtime).toBe(runtime);
-    expect(notes).toEqual([]);
+  ])("is, with %s in the file and %s asked for, %s", (inFile, requested, runtime) => {
+    writeRuntimeConfig(inFile);
+    expect(selectTopology(requested).runtime).toBe(runtime);
+    expect(warnings).toEqual([]);
   });
 });
 
 describe("the runtime of a cluster that was started", () => {
   it("is that one, also where the file says nothing or another", () => {
-    startedWith("docker");
-    says(null);
-    expect(chosen()).toMatchObject({
+    markStartedWith("docker");
+    writeRuntimeConfig(null);
+    expect(selectTopology()).toMatchObject({
       runtime: "docker",
       redis: { nodes: [{ host: "172.28.0.10" }, {}, {}, {}] },
     });
-    expect(notes).toEqual([]);
-    says("local");
-    expect(chosen().runtime).toBe("docker");
-    expect(notes).toEqual([
+    expect(warnings).toEqual([]);
+    writeRuntimeConfig("local");
+    expect(selectTopology().runtime).toBe("docker");
+    expect(warnings).toEqual([
       expect.stringMatching(
         /says runtime local, and the cluster was started with docker, which counts until `vedette clean`/,
       ),
@@ -61,15 +62,15 @@ describe("the runtime of a cluster that was started", () => {
   });
 
   it("may be asked for, and no other", () => {
-    startedWith("docker");
-    says(null);
-    expect(chosen("docker").runtime).toBe("docker");
-    expect(() => chosen("local")).toThrow(UsageError);
-    expect(() => chosen("local")).toThrow(/mymaster was started with docker, and its data is there/);
+    markStartedWith("docker");
+    writeRuntimeConfig(null);
+    expect(selectTopology("docker").runtime).toBe("docker");
+    expect(() => selectTopology("local")).toThrow(UsageError);
+    expect(() => selectTopology("local")).toThrow(/mymaster was started with docker, and its data is there/);
   });
 });
 
 it("is one that there is", () => {
-  says(null);
-  expect(() => chosen("podman")).toThrow(/there are local, docker, kubernetes/);
+  writeRuntimeConfig(null);
+  expect(() => selectTopology("podman")).toThrow(/there are local, docker, kubernetes/);
 });

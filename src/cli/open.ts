@@ -1,21 +1,26 @@
-import { asItRuns, context, type Context } from "../operations/context.ts";
+import { loadEffectiveContext, createContext, type Context } from "../operations/context.ts";
 import { VedetteError } from "../errors.ts";
 import type { Secrets } from "../runtimes/secrets.ts";
-import { makeSecrets, readSecrets, secretsAtHand } from "../runtimes/state/secrets.ts";
-import { statePaths } from "../runtimes/state/paths.ts";
-import { assertOwnState } from "../runtimes/state/state-dir.ts";
-import { HALF_WAY } from "../topology/apply-way.ts";
+import { ensureSecrets, readSecrets, readAvailableSecrets } from "../runtimes/state/secrets.ts";
+import { getStatePaths } from "../runtimes/state/paths.ts";
+import { assertStateDirUsable } from "../runtimes/state/state-dir.ts";
+import { PARTIAL_MIGRATION_MESSAGE } from "../topology/apply-way.ts";
 import { isInPod, loadTopology } from "../topology/load.ts";
 import type { ResolvedTopology, Topology } from "../topology/model.ts";
 import type { Io } from "./io.ts";
-import { chooseRuntime, openRuntime, runtimeNamed, type OwnRuntime } from "./open-runtime.ts";
-import type { Options } from "./options.ts";
-import { RunsElsewhere } from "./command.ts";
+import {
+  loadTopologyWithRuntime,
+  openRuntime,
+  parseRuntimeKind,
+  type ManagedRuntime,
+} from "./open-runtime.ts";
+import type { CliOptions } from "./options.ts";
+import { RemoteExecutionRequired } from "./command.ts";
 
 /** Loads the topology that the command line points at. Throws with every problem of the file at once. */
-export function openTopology(options: Options): ResolvedTopology {
+export function loadTopologyFromOptions(options: CliOptions): ResolvedTopology {
   const { file = null, runtime } = options;
-  return loadTopology(file, process.cwd(), runtime === undefined ? undefined : runtimeNamed(runtime));
+  return loadTopology(file, process.cwd(), runtime === undefined ? undefined : parseRuntimeKind(runtime));
 }
 
 /**
@@ -23,8 +28,12 @@ export function openTopology(options: Options): ResolvedTopology {
  *
  * @param note told when the topology file names another runtime than the cluster was started with
  */
-export function open(io: Io, options: Options, note: (line: string) => void = () => {}): OwnContext {
-  return contextOf(io, options, choose(options, note));
+export function openContext(
+  io: Io,
+  options: CliOptions,
+  warn: (line: string) => void = () => {},
+): CliContext {
+  return createCliContext(io, options, resolveTopology(options, warn));
 }
 
 /**
@@ -32,77 +41,82 @@ export function open(io: Io, options: Options, note: (line: string) => void = ()
  *
  * @param unread told of such a password
  */
-export function openAnyway(
+export function openLenientContext(
   io: Io,
-  options: Options,
-  note: (line: string) => void = () => {},
-  unread: (line: string) => void = (line) => io.note(line),
-): OwnContext {
-  const topology = choose(options, note);
-  return contextOf(io, options, topology, secretsAtHand(topology, unread));
+  options: CliOptions,
+  warn: (line: string) => void = () => {},
+  warnUnreadable: (line: string) => void = (line) => io.log(line),
+): CliContext {
+  const topology = resolveTopology(options, warn);
+  return createCliContext(io, options, topology, readAvailableSecrets(topology, warnUnreadable));
 }
 
 /**
  * As `openAnyway`, for those who only look: a cluster that runs is shown as it runs, also where the file has been given other addresses since
  * and half of the nodes have moved there.
  */
-export async function openToLook(
+export async function openReadOnlyContext(
   io: Io,
-  options: Options,
-  note?: (line: string) => void,
-): Promise<OwnContext> {
-  return whereItRuns(openAnyway(io, options, note));
+  options: CliOptions,
+  warn?: (line: string) => void,
+): Promise<CliContext> {
+  return withRunningAddresses(openLenientContext(io, options, warn));
 }
 
 /**
  * As `openToLook`, for those who look again and again: file and passwords may change meanwhile. A file that cannot be used by then is
  * left alone, for whoever edits it is not done yet.
  */
-export function openAtEachLook(io: Io, options: Options): () => Promise<OwnContext> {
-  let own = openAnyway(io, options);
+export function createContextReloader(io: Io, options: CliOptions): () => Promise<CliContext> {
+  let ctx = openLenientContext(io, options);
   let isFirst = true;
   return async () => {
     try {
-      if (!isFirst) own = openAnyway(io, options, undefined, () => {});
+      if (!isFirst) ctx = openLenientContext(io, options, undefined, () => {});
     } catch (error) {
       if (!(error instanceof VedetteError)) throw error;
     }
     isFirst = false;
-    return whereItRuns(own);
+    return withRunningAddresses(ctx);
   };
 }
 
-async function whereItRuns(ctx: OwnContext): Promise<OwnContext> {
-  const unapplied = await ctx.runtime.addressDrift();
+async function withRunningAddresses(ctx: CliContext): Promise<CliContext> {
+  const unapplied = await ctx.runtime.describeAddressDrift();
   // While nodes take another way in, no Sentinel runs, and some nodes are here and some there.
-  if (unapplied === null || unapplied.includes(HALF_WAY)) return ctx;
-  return { ...(await asItRuns(ctx)), runtime: ctx.runtime, unapplied };
+  if (unapplied === null || unapplied.includes(PARTIAL_MIGRATION_MESSAGE)) return ctx;
+  return { ...(await loadEffectiveContext(ctx)), runtime: ctx.runtime, unapplied };
 }
 
 /** As `open`, for those who start nodes: secrets that are to be generated are made first. */
-export async function openToStart(
+export async function openContextForStart(
   io: Io,
-  options: Options,
-  note: (line: string) => void = () => {},
-): Promise<OwnContext> {
-  const topology = choose(options, note);
-  assertOwnState(topology, statePaths(topology));
-  await makeSecrets(topology, Date.now(), (line) => io.note(line));
-  return contextOf(io, options, topology);
+  options: CliOptions,
+  warn: (line: string) => void = () => {},
+): Promise<CliContext> {
+  const topology = resolveTopology(options, warn);
+  assertStateDirUsable(topology, getStatePaths(topology));
+  await ensureSecrets(topology, Date.now(), (line) => io.log(line));
+  return createCliContext(io, options, topology);
 }
 
-function choose(options: Options, note: (line: string) => void): Topology {
-  const { topology } = chooseRuntime(options.file ?? null, options.runtime, note);
-  if (topology.runtime === "kubernetes" && !isInPod()) throw new RunsElsewhere(topology);
+function resolveTopology(options: CliOptions, warn: (line: string) => void): Topology {
+  const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, warn);
+  if (topology.runtime === "kubernetes" && !isInPod()) throw new RemoteExecutionRequired(topology);
   return topology;
 }
 
-export type OwnContext = Context & { runtime: OwnRuntime };
+export type CliContext = Context & { runtime: ManagedRuntime };
 
 /** Of a topology that is no file's yet, or is given. */
-export function contextOf(io: Io, options: Options, topology: Topology, given?: Secrets): OwnContext {
-  const secrets = given ?? readSecrets(topology);
-  const report = options.json === true ? () => {} : (line: string) => io.note(`  ${line}`);
+export function createCliContext(
+  io: Io,
+  options: CliOptions,
+  topology: Topology,
+  knownSecrets?: Secrets,
+): CliContext {
+  const secrets = knownSecrets ?? readSecrets(topology);
+  const report = options.json === true ? () => {} : (line: string) => io.log(`  ${line}`);
   const runtime = openRuntime(topology, secrets, report);
-  return { ...context(topology, runtime, secrets, report), runtime };
+  return { ...createContext(topology, runtime, secrets, report), runtime };
 }

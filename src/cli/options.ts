@@ -2,7 +2,7 @@ import { UsageError } from "../errors.ts";
 import { parseDuration } from "../topology/units.ts";
 
 /** All options of all commands, as commander names them. A command reads only those it declares. */
-export interface Options {
+export interface CliOptions {
   file?: string;
   /** `drill` takes a file. */
   json?: boolean | string;
@@ -107,7 +107,7 @@ export interface Options {
 }
 
 /** `--wait`: ms; null without it. @throws UsageError for what is no duration */
-export function waitMsOf({ wait }: Options): number | null {
+export function parseWaitOption({ wait }: CliOptions): number | null {
   const ms = wait === undefined ? null : parseDuration(wait);
   if (wait === undefined || ms !== null) return ms;
   throw new UsageError(`reading --wait ${wait}: it is no duration`, { next: "such as --wait 60s" });

@@ -4,13 +4,13 @@ import {
   type PreflightReport,
 } from "../operations/plans/preflight-report.ts";
 import type { SettingDifference } from "../operations/plans/preflight-settings.ts";
-import { formatClients, type UserReport } from "../operations/plans/preflight-users.ts";
+import { formatUserClients, type UserMigrationReport } from "../operations/plans/preflight-users.ts";
 import type { Invocation } from "./command.ts";
-import { json } from "./io.ts";
-import type { Options } from "./options.ts";
+import { printJson } from "./io.ts";
+import type { CliOptions } from "./options.ts";
 
 /** Returns the names in `--accept`. */
-export function parseAccepted({ accept }: Options): string[] {
+export function parseAcceptedRisks({ accept }: CliOptions): string[] {
   return accept?.split(",").map((name) => name.trim()) ?? [];
 }
 
@@ -36,8 +36,8 @@ function formatSetting({ name, source, target, risk }: SettingDifference): strin
   return `${name}: "${source}" → "${target}"${risk === null ? "" : ` (RISK: ${risk})`}`;
 }
 
-function formatUser(user: UserReport): string {
-  return `${user.name}: ${user.canAuthenticate ? "kept" : "REJECTED by the target"}; clients: ${formatClients(user)}`;
+function formatUser(user: UserMigrationReport): string {
+  return `${user.name}: ${user.canAuthenticate ? "kept" : "REJECTED by the target"}; clients: ${formatUserClients(user)}`;
 }
 
 /** Waits for a migration command. If the preflight check refuses it, prints the report and rethrows. */
@@ -50,9 +50,9 @@ export async function reportPreflightRefusal(
     return await command;
   } catch (error) {
     if (!(error instanceof PreflightRefusal)) throw error;
-    if (options.json === true) json(io, { schema: 1, cluster, preflight: error.report });
+    if (options.json === true) printJson(io, { schema: 1, cluster, preflight: error.report });
     else if (options.dryRun === true) io.out(formatPreflight(error.report));
-    else io.note(formatPreflight(error.report));
+    else io.log(formatPreflight(error.report));
     throw error;
   }
 }

@@ -1,9 +1,9 @@
 import { Presets, SingleBar } from "cli-progress";
 import type { Io } from "./io.ts";
-import { showBytes } from "../topology/units.ts";
+import { formatBytes } from "../topology/units.ts";
 
 /** How far a long work is. */
-export interface Amount {
+export interface ProgressUpdate {
   phase: string;
   done: number;
   /** 0 while nobody knows. */
@@ -11,41 +11,49 @@ export interface Amount {
   unit: "keys" | "bytes";
 }
 
-const FORMAT = "  {phase} [{bar}] {percentage} % of {total}, {rate}/s, {eta_formatted} left";
+const BAR_FORMAT = "  {phase} [{bar}] {percentage} % of {total}, {rate}/s, {eta_formatted} left";
 
 /** One line that tells how far something is, how fast it goes and how long it will take; off a terminal phases only. */
-export class ProgressLine {
+export class ProgressBar {
   private phase = "";
-  private since = 0;
+  private phaseStartedAt = 0;
   private bar: SingleBar | null = null;
 
-  constructor(private readonly io: Pick<Io, "note" | "interactive">) {}
+  constructor(private readonly io: Pick<Io, "log" | "interactive">) {}
 
-  show({ phase, done, total, unit }: Amount): void {
-    if (phase !== this.phase) this.begin(phase);
+  show({ phase, done, total, unit }: ProgressUpdate): void {
+    if (phase !== this.phase) this.startPhase(phase);
     if (!this.io.interactive || total === 0) return;
-    const amount = (value: number) => (unit === "bytes" ? showBytes(value) : `${value} keys`);
-    const rate = amount(Math.round((done * 1000) / Math.max(1, performance.now() - this.since)));
-    const told = { phase, rate };
+    const formatAmount = (value: number) => (unit === "bytes" ? formatBytes(value) : `${value} keys`);
+    const rate = formatAmount(
+      Math.round((done * 1000) / Math.max(1, performance.now() - this.phaseStartedAt)),
+    );
+    const payload = { phase, rate };
     if (this.bar === null) {
       const formatValue = (value: number, _: unknown, name: string) =>
-        name === "total" ? amount(value) : String(value);
-      const how = { stream: process.stderr, format: FORMAT, formatValue, barsize: 24, clearOnComplete: true };
-      this.bar = new SingleBar(how, Presets.legacy);
-      this.bar.start(total, done, told);
-    } else this.bar.update(done, told);
+        name === "total" ? formatAmount(value) : String(value);
+      const barOptions = {
+        stream: process.stderr,
+        format: BAR_FORMAT,
+        formatValue,
+        barsize: 24,
+        clearOnComplete: true,
+      };
+      this.bar = new SingleBar(barOptions, Presets.legacy);
+      this.bar.start(total, done, payload);
+    } else this.bar.update(done, payload);
   }
 
   /** Takes the line away, so that what comes next begins where it was. */
-  end(): void {
+  clear(): void {
     this.bar?.stop();
     this.bar = null;
   }
 
-  private begin(phase: string): void {
-    this.end();
+  private startPhase(phase: string): void {
+    this.clear();
     this.phase = phase;
-    this.since = performance.now();
-    this.io.note(`  ${phase} ...`);
+    this.phaseStartedAt = performance.now();
+    this.io.log(`  ${phase} ...`);
   }
 }

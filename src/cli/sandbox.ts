@@ -2,87 +2,87 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../clock.ts";
-import { context, type Context } from "../operations/context.ts";
-import { up } from "../operations/up.ts";
-import { findProgram } from "../runtimes/local/companion-programs.ts";
-import { claimPorts, type PortBlock } from "../runtimes/local/free-ports.ts";
+import { createContext, type Context } from "../operations/context.ts";
+import { bringClusterUp } from "../operations/up.ts";
+import { findAuxServiceBinary } from "../runtimes/local/companion-programs.ts";
+import { reservePorts, type PortBlock } from "../runtimes/local/free-ports.ts";
 import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
-import { makeSecrets, readSecrets } from "../runtimes/state/secrets.ts";
+import { ensureSecrets, readSecrets } from "../runtimes/state/secrets.ts";
 import { mountSmallDisk, TemporaryCluster } from "../runtimes/local/temporary-cluster.ts";
 import { loadTopology } from "../topology/load.ts";
 import type { Topology } from "../topology/model.ts";
-import { sandboxPorts, sandboxTopology } from "../topology/sandbox.ts";
+import { countSandboxPorts, renderSandboxConfig } from "../topology/sandbox.ts";
 
 /** Room for each node's data where a full disk is practised: MB. */
 const SMALL_DISK_MB = 64;
 
-export interface Sandbox {
+export interface DrillSandbox {
   ctx: Context;
   /** Every node's data is on a small file system of its own. */
   smallDisk: boolean;
   /** Ends every process and deletes everything. */
-  end(): Promise<void>;
+  destroy(): Promise<void>;
 }
 
 /**
  * Starts a throw-away copy of a cluster (the same topology, free ports, a temporary directory, a steward). Should this
  * process end without `end`, however that happens, the copy ends with it.
  */
-export async function startSandbox(
+export async function startDrillSandbox(
   topology: Topology,
-  wishes: { smallDisk: boolean },
+  options: { smallDisk: boolean },
   report: (line: string) => void,
-): Promise<Sandbox> {
+): Promise<DrillSandbox> {
   if (topology.runtime !== "local") report("the copy runs as processes of this machine, not in containers");
   const dir = mkdtempSync(join(tmpdir(), "vedette-sandbox-"));
   let ports: PortBlock | null = null;
-  let place: TemporaryCluster | null = null;
+  let tempCluster: TemporaryCluster | null = null;
   try {
-    const watched = canWatch(topology, report);
-    ports = await claimPorts(sandboxPorts(topology, watched), systemClock.now());
-    const ctx = await openCopy(topology, dir, { firstPort: ports.first, watched }, report);
-    place = await TemporaryCluster.guard(dir, ports, ctx.runtime);
-    const smallDisk = wishes.smallDisk && ctx.topology.redis.nodes.every(hasSmallDisk);
-    await up(ctx, { force: null, steward: true });
-    const made = place;
-    return { ctx, smallDisk, end: () => made.end() };
+    const monitored = canMonitor(topology, report);
+    ports = await reservePorts(countSandboxPorts(topology, monitored), systemClock.now());
+    const ctx = await createSandboxContext(topology, dir, { firstPort: ports.first, monitored }, report);
+    tempCluster = await TemporaryCluster.createWithReaper(dir, ports, ctx.runtime);
+    const smallDisk = options.smallDisk && ctx.topology.redis.nodes.every(tryMountSmallDisk);
+    await bringClusterUp(ctx, { force: null, steward: true });
+    const created = tempCluster;
+    return { ctx, smallDisk, destroy: () => created.destroy() };
   } catch (error) {
-    if (place === null) {
+    if (tempCluster === null) {
       ports?.release();
       rmSync(dir, { recursive: true, force: true });
-    } else await place.end();
+    } else await tempCluster.destroy();
     throw error;
   }
 }
 
 /** Without exporters and Prometheus the drills still run; they only cannot tell which alert fires. */
-function canWatch({ monitoring }: Topology, report: (line: string) => void): boolean {
+function canMonitor({ monitoring }: Topology, report: (line: string) => void): boolean {
   if (monitoring?.prometheus == null) return false;
   for (const kind of ["exporter", "prometheus"] as const) {
-    const found = findProgram(kind, process.env);
-    if (!("missing" in found)) continue;
-    report(`alerts are not practised: ${found.missing}`);
+    const binary = findAuxServiceBinary(kind, process.env);
+    if (!("missing" in binary)) continue;
+    report(`alerts are not practised: ${binary.missing}`);
     return false;
   }
   return true;
 }
 
-async function openCopy(
+async function createSandboxContext(
   topology: Topology,
   dir: string,
-  { firstPort, watched }: { firstPort: number; watched: boolean },
+  { firstPort, monitored }: { firstPort: number; monitored: boolean },
   report: (line: string) => void,
 ) {
   const file = join(dir, "vedette.yaml");
   const text = topology.file === null ? "" : readFileSync(topology.file, "utf8");
-  writeFileSync(file, sandboxTopology(text, topology, firstPort, watched), { mode: 0o600 });
+  writeFileSync(file, renderSandboxConfig(text, topology, firstPort, monitored), { mode: 0o600 });
   const copy = loadTopology(file, dir).topology;
-  await makeSecrets(copy, Date.now());
+  await ensureSecrets(copy, Date.now());
   const secrets = readSecrets(copy);
   const runtime = new LocalRuntime(copy, secrets);
-  return { ...context(copy, runtime, secrets, report), runtime };
+  return { ...createContext(copy, runtime, secrets, report), runtime };
 }
 
-function hasSmallDisk({ dataDir }: { dataDir: string }): boolean {
+function tryMountSmallDisk({ dataDir }: { dataDir: string }): boolean {
   return mountSmallDisk(dataDir, SMALL_DISK_MB);
 }

@@ -1,18 +1,18 @@
-import { DRY_RUN, JSON_OPTION, inGroup } from "./command.ts";
+import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "./command.ts";
 
 /** Commands about who may come in. */
-export const SECURITY = inGroup("Security", [
+export const SECURITY_COMMANDS = defineCommandGroup("Security", [
   {
     usage: "certs show",
     summary: "show the certificates, and until when they are valid",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/certs.ts")).show,
+    load: async () => (await import("./commands/certs.ts")).runCertsShowCommand,
   },
   {
     usage: "certs renew",
     summary: "make new certificates and bring them into force while the cluster runs",
-    options: [DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/certs.ts")).renew,
+    options: [DRY_RUN_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/certs.ts")).runCertsRenewCommand,
   },
   {
     usage: "rotate password",
@@ -20,22 +20,22 @@ export const SECURITY = inGroup("Security", [
     options: [
       ["--user <names>", "whose, separated by commas"],
       ["--from <file>", "the application's new password, in place of one that is made"],
-      DRY_RUN,
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/rotate.ts")).password,
+    load: async () => (await import("./commands/rotate.ts")).runRotatePasswordCommand,
   },
   {
     usage: "rotate finish",
     summary: "take old passwords away once nobody uses them, or go on with a rotation that was cut short",
     options: [["--force", "although somebody may still use them"], JSON_OPTION],
-    load: async () => (await import("./commands/rotate.ts")).finish,
+    load: async () => (await import("./commands/rotate.ts")).runRotateFinishCommand,
   },
   {
     usage: "rotate certs",
     summary: "as `certs renew`",
-    options: [DRY_RUN, JSON_OPTION],
-    load: async () => (await import("./commands/certs.ts")).renew,
+    options: [DRY_RUN_OPTION, JSON_OPTION],
+    load: async () => (await import("./commands/certs.ts")).runCertsRenewCommand,
   },
   {
     usage: "acl",
@@ -44,6 +44,6 @@ export const SECURITY = inGroup("Security", [
       ["--allow-scripts", "give the application its scripts back, which it lost since some did not end"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/acl.ts")).run,
+    load: async () => (await import("./commands/acl.ts")).runAclCommand,
   },
 ]);

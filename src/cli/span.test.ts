@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { readSpan } from "./span.ts";
+import { parseHistoryRange } from "./span.ts";
 
 const NOW = new Date(2026, 10, 23, 12).getTime();
 
@@ -14,17 +14,17 @@ describe("which part of the history is wanted", () => {
     [{ since: "2026-11-23" }, { count: 50, since: new Date(2026, 10, 23).getTime() }],
     [{ since: "2026-11-23 09:30" }, { count: 50, since: new Date(2026, 10, 23, 9, 30).getTime() }],
     [{ since: "2026-11-23T09:30:00Z" }, { count: 50, since: Date.UTC(2026, 10, 23, 9, 30) }],
-  ])("%j", (options, span) => expect(readSpan(options, NOW)).toEqual(span));
+  ])("%j", (options, expected) => expect(parseHistoryRange(options, NOW)).toEqual(expected));
 
   it.each([["0"], ["-1"], ["few"], ["1.5"]])("is not --lines %s", (lines) => {
-    expect(() => readSpan({ lines }, NOW)).toThrow(`--lines ${lines}`);
+    expect(() => parseHistoryRange({ lines }, NOW)).toThrow(`--lines ${lines}`);
   });
 
   it.each([["yesterday"], ["5"], ["2026-13-40"], ["09:30"]])("does not begin at %s", (since) => {
-    expect(() => readSpan({ since }, NOW)).toThrow(`--since ${since}`);
+    expect(() => parseHistoryRange({ since }, NOW)).toThrow(`--since ${since}`);
   });
 
   it("has all its problems told at once", () => {
-    expect(() => readSpan({ lines: "x", since: "y" }, NOW)).toThrow(/--lines x.*--since y/);
+    expect(() => parseHistoryRange({ lines: "x", since: "y" }, NOW)).toThrow(/--lines x.*--since y/);
   });
 });

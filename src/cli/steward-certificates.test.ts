@@ -1,58 +1,64 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../test/kit/cluster.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { StewardCertificates } from "./steward-certificates.ts";
+import { CertificateRenewalTask } from "./steward-certificates.ts";
 
-const { topology, snapshot } = seedCluster();
+const { topology, snapshot } = buildDefaultCluster();
 const DAY_MS = 86_400_000;
-const made = { clients: "optional", own: null, dir: "/tls" } as const;
-const own = { ...made, own: { ca: "ca", cert: "cert", key: "key" } };
+const managedTls = { clients: "optional", own: null, dir: "/tls" } as const;
+const externalTls = { ...managedTls, own: { ca: "ca", cert: "cert", key: "key" } };
 
 /** The commands that are run when the files end after so many days, and a node shows one that ends after so many. */
-function runs(
-  files: number,
-  shown: number,
-  but: Partial<Snapshot> = {},
-  tls: typeof made | typeof own = made,
+function getCommandsRun(
+  fileDays: number,
+  servedDays: number,
+  overrides: Partial<Snapshot> = {},
+  tls: typeof managedTls | typeof externalTls = managedTls,
 ) {
   const { observedAt } = snapshot;
   const facts = { file: "", name: "", hosts: [], from: 0, issuer: "" };
-  const certificates = () => [
+  const readCertificates = () => [
     { who: "authority", until: observedAt, ...facts },
-    { who: "client", until: observedAt + files * DAY_MS, ...facts },
+    { who: "client", until: observedAt + fileDays * DAY_MS, ...facts },
   ];
-  const ran: string[] = [];
+  const commands: string[] = [];
   const run = async (_topology: unknown, _log: string, ...command: string[]) => {
-    ran.push(command.join(" "));
+    commands.push(command.join(" "));
     return "a node is down";
   };
   const secured = { ...topology, security: { ...topology.security, tls } };
-  const runtime = { certificates, paths: { logs: "/nowhere" } } as never;
-  const steward = new StewardCertificates(secured, runtime, () => {}, run);
-  const nodes = snapshot.nodes.map((each) => ({
-    ...each,
-    certificateUntil: observedAt + shown * DAY_MS,
+  const runtime = { readCertificates, paths: { logs: "/nowhere" } } as never;
+  const task = new CertificateRenewalTask(secured, runtime, () => {}, run);
+  const nodes = snapshot.nodes.map((node) => ({
+    ...node,
+    certificateUntil: observedAt + servedDays * DAY_MS,
   }));
-  steward.looked({ ...snapshot, nodes, operation: null, pause: null, ...but });
-  steward.looked({ ...snapshot, nodes, operation: null, pause: null, ...but });
-  return ran;
+  task.onObservation({ ...snapshot, nodes, operation: null, pause: null, ...overrides });
+  task.onObservation({ ...snapshot, nodes, operation: null, pause: null, ...overrides });
+  return commands;
 }
 
 it("certificates are renewed before anybody is told of their end, whether in a file or at a node", () => {
-  expect([runs(32, 32), runs(30.5, 300), runs(300, 30.5)]).toEqual([[], ["certs renew"], ["certs renew"]]);
-});
-
-it("those of others are read once there are new ones in their files, and never made", () => {
-  expect([runs(1, 1, {}, own), runs(90, 90, {}, own), runs(90, 29, {}, own)]).toEqual([
+  expect([getCommandsRun(32, 32), getCommandsRun(30.5, 300), getCommandsRun(300, 30.5)]).toEqual([
     [],
-    [],
+    ["certs renew"],
     ["certs renew"],
   ]);
 });
 
+it("those of others are read once there are new ones in their files, and never made", () => {
+  expect([
+    getCommandsRun(1, 1, {}, externalTls),
+    getCommandsRun(90, 90, {}, externalTls),
+    getCommandsRun(90, 29, {}, externalTls),
+  ]).toEqual([[], [], ["certs renew"]]);
+});
+
 it("not while a node or Sentinel is away, or somebody is at work", () => {
   const pause = { until: Infinity } as unknown as Snapshot["pause"];
-  expect(runs(1, 1, { pause })).toEqual([]);
-  expect(runs(1, 1, { master: null })).toEqual([]);
-  expect(runs(1, 1, { sentinels: snapshot.sentinels.map((each) => ({ ...each, up: false })) })).toEqual([]);
+  expect(getCommandsRun(1, 1, { pause })).toEqual([]);
+  expect(getCommandsRun(1, 1, { master: null })).toEqual([]);
+  expect(
+    getCommandsRun(1, 1, { sentinels: snapshot.sentinels.map((sentinel) => ({ ...sentinel, up: false })) }),
+  ).toEqual([]);
 });

@@ -1,13 +1,13 @@
-import { isDue } from "../certificates/pem.ts";
+import { isRenewalDue } from "../certificates/pem.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
+import { describeError } from "../errors.ts";
 import type { Topology } from "../topology/model.ts";
-import type { OwnRuntime } from "./open-runtime.ts";
-import { runVedette } from "./steward-child.ts";
-import { Chore, Trouble } from "../steward/chore.ts";
+import type { ManagedRuntime } from "./open-runtime.ts";
+import { runDetachedCliCommand } from "./steward-child.ts";
+import { BackgroundTask, ErrorDeduplicator } from "../steward/chore.ts";
 
 /** Between two looks into the files, and after a renewal that failed: ms. */
-const REST_MS = 3_600_000;
+const CHECK_INTERVAL_MS = 3_600_000;
 
 /**
  * Renews certificates that Vedette has made before anybody is told that they end, so that no person has to know of them. Those of others
@@ -15,69 +15,72 @@ const REST_MS = 3_600_000;
  *
  * In a process of its own, as `vedette certs renew` does it: at its end the steward is started anew, too.
  */
-export class StewardCertificates {
-  private readonly trouble = new Trouble((why) => this.log(`could not renew certificates: ${why}`));
-  private readonly renewal = new Chore((why) => this.trouble.tell(why));
-  private restsUntil = 0;
+export class CertificateRenewalTask {
+  private readonly failureLog = new ErrorDeduplicator((reason) =>
+    this.log(`could not renew certificates: ${reason}`),
+  );
+  private readonly renewal = new BackgroundTask((reason) => this.failureLog.reportOnce(reason));
+  private nextAttemptAt = 0;
   private filesReadAt = -Infinity;
   /** Wall clock ms; Infinity until they were read. */
-  private filesEnd = Infinity;
+  private filesExpireAt = Infinity;
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: Pick<OwnRuntime, "certificates" | "paths">,
+    private readonly runtime: Pick<ManagedRuntime, "readCertificates" | "paths">,
     private readonly log: (line: string) => void,
-    private readonly runCommand: typeof runVedette = runVedette,
+    private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
 
-  looked(snapshot: Snapshot): void {
+  onObservation(snapshot: Snapshot): void {
     const { tls } = this.topology.security;
-    if (tls === null || this.renewal.isUnderWay || snapshot.observedAt < this.restsUntil) return;
-    const [files, shown] = [this.endOfFiles(snapshot), endShown(snapshot)];
-    const isNew = files !== Infinity && files > shown;
-    const isWanted = tls.own === null ? isDue(Math.min(files, shown), snapshot.observedAt) : isNew;
-    if (!isWanted || !isQuiet(snapshot)) return;
-    this.restsUntil = snapshot.observedAt + REST_MS;
-    const what =
+    if (tls === null || this.renewal.isRunning || snapshot.observedAt < this.nextAttemptAt) return;
+    const [fileExpiry, servedExpiry] = [this.getFileExpiry(snapshot), getServedExpiry(snapshot)];
+    const hasNewerFile = fileExpiry !== Infinity && fileExpiry > servedExpiry;
+    const shouldRenew =
+      tls.own === null ? isRenewalDue(Math.min(fileExpiry, servedExpiry), snapshot.observedAt) : hasNewerFile;
+    if (!shouldRenew || !canRenewSafely(snapshot)) return;
+    this.nextAttemptAt = snapshot.observedAt + CHECK_INTERVAL_MS;
+    const message =
       tls.own === null ? "certificates end soon: makes new ones" : "has the nodes read the new certificate";
-    void this.renewal.run(() => this.renew(what));
+    void this.renewal.run(() => this.renew(message));
   }
 
   /**
    * The certificate that a node shows may be older than its file; clients and the proxy have files alone. The authority's own end is no matter of
    * renewal: everybody who trusts it would need the new one.
    */
-  private endOfFiles({ observedAt }: Snapshot): number {
-    if (observedAt - this.filesReadAt < REST_MS) return this.filesEnd;
+  private getFileExpiry({ observedAt }: Snapshot): number {
+    if (observedAt - this.filesReadAt < CHECK_INTERVAL_MS) return this.filesExpireAt;
     this.filesReadAt = observedAt;
     try {
-      const found = (this.runtime.certificates() ?? []).filter(({ who }) => who !== "authority");
-      this.filesEnd = Math.min(...found.map(({ until }) => until));
+      const certificates = (this.runtime.readCertificates() ?? []).filter(({ who }) => who !== "authority");
+      this.filesExpireAt = Math.min(...certificates.map(({ notAfter }) => notAfter));
     } catch (error) {
-      this.trouble.tell(explain(error));
+      this.failureLog.reportOnce(describeError(error));
     }
-    return this.filesEnd;
+    return this.filesExpireAt;
   }
 
-  private async renew(what: string): Promise<void> {
-    this.log(what);
-    const failed = await this.runCommand(
+  private async renew(message: string): Promise<void> {
+    this.log(message);
+    const failure = await this.runCommand(
       this.topology,
       `${this.runtime.paths.logs}/certs-renew.log`,
       "certs",
       "renew",
     );
-    if (failed === null) this.trouble.over();
-    else this.trouble.tell(failed);
+    if (failure === null) this.failureLog.reset();
+    else this.failureLog.reportOnce(failure);
   }
 }
 
-function endShown({ nodes, sentinels }: Snapshot): number {
-  return Math.min(...[...nodes, ...sentinels].map((each) => each.certificateUntil ?? Infinity));
+function getServedExpiry({ nodes, sentinels }: Snapshot): number {
+  return Math.min(...[...nodes, ...sentinels].map((server) => server.certificateUntil ?? Infinity));
 }
 
 /** Sentinels are restarted for it, one after the other: not while one is away, or somebody is at work. */
-function isQuiet({ nodes, sentinels, master, operation, pause }: Snapshot): boolean {
+function canRenewSafely({ nodes, sentinels, master, operation, pause }: Snapshot): boolean {
   return (
     operation === null &&
     pause === null &&

@@ -1,78 +1,93 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { UndeliveredSeen } from "../cluster/upkeep-seen.ts";
-import { explain } from "../errors.ts";
-import { AlertmanagerApi, type AttemptsByKind } from "../operations/monitoring/alertmanager.ts";
-import { closedKinds } from "../operations/monitoring/deliveries.ts";
-import { undelivered } from "../runtimes/logs/deliveries.ts";
+import type { AlertDeliveryFailures } from "../cluster/upkeep-seen.ts";
+import { describeError } from "../errors.ts";
+import { AlertmanagerApi, type NotificationCountersByKind } from "../operations/monitoring/alertmanager.ts";
+import { findFailingChannelKinds } from "../operations/monitoring/deliveries.ts";
+import { findNotificationFailures } from "../runtimes/logs/deliveries.ts";
 import { LogReader } from "../runtimes/logs/log-reader.ts";
-import { UNDELIVERED } from "../runtimes/notes.ts";
+import { FAILED_DELIVERIES_RECORD } from "../runtimes/notes.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
-import { alertmanagerPassword } from "../runtimes/state/companion-files.ts";
-import { Trouble } from "../steward/chore.ts";
+import { getAlertmanagerPassword } from "../runtimes/state/companion-files.ts";
+import { ErrorDeduplicator } from "../steward/chore.ts";
 import type { Topology } from "../topology/model.ts";
-import { waysOf, type Way, type WayKind } from "../topology/monitoring.ts";
+import { listAlertChannels, type AlertChannel, type AlertChannelKind } from "../topology/monitoring.ts";
 
 /** A message is given up after a minute: ms. */
-const LOOK_EVERY_MS = 10_000;
+const CHECK_INTERVAL_MS = 10_000;
 /** Of Alertmanager's log: it has a line or two for each message that it gives up. */
-const LINES = 200;
+const LOG_TAIL_LINES = 200;
 
 /** Writes down to whom Alertmanager cannot hand over its messages, which itself it can tell nobody. */
-export class StewardDeliveries {
-  private readonly ways: Way[];
-  private lookedAt = -Infinity;
-  private before: AttemptsByKind = {};
+export class AlertDeliveryTask {
+  private readonly receivers: AlertChannel[];
+  private lastCheckedAt = -Infinity;
+  private previousAttempts: NotificationCountersByKind = {};
   /** Null until the note of the steward before us was read. */
-  private closed: Set<WayKind> | null = null;
-  private readonly trouble = new Trouble((why) => this.log(`alerts are not delivered: ${why}`));
+  private failingKinds: Set<AlertChannelKind> | null = null;
+  private readonly failureLog = new ErrorDeduplicator((reason) =>
+    this.log(`alerts are not delivered: ${reason}`),
+  );
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: Pick<Runtime, "store" | "logFiles">,
+    private readonly runtime: Pick<Runtime, "store" | "listLogFiles">,
     private readonly log: (line: string) => void,
   ) {
     const settings = topology.monitoring?.alertmanager ?? null;
-    this.ways = settings === null ? [] : waysOf(settings);
+    this.receivers = settings === null ? [] : listAlertChannels(settings);
   }
 
-  looked({ companions, observedAt }: Snapshot): void {
-    const everyMs = Math.max(1_000, LOOK_EVERY_MS * (this.topology.monitoring?.pace ?? 1));
-    if (this.ways.length === 0 || observedAt - this.lookedAt < everyMs) return;
-    const running = companions.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
+  onObservation({ companions: auxServices, observedAt }: Snapshot): void {
+    const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.pace ?? 1));
+    if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
+    const running = auxServices.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
     if (running === undefined) return; // which is a finding of its own
-    this.lookedAt = observedAt;
-    this.look(running.node, running.url).catch((error: unknown) => this.trouble.tell(explain(error)));
+    this.lastCheckedAt = observedAt;
+    this.checkDeliveries(running.node, running.url).catch((error: unknown) =>
+      this.failureLog.reportOnce(describeError(error)),
+    );
   }
 
-  private async look(id: string, url: string): Promise<void> {
+  private async checkDeliveries(id: string, url: string): Promise<void> {
     const { store } = this.runtime;
-    const now = await new AlertmanagerApi(url, alertmanagerPassword(this.topology.stateDir)).attempts();
-    const noted = (await store.read(UNDELIVERED))?.ways ?? [];
-    const known = this.ways.filter((way) => noted.some((each) => each.id === way.id));
-    this.closed = closedKinds(
-      this.closed ?? new Set(known.map(({ kind }) => kind)),
-      this.ways,
-      this.before,
-      now,
+    const attempts = await new AlertmanagerApi(
+      url,
+      getAlertmanagerPassword(this.topology.stateDir),
+    ).fetchCounters();
+    const recorded = (await store.read(FAILED_DELIVERIES_RECORD))?.ways ?? [];
+    const knownFailing = this.receivers.filter((receiver) =>
+      recorded.some((entry) => entry.id === receiver.id),
     );
-    this.before = now;
-    const found = this.closed.size === 0 ? [] : await this.reasons(id, this.closed);
-    if (JSON.stringify(found) !== JSON.stringify(noted))
-      await store.write(UNDELIVERED, found.length === 0 ? null : { ways: found });
-    if (found.length === 0) this.trouble.over();
-    else this.trouble.tell(found.map((each) => `${each.id}: ${each.why ?? "unknown"}`).join("; "));
+    this.failingKinds = findFailingChannelKinds(
+      this.failingKinds ?? new Set(knownFailing.map(({ kind }) => kind)),
+      this.receivers,
+      this.previousAttempts,
+      attempts,
+    );
+    this.previousAttempts = attempts;
+    const failing =
+      this.failingKinds.size === 0 ? [] : await this.findFailingReceivers(id, this.failingKinds);
+    if (JSON.stringify(failing) !== JSON.stringify(recorded))
+      await store.write(FAILED_DELIVERIES_RECORD, failing.length === 0 ? null : { ways: failing });
+    if (failing.length === 0) this.failureLog.reset();
+    else
+      this.failureLog.reportOnce(failing.map((entry) => `${entry.id}: ${entry.why ?? "unknown"}`).join("; "));
   }
 
   /** Of several ways of a kind the log tells which it is. */
-  private async reasons(id: string, closed: ReadonlySet<WayKind>): Promise<UndeliveredSeen["ways"]> {
-    const lines = await new LogReader(id, () => this.runtime.logFiles(id)).tail(LINES);
-    const failures = undelivered(lines);
-    return this.ways
-      .filter((way) => closed.has(way.kind))
+  private async findFailingReceivers(
+    id: string,
+    failingKinds: ReadonlySet<AlertChannelKind>,
+  ): Promise<AlertDeliveryFailures["ways"]> {
+    const lines = await new LogReader(id, () => this.runtime.listLogFiles(id)).tail(LOG_TAIL_LINES);
+    const failures = findNotificationFailures(lines);
+    return this.receivers
+      .filter((receiver) => failingKinds.has(receiver.kind))
       .filter(
-        (way, _, all) =>
-          failures.has(way.id) || !all.some((each) => each.kind === way.kind && failures.has(each.id)),
+        (receiver, _, all) =>
+          failures.has(receiver.id) ||
+          !all.some((entry) => entry.kind === receiver.kind && failures.has(entry.id)),
       )
-      .map((way) => ({ id: way.id, why: failures.get(way.id)?.why ?? null }));
+      .map((receiver) => ({ id: receiver.id, why: failures.get(receiver.id)?.reason ?? null }));
   }
 }

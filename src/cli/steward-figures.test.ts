@@ -1,37 +1,40 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { seedCluster } from "../../test/kit/cluster.ts";
-import { freePorts } from "../../test/kit/live-cluster.ts";
-import { memoryStore } from "../../test/kit/memory-store.ts";
+import { buildDefaultCluster } from "../../test/kit/cluster.ts";
+import { reserveTestPorts } from "../../test/kit/live-cluster.ts";
+import { createMemoryStore } from "../../test/kit/memory-store.ts";
 import { parseTopology } from "../topology/load.ts";
-import { stewardFigures } from "./steward-figures.ts";
+import { startMetricsTask } from "./steward-figures.ts";
 
-const topologyOf = (text: string) => parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;
+const parseTestTopology = (text: string) =>
+  parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;
 
 it("lets the steward go on when its figures cannot be had, and says so once", async () => {
-  const topology = topologyOf(`monitoring: { steward: { port: ${await freePorts(1)} } }`);
-  const history = memoryStore().followHistory();
-  const told: string[] = [];
-  const figures = await stewardFigures(
+  const topology = parseTestTopology(`monitoring: { steward: { port: ${await reserveTestPorts(1)} } }`);
+  const history = createMemoryStore().followHistory();
+  const messages: string[] = [];
+  const task = await startMetricsTask(
     topology,
-    memoryStore({ followHistory: () => history }),
+    createMemoryStore({ followHistory: () => history }),
     false,
-    (line) => told.push(line),
+    (line) => messages.push(line),
   );
-  if (figures === null) throw new Error("it is watched");
-  const look = () => setImmediate(figures.looked(seedCluster().snapshot));
+  if (task === null) throw new Error("it is watched");
+  const observeOnce = () => setImmediate(task.onObservation(buildDefaultCluster().snapshot));
   try {
-    await look();
-    expect(told).toEqual([]);
-    history.fresh = () => Promise.reject(new Error("input/output error"));
-    await look();
-    await look();
-    expect(told).toEqual(["could not take its own figures: input/output error"]);
+    await observeOnce();
+    expect(messages).toEqual([]);
+    history.readNew = () => Promise.reject(new Error("input/output error"));
+    await observeOnce();
+    await observeOnce();
+    expect(messages).toEqual(["could not take its own figures: input/output error"]);
   } finally {
-    figures.close();
+    task.close();
   }
 });
 
 it("has none where nothing is to watch", async () => {
-  expect(await stewardFigures(topologyOf("monitoring: off"), memoryStore(), false, () => {})).toBeNull();
+  expect(
+    await startMetricsTask(parseTestTopology("monitoring: off"), createMemoryStore(), false, () => {}),
+  ).toBeNull();
 });

@@ -1,37 +1,37 @@
 import { freemem, totalmem } from "node:os";
 import * as z from "zod";
-import { findings } from "../cluster/findings.ts";
+import { evaluateFindings } from "../cluster/findings.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
-import { periodOf } from "../operations/backup/scheduled.ts";
-import { newestBackup, type NewestBackup } from "../operations/backup/kept/safety.ts";
+import { describeError } from "../errors.ts";
+import { getLongestScheduleInterval } from "../operations/backup/scheduled.ts";
+import { findNewestLocalBackup, type NewestBackup } from "../operations/backup/kept/safety.ts";
 import type { ClusterStore } from "../runtimes/cluster-store.ts";
-import { ownAddressIn } from "../runtimes/own-addresses.ts";
-import { statePaths } from "../runtimes/state/paths.ts";
-import { portOwner } from "../runtimes/state/ports.ts";
-import { ADOPTED, TEST_ALERT } from "../runtimes/notes.ts";
-import { ownOrigin } from "../runtimes/state/state-dir.ts";
-import { MetricsServer, type Audience } from "../steward/metrics-server.ts";
-import { lastMove, StewardMetrics } from "../steward/metrics.ts";
-import { isBridged, type Topology } from "../topology/model.ts";
-import { COMPANION_HOST } from "../topology/companions.ts";
+import { findHostAddressInSubnet } from "../runtimes/own-addresses.ts";
+import { getStatePaths } from "../runtimes/state/paths.ts";
+import { describePortHolder } from "../runtimes/state/ports.ts";
+import { ADOPTED_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../runtimes/notes.ts";
+import { getBackupOrigin } from "../runtimes/state/state-dir.ts";
+import { MetricsServer, type MetricsServerOptions } from "../steward/metrics-server.ts";
+import { findLastMasterChange, SupervisorMetrics } from "../steward/metrics.ts";
+import { usesBridgeNetwork, type Topology } from "../topology/model.ts";
+import { MONITORING_HOST } from "../topology/companions.ts";
 import { VERSION } from "./version.ts";
-import { isFromFuture } from "../operations/backup/kept/future.ts";
-import { askVedette } from "./steward-child.ts";
-import { Trouble } from "../steward/chore.ts";
+import { isFutureTimestamp } from "../operations/backup/kept/future.ts";
+import { captureCliOutput } from "./steward-child.ts";
+import { ErrorDeduplicator } from "../steward/chore.ts";
 
 /** Backups are few: this often is enough to look for a new one: ms. */
-const BACKUP_EVERY_MS = 30_000;
+const BACKUP_CHECK_INTERVAL_MS = 30_000;
 
 /** A process and some requests each time: ms. */
-const BUCKET_EVERY_MS = 600_000;
+const BUCKET_CHECK_INTERVAL_MS = 600_000;
 
 /** The last move of the master is looked for among so many. */
-const LAST_EVENTS = 500;
+const HISTORY_TAIL_LENGTH = 500;
 
 /** The steward's figures and where they are served. */
-export interface StewardFigures {
-  looked(snapshot: Snapshot): void;
+export interface MetricsTask {
+  onObservation(snapshot: Snapshot): void;
   close(): void;
 }
 
@@ -41,74 +41,87 @@ export interface StewardFigures {
  * @param everywhere in a container of its own everybody in its network asks, and nobody else can
  * @param noteUnserved told when it changes why nobody can ask for them; null: everybody can
  */
-export async function stewardFigures(
+export async function startMetricsTask(
   topology: Topology,
   store: ClusterStore,
-  everywhere: boolean,
+  listenOnAllInterfaces: boolean,
   report: (line: string) => void,
-  noteUnserved: (why: string | null) => void = () => {},
-): Promise<StewardFigures | null> {
+  onServerErrorChange: (reason: string | null) => void = () => {},
+): Promise<MetricsTask | null> {
   const { monitoring } = topology;
   if (monitoring === null) return null;
-  const metrics = new StewardMetrics(VERSION, topology.runtime);
+  const metrics = new SupervisorMetrics(VERSION, topology.runtime);
   const history = store.followHistory();
-  metrics.begin(lastMove(await history.tail(LAST_EVENTS)));
-  const audience = audienceOf(topology, monitoring.stewardPort, everywhere);
-  const server = new MetricsServer(audience, () => metrics.registry.metrics(), report, portOwner);
-  server.retry();
+  metrics.initLastMasterChange(findLastMasterChange(await history.tail(HISTORY_TAIL_LENGTH)));
+  const listenOptions = getListenOptions(topology, monitoring.stewardPort, listenOnAllInterfaces);
+  const server = new MetricsServer(
+    listenOptions,
+    () => metrics.registry.metrics(),
+    report,
+    describePortHolder,
+  );
+  server.ensureListening();
   const { schedule, timeZone, s3 } = topology.backup;
   const inBucket = s3 !== null;
-  const backupEveryMs = inBucket ? BUCKET_EVERY_MS : BACKUP_EVERY_MS;
-  let backupLookedAt = -Infinity;
-  const trouble = new Trouble((why) => report(`could not take its own figures: ${why}`));
-  let unserved: string | null | undefined;
-  const note = async (snapshot: Snapshot) => {
-    metrics.note(snapshot, findings(topology, snapshot));
-    metrics.noteEvents(await history.fresh());
-    metrics.noteMemory(freemem(), totalmem());
-    const test = await store.read(TEST_ALERT);
-    metrics.noteTest(test !== null && test.until > snapshot.observedAt ? test.id : null);
-    server.retry();
-    if (server.trouble() !== unserved) noteUnserved((unserved = server.trouble()));
-    if (snapshot.observedAt - backupLookedAt < backupEveryMs) return;
-    backupLookedAt = snapshot.observedAt;
-    metrics.notePeriod(periodOf(schedule, timeZone, snapshot.observedAt));
+  const backupIntervalMs = inBucket ? BUCKET_CHECK_INTERVAL_MS : BACKUP_CHECK_INTERVAL_MS;
+  let backupCheckedAt = -Infinity;
+  const failureLog = new ErrorDeduplicator((reason) => report(`could not take its own figures: ${reason}`));
+  let serverError: string | null | undefined;
+  const updateMetrics = async (snapshot: Snapshot) => {
+    metrics.recordSnapshot(snapshot, evaluateFindings(topology, snapshot));
+    metrics.recordEvents(await history.readNew());
+    metrics.recordHostMemory(freemem(), totalmem());
+    const test = await store.read(TEST_ALERT_RECORD);
+    metrics.recordTestAlert(test !== null && test.until > snapshot.observedAt ? test.id : null);
+    server.ensureListening();
+    if (server.getListenError() !== serverError) onServerErrorChange((serverError = server.getListenError()));
+    if (snapshot.observedAt - backupCheckedAt < backupIntervalMs) return;
+    backupCheckedAt = snapshot.observedAt;
+    metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, snapshot.observedAt));
     const newest = inBucket
-      ? newestInBucket(topology)
-      : newestBackup(topology, await originsOf(topology, store), snapshot.observedAt);
+      ? findNewestBackupInBucket(topology)
+      : findNewestLocalBackup(topology, await listBackupOrigins(topology, store), snapshot.observedAt);
     newest
-      .then((found) => metrics.noteBackup(found))
-      .catch((error: unknown) => report(`could not read the list of backups: ${explain(error)}`));
+      .then((backup) => metrics.recordBackup(backup))
+      .catch((error: unknown) => report(`could not read the list of backups: ${describeError(error)}`));
   };
   return {
-    looked(snapshot) {
+    onObservation(snapshot) {
       // Figures that cannot be had must not keep the steward from what it does for the cluster.
-      note(snapshot).then(
-        () => trouble.over(),
-        (error: unknown) => trouble.tell(explain(error)),
+      updateMetrics(snapshot).then(
+        () => failureLog.reset(),
+        (error: unknown) => failureLog.reportOnce(describeError(error)),
       );
     },
     close: () => server.close(),
   };
 }
 
-async function originsOf(topology: Topology, store: ClusterStore): Promise<(string | null)[]> {
-  const adopted = (await store.read(ADOPTED)) ?? [];
-  return [ownOrigin(topology, statePaths(topology))?.id ?? null, ...adopted.map(({ id }) => id)];
+async function listBackupOrigins(topology: Topology, store: ClusterStore): Promise<(string | null)[]> {
+  const adopted = (await store.read(ADOPTED_ORIGINS_RECORD)) ?? [];
+  return [getBackupOrigin(topology, getStatePaths(topology))?.id ?? null, ...adopted.map(({ id }) => id)];
 }
 
-const ANYBODY = "0.0.0.0";
+const ALL_INTERFACES = "0.0.0.0";
 
 /** Prometheus in a container reaches this machine at its address in the nodes' network. */
-function audienceOf(topology: Topology, port: number, everywhere: boolean): Audience {
-  if (topology.runtime === "kubernetes") return { hosts: () => [ANYBODY], port, subnet: `${ANYBODY}/0` };
-  if (!isBridged(topology)) return { hosts: () => [COMPANION_HOST], port, subnet: null };
+function getListenOptions(
+  topology: Topology,
+  port: number,
+  listenOnAllInterfaces: boolean,
+): MetricsServerOptions {
+  if (topology.runtime === "kubernetes")
+    return { hosts: () => [ALL_INTERFACES], port, subnet: `${ALL_INTERFACES}/0` };
+  if (!usesBridgeNetwork(topology)) return { hosts: () => [MONITORING_HOST], port, subnet: null };
   const { subnet } = topology.docker;
-  const hosts = () => (everywhere ? [ANYBODY] : [COMPANION_HOST, ownAddressIn(subnet) ?? COMPANION_HOST]);
+  const hosts = () =>
+    listenOnAllInterfaces
+      ? [ALL_INTERFACES]
+      : [MONITORING_HOST, findHostAddressInSubnet(subnet) ?? MONITORING_HOST];
   return { hosts, port, subnet };
 }
 
-const Listed = z.object({
+const backupListSchema = z.object({
   backups: z.array(z.object({ time: z.string(), bytes: z.number(), verified: z.boolean().nullable() })),
 });
 
@@ -116,12 +129,12 @@ const Listed = z.object({
  * As `newestBackup`, of a bucket. Throws when it cannot be asked. By a process of its own: what speaks S3 is larger than the
  * whole steward.
  */
-async function newestInBucket(topology: Topology): Promise<NewestBackup | null> {
-  const { backups } = Listed.parse(
-    JSON.parse(await askVedette(topology, "backup", "list", "--skip-hidden", "--json")),
+async function findNewestBackupInBucket(topology: Topology): Promise<NewestBackup | null> {
+  const { backups } = backupListSchema.parse(
+    JSON.parse(await captureCliOutput(topology, "backup", "list", "--skip-hidden", "--json")),
   );
   const newest = backups.find(
-    ({ time, verified }) => verified !== false && !isFromFuture(Date.parse(time), Date.now()),
+    ({ time, verified }) => verified !== false && !isFutureTimestamp(Date.parse(time), Date.now()),
   );
   return newest === undefined ? null : { time: Date.parse(newest.time), bytes: newest.bytes };
 }

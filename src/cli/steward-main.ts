@@ -2,51 +2,55 @@ import { appendFileSync, existsSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { systemClock } from "../clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { errorCode, explain, oneLine } from "../errors.ts";
-import { context } from "../operations/context.ts";
+import { getErrorCode, describeError, toSingleLine } from "../errors.ts";
+import { createContext } from "../operations/context.ts";
 import { ConnectionPool } from "../redis/pool.ts";
-import { claim, isClaim } from "../runtimes/state/claims.ts";
-import { keepPod } from "../runtimes/kubernetes/keep-pod.ts";
+import { tryAcquireLock, isLockAcquired } from "../runtimes/state/claims.ts";
+import { startPodHousekeeping } from "../runtimes/kubernetes/keep-pod.ts";
 import { DockerRuntime } from "../runtimes/docker/docker-runtime.ts";
-import { followSecrets, mountedSecrets, serverOwners } from "../runtimes/state/secrets.ts";
-import { stewardName } from "../runtimes/state/steward-process.ts";
-import { stewardPlace } from "../runtimes/state/steward-place.ts";
-import { BEGIN_ANEW, PodsRuntime } from "../runtimes/kubernetes/pods-runtime.ts";
-import { WatchingRuntime } from "../runtimes/watch/watching-runtime.ts";
-import { EndlessScripts } from "../steward/endless-scripts.ts";
-import { GreedySubscribers, emptyScriptCaches } from "../steward/hoarded-memory.ts";
-import { NodeGate } from "../steward/node-gate.ts";
+import {
+  createReloadingSecrets,
+  readMountedSecrets,
+  getTrustedServerUids,
+} from "../runtimes/state/secrets.ts";
+import { getSupervisorLockName } from "../runtimes/state/steward-process.ts";
+import { createSupervisorFiles } from "../runtimes/state/steward-place.ts";
+import { SUPERVISOR_RESTART_SIGNAL, KubernetesRuntime } from "../runtimes/kubernetes/pods-runtime.ts";
+import { WatchOnlyRuntime } from "../runtimes/watch/watching-runtime.ts";
+import { RunawayScriptGuard } from "../steward/endless-scripts.ts";
+import { SentinelMemoryGuard, flushLargeScriptCaches } from "../steward/hoarded-memory.ts";
+import { ApplicationBlocker } from "../steward/node-gate.ts";
 import { LegacyAccessCloser } from "../steward/legacy-access-closer.ts";
-import { OldDoors } from "../steward/old-doors.ts";
+import { LegacyAccessTracker } from "../steward/old-doors.ts";
 import { OverloadRecorder } from "../steward/overload-recorder.ts";
-import { SentinelGate } from "../steward/sentinel-gate.ts";
-import { Steward } from "../steward/steward.ts";
-import { StrangersKeeper } from "../steward/strangers.ts";
-import { StuckNodes } from "../steward/stuck-nodes.ts";
-import { WritesWatch } from "../steward/writes-watch.ts";
-import { networkView } from "../topology/container-view.ts";
+import { SentinelAccessBlocker } from "../steward/sentinel-gate.ts";
+import { Supervisor } from "../steward/steward.ts";
+import { ConnectionSlotGuard } from "../steward/strangers.ts";
+import { StuckNodeKiller } from "../steward/stuck-nodes.ts";
+import { WriteOutageMonitor } from "../steward/writes-watch.ts";
+import { toContainerNetworkView } from "../topology/container-view.ts";
 import { loadUntrustedTopology } from "../topology/load.ts";
-import { chooseRuntime, openRuntime } from "./open-runtime.ts";
-import { harmless } from "./print/text.ts";
-import { StewardArchive } from "./steward-archive.ts";
-import { StewardCertificates } from "./steward-certificates.ts";
-import { StewardDeliveries } from "./steward-deliveries.ts";
-import { StewardKeys } from "./steward-keys.ts";
-import { StewardLostWrites } from "./steward-lost-writes.ts";
-import { StewardSchedule } from "./steward-schedule.ts";
-import { stewardFigures, type StewardFigures } from "./steward-figures.ts";
-import { Trouble } from "../steward/chore.ts";
+import { loadTopologyWithRuntime, openRuntime } from "./open-runtime.ts";
+import { escapeControlChars } from "./print/text.ts";
+import { ArchiveTask } from "./steward-archive.ts";
+import { CertificateRenewalTask } from "./steward-certificates.ts";
+import { AlertDeliveryTask } from "./steward-deliveries.ts";
+import { KeyCountTask } from "./steward-keys.ts";
+import { LostWritesTask } from "./steward-lost-writes.ts";
+import { ScheduleTask } from "./steward-schedule.ts";
+import { startMetricsTask, type MetricsTask } from "./steward-figures.ts";
+import { ErrorDeduplicator } from "../steward/chore.ts";
 
-const WATCH_AGAIN_MS = 1_000;
+const RETRY_INTERVAL_MS = 1_000;
 
-const WATCH_ONLY =
+const WATCH_ONLY_NOTICE =
   "watches only: from here no process is seen to end, so fast failover is off and nothing is restarted but by Docker (docs/docker.md)";
 
 /**
  * The steward's process: `node dist/steward.js [-f FILE] [--runtime RUNTIME]`, started by `vedette up` or by systemd;
  * with `--watch-only`, in a container of its own, by Compose.
  */
-async function main(args: string[], end: AbortSignal): Promise<number> {
+async function runSupervisor(args: string[], signal: AbortSignal): Promise<number> {
   const { values } = parseArgs({
     args,
     options: {
@@ -57,147 +61,162 @@ async function main(args: string[], end: AbortSignal): Promise<number> {
   });
   const watchOnly = values["watch-only"];
   const { topology, secrets, runtime } = watchOnly
-    ? openWatching(values.file ?? null)
-    : openManaged(values.file ?? null, values.runtime, (line) => log(line));
-  if (runtime instanceof PodsRuntime) await takeOver(runtime);
-  const held = claim(runtime.paths.claims("steward"), stewardName(topology, secrets), Date.now());
-  if (!isClaim(held)) {
-    process.stdout.write(`${stamped(`cluster ${topology.name} has a steward already (pid ${held.pid})`)}\n`);
+    ? openWatchOnlyCluster(values.file ?? null)
+    : openManagedCluster(values.file ?? null, values.runtime, (line) => log(line));
+  if (runtime instanceof KubernetesRuntime) await acquireSupervisorLease(runtime);
+  const lock = tryAcquireLock(
+    runtime.paths.lockDir("steward"),
+    getSupervisorLockName(topology, secrets),
+    Date.now(),
+  );
+  if (!isLockAcquired(lock)) {
+    process.stdout.write(
+      `${formatLogLine(`cluster ${topology.name} has a steward already (pid ${lock.pid})`)}\n`,
+    );
     return 0;
   }
   // By name, not by the inherited descriptor: the file is rotated by renaming.
   const log = (line: string) => {
     const dir = runtime.paths.logs;
-    if (watchOnly || runtime instanceof PodsRuntime) process.stdout.write(`${stamped(line)}\n`);
-    if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/steward.log`, `${stamped(line)}\n`);
+    if (watchOnly || runtime instanceof KubernetesRuntime) process.stdout.write(`${formatLogLine(line)}\n`);
+    if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/steward.log`, `${formatLogLine(line)}\n`);
   };
   // The cluster needs the steward, whatever the steward cannot read or reach: another user's command may have left files that are closed to us.
-  const trouble = new Trouble((why) => log(`something failed: ${why}`));
+  const failureLog = new ErrorDeduplicator((reason) => log(`something failed: ${reason}`));
   process
     .removeAllListeners("unhandledRejection")
-    .on("unhandledRejection", (error) => trouble.tell(explain(error)));
-  if (watchOnly) log(WATCH_ONLY);
-  const place = stewardPlace(topology, runtime, held.token);
-  let steward: Steward | null = null;
-  let figures: StewardFigures | null = null;
-  const pool = new ConnectionPool((host, port) => steward?.connectionEnded(host, port));
-  const ctx = { ...context(topology, runtime, secrets, log), pool };
-  const gate = new SentinelGate(ctx);
+    .on("unhandledRejection", (error) => failureLog.reportOnce(describeError(error)));
+  if (watchOnly) log(WATCH_ONLY_NOTICE);
+  const environment = createSupervisorFiles(topology, runtime, lock.token);
+  let supervisor: Supervisor | null = null;
+  let metricsTask: MetricsTask | null = null;
+  const pool = new ConnectionPool((host, port) => supervisor?.onConnectionClosed(host, port));
+  const ctx = { ...createContext(topology, runtime, secrets, log), pool };
+  const sentinelAdmission = new SentinelAccessBlocker(ctx);
   try {
-    figures = await stewardFigures(topology, runtime.store, watchOnly, log, (why) => place.noteUnserved(why));
+    metricsTask = await startMetricsTask(topology, runtime.store, watchOnly, log, (reason) =>
+      environment.noteUnserved(reason),
+    );
     // Where no node can be started or stopped there are no files of theirs to be had either.
-    const works = watchOnly
+    const tasks = watchOnly
       ? []
       : [
-          new StewardKeys(runtime, log),
-          new StewardDeliveries(topology, runtime, log),
-          new StewardSchedule(topology, runtime, log),
-          new StewardArchive(topology, runtime, log),
-          new StewardCertificates(topology, runtime, log),
-          new StewardLostWrites(ctx, runtime, log),
+          new KeyCountTask(runtime, log),
+          new AlertDeliveryTask(topology, runtime, log),
+          new ScheduleTask(topology, runtime, log),
+          new ArchiveTask(topology, runtime, log),
+          new CertificateRenewalTask(topology, runtime, log),
+          new LostWritesTask(ctx, runtime, log),
         ];
-    const strangers = new StrangersKeeper(ctx, pool);
+    const unauthenticatedClients = new ConnectionSlotGuard(ctx, pool);
     const overloads = new OverloadRecorder(ctx);
-    const subscribers = new GreedySubscribers(ctx, overloads);
-    const endless = new EndlessScripts(ctx, pool, overloads);
-    const nodeGate = new NodeGate(ctx, overloads);
-    const stuck = new StuckNodes(ctx, async (nodes, seen) => {
-      await endless.killed(nodes);
-      await nodeGate.killed(nodes, seen);
+    const subscribers = new SentinelMemoryGuard(ctx, overloads);
+    const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
+    const nodeAdmission = new ApplicationBlocker(ctx, overloads);
+    const stuckNodes = new StuckNodeKiller(ctx, async (nodes, snapshot) => {
+      await runawayScripts.onNodesKilled(nodes);
+      await nodeAdmission.onNodesKilled(nodes, snapshot);
     });
-    const oldDoors = new OldDoors(ctx);
+    const portForwarders = new LegacyAccessTracker(ctx);
     const legacyAccess = new LegacyAccessCloser(ctx);
-    const writes = new WritesWatch(ctx, () => place.stillOurs());
-    const looked = (snapshot: Snapshot) => {
-      figures?.looked(snapshot);
-      void strangers.looked(snapshot);
-      void emptyScriptCaches(ctx, snapshot);
-      void gate.looked(snapshot);
-      void writes.looked(snapshot);
-      void nodeGate.looked(snapshot);
-      void subscribers.looked();
-      if (!watchOnly) void oldDoors.looked(snapshot);
-      if (!watchOnly) void legacyAccess.looked(snapshot);
-      if (!watchOnly) void stuck.looked(snapshot);
-      void endless.looked(snapshot);
-      for (const work of works) work.looked(snapshot);
-      if (runtime instanceof PodsRuntime) void runtime.pods.labelRoles(snapshot);
+    const writes = new WriteOutageMonitor(ctx, () => environment.holdsLock());
+    const onObservation = (snapshot: Snapshot) => {
+      metricsTask?.onObservation(snapshot);
+      void unauthenticatedClients.onSnapshot(snapshot);
+      void flushLargeScriptCaches(ctx, snapshot);
+      void sentinelAdmission.onSnapshot(snapshot);
+      void writes.onSnapshot(snapshot);
+      void nodeAdmission.onSnapshot(snapshot);
+      void subscribers.onSnapshot();
+      if (!watchOnly) void portForwarders.onSnapshot(snapshot);
+      if (!watchOnly) void legacyAccess.onSnapshot(snapshot);
+      if (!watchOnly) void stuckNodes.onSnapshot(snapshot);
+      void runawayScripts.onSnapshot(snapshot);
+      for (const task of tasks) task.onObservation(snapshot);
+      if (runtime instanceof KubernetesRuntime) void runtime.pods.labelRoles(snapshot);
     };
-    const working = new Steward(ctx, { ...place, looked });
-    steward = working;
-    if (runtime instanceof DockerRuntime || runtime instanceof PodsRuntime)
-      void keepWatching(runtime, end, () => working.processChanged(), log);
-    await working.run(end);
+    const activeSupervisor = new Supervisor(ctx, { ...environment, onSnapshot: onObservation });
+    supervisor = activeSupervisor;
+    if (runtime instanceof DockerRuntime || runtime instanceof KubernetesRuntime)
+      void watchRuntimeEvents(runtime, signal, () => activeSupervisor.onProcessChanged(), log);
+    await activeSupervisor.run(signal);
   } finally {
-    figures?.close();
+    metricsTask?.close();
     pool.close();
-    gate.close();
-    if (place.stillOurs()) held.release();
+    sentinelAdmission.close();
+    if (environment.holdsLock()) lock.release();
   }
   return 0;
 }
 
 /** Gives up the Lease of a steward on Kubernetes, which it keeps while it begins anew: commands beside it go on. */
-let releasePod: (() => Promise<void>) | null = null;
+let releaseLease: (() => Promise<void>) | null = null;
 
 /** Without its Lease the steward ends, and its container with all commands in it. */
-async function takeOver(runtime: PodsRuntime): Promise<void> {
-  if (releasePod === null) {
-    const say = (line: string) => void process.stdout.write(`${stamped(line)}\n`);
-    keepPod(say);
-    const end = new AbortController();
-    const kept = (await patiently(() => runtime.store.takeOver(say), say)).keep(end.signal).catch(fail);
-    releasePod = () => {
-      end.abort();
-      return kept;
+async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void> {
+  if (releaseLease === null) {
+    const log = (line: string) => void process.stdout.write(`${formatLogLine(line)}\n`);
+    startPodHousekeeping(log);
+    const stopRenewal = new AbortController();
+    const renewal = (await retryUntilSuccess(() => runtime.store.takeOver(log), log))
+      .keepRenewed(stopRenewal.signal)
+      .catch(exitWithError);
+    releaseLease = () => {
+      stopRenewal.abort();
+      return renewal;
     };
   }
-  await runtime.claimState(); // elsewhere `vedette up` does it
+  await runtime.bindStateDir(); // elsewhere `vedette up` does it
 }
 
 /** Kubernetes would hold a container back for minutes that ended each time that it does not answer. */
-async function patiently<T>(work: () => Promise<T>, say: (line: string) => void): Promise<T> {
-  for (let told = ""; ; await systemClock.sleep(WATCH_AGAIN_MS)) {
+async function retryUntilSuccess<T>(task: () => Promise<T>, log: (line: string) => void): Promise<T> {
+  for (let lastError = ""; ; await systemClock.sleep(RETRY_INTERVAL_MS)) {
     try {
-      return await work();
+      return await task();
     } catch (error) {
-      if (explain(error) !== told) say(`waits: ${(told = explain(error))}`);
+      if (describeError(error) !== lastError) log(`waits: ${(lastError = describeError(error))}`);
     }
   }
 }
 
-function openManaged(file: string | null, wanted: string | undefined, log: (line: string) => void) {
-  const { topology } = chooseRuntime(file, wanted, () => {});
-  const secrets = followSecrets(topology);
+function openManagedCluster(
+  file: string | null,
+  runtimeName: string | undefined,
+  log: (line: string) => void,
+) {
+  const { topology } = loadTopologyWithRuntime(file, runtimeName, () => {});
+  const secrets = createReloadingSecrets(topology);
   return { topology, secrets, runtime: openRuntime(topology, secrets, log) };
 }
 
 /** Compose mounts the secrets; the files that the topology names are elsewhere. */
-function openWatching(file: string | null) {
+function openWatchOnlyCluster(file: string | null) {
   // The bind-mounted file keeps its owner on the host. This mode executes nothing that the file names.
-  const topology = networkView(loadUntrustedTopology(file, process.cwd(), "docker").topology);
-  const secrets = { ...mountedSecrets(process.env), owners: serverOwners(topology) };
-  return { topology, secrets, runtime: new WatchingRuntime(topology, secrets) };
+  const topology = toContainerNetworkView(loadUntrustedTopology(file, process.cwd(), "docker").topology);
+  const secrets = { ...readMountedSecrets(process.env), owners: getTrustedServerUids(topology) };
+  return { topology, secrets, runtime: new WatchOnlyRuntime(topology, secrets) };
 }
 
 /** The engine tells of a death within milliseconds; without it the next pass sees it. It may be restarted. */
-async function keepWatching(
-  runtime: DockerRuntime | PodsRuntime,
+async function watchRuntimeEvents(
+  runtime: DockerRuntime | KubernetesRuntime,
   signal: AbortSignal,
   onChange: () => void,
   log: (line: string) => void,
 ): Promise<void> {
-  let told = ""; // once an outage, however long it is
+  let lastError = ""; // once an outage, however long it is
   while (!signal.aborted) {
     try {
       await runtime.watch(signal, onChange);
-      told = "";
+      lastError = "";
     } catch (error) {
-      const why = explain(error);
-      if (!signal.aborted && why !== told) log(`is not told what happens, and looks itself: ${why}`);
-      told = why;
+      const reason = describeError(error);
+      if (!signal.aborted && reason !== lastError)
+        log(`is not told what happens, and looks itself: ${reason}`);
+      lastError = reason;
     }
-    await systemClock.sleep(WATCH_AGAIN_MS, signal);
+    await systemClock.sleep(RETRY_INTERVAL_MS, signal);
   }
 }
 
@@ -206,39 +225,39 @@ function appendIfPossible(file: string, line: string): void {
   try {
     appendFileSync(file, line);
   } catch (error) {
-    if (errorCode(error) === null) throw error;
+    if (getErrorCode(error) === null) throw error;
   }
 }
 
 /** One event is one line, whatever others have put into it. */
-function stamped(line: string): string {
-  return `${new Date().toISOString()} ${harmless(oneLine(line))}`;
+function formatLogLine(line: string): string {
+  return `${new Date().toISOString()} ${escapeControlChars(toSingleLine(line))}`;
 }
 
 /** With BEGIN_ANEW it reads the topology and all secrets again, as another process would. */
-async function untilEnded(args: string[]): Promise<number> {
-  let end = new AbortController();
-  let isOver = false;
+async function runWithReloads(args: string[]): Promise<number> {
+  let controller = new AbortController();
+  let isShuttingDown = false;
   for (const name of ["SIGTERM", "SIGINT"] as const)
     process.on(name, () => {
-      isOver = true;
-      end.abort();
+      isShuttingDown = true;
+      controller.abort();
     });
-  process.on(BEGIN_ANEW, () => end.abort());
+  process.on(SUPERVISOR_RESTART_SIGNAL, () => controller.abort());
   process.on("SIGHUP", () => {}); // the terminal that started us may go
   for (;;) {
-    const code = await main(args, end.signal);
-    if (isOver || !end.signal.aborted) {
-      await releasePod?.();
+    const code = await runSupervisor(args, controller.signal);
+    if (isShuttingDown || !controller.signal.aborted) {
+      await releaseLease?.();
       return code;
     }
-    end = new AbortController();
+    controller = new AbortController();
   }
 }
 
-function fail(error: unknown): never {
-  process.stdout.write(`${stamped(`steward: ${explain(error)}`)}\n`);
+function exitWithError(error: unknown): never {
+  process.stdout.write(`${formatLogLine(`steward: ${describeError(error)}`)}\n`);
   process.exit(1);
 }
 
-untilEnded(process.argv.slice(2)).then((code) => process.exit(code), fail);
+runWithReloads(process.argv.slice(2)).then((code) => process.exit(code), exitWithError);

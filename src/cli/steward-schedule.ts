@@ -1,85 +1,90 @@
-import { acting } from "../cluster/view.ts";
+import { getActiveOperation } from "../cluster/view.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { ScheduledSeen } from "../cluster/upkeep-seen.ts";
-import { explain } from "../errors.ts";
-import type { OwnRuntime } from "./open-runtime.ts";
-import { beginning, fromNowOn, type Schedule } from "../steward/schedule.ts";
+import type { ScheduledTaskStatus } from "../cluster/upkeep-seen.ts";
+import { describeError } from "../errors.ts";
+import type { ManagedRuntime } from "./open-runtime.ts";
+import { planScheduledRun, createScheduleRecord, type CronSchedule } from "../steward/schedule.ts";
 import type { Topology } from "../topology/model.ts";
-import { runVedette } from "./steward-child.ts";
-import { scheduled, type Scheduled } from "../runtimes/notes.ts";
+import { runDetachedCliCommand } from "./steward-child.ts";
+import { getScheduledRunRecord, type ScheduledTask } from "../runtimes/notes.ts";
 
 /** Schedules are told in minutes: ms. */
-const LOOK_EVERY_MS = 5_000;
+const CHECK_INTERVAL_MS = 5_000;
 
-const COMMANDS: Record<Scheduled, string[]> = {
+const JOB_COMMANDS: Record<ScheduledTask, string[]> = {
   backup: ["backup"],
   prune: ["backup", "prune", "--apply", "--yes"],
   drill: ["drill", "restore", "--sandbox"],
 };
 
 /** A job that the steward does by a schedule. */
-interface Work {
-  what: Scheduled;
-  schedule: Schedule;
+interface ScheduledJob {
+  kind: ScheduledTask;
+  schedule: CronSchedule;
 }
 
-function worksOf({ name, backup }: Topology): Work[] {
+function listScheduledJobs({ name, backup }: Topology): ScheduledJob[] {
   const { timeZone, jitterMs } = backup;
-  const work = (what: Scheduled, cron: string | null): Work[] =>
-    cron === null ? [] : [{ what, schedule: { name: `${name} ${what}`, cron, timeZone, jitterMs } }];
-  return [...work("backup", backup.schedule), ...work("drill", backup.drill)];
+  const defineJob = (kind: ScheduledTask, cron: string | null): ScheduledJob[] =>
+    cron === null ? [] : [{ kind, schedule: { name: `${name} ${kind}`, cron, timeZone, jitterMs } }];
+  return [...defineJob("backup", backup.schedule), ...defineJob("drill", backup.drill)];
 }
 
 /**
  * Does works when their schedules want them, in processes of their own: what a backup reads and packs must not hold up who
  * watches for failures.
  */
-export class StewardSchedule {
-  private readonly works: Work[];
-  private readonly busy = new Set<Scheduled>();
-  private lookedAt = -Infinity;
+export class ScheduleTask {
+  private readonly jobs: ScheduledJob[];
+  private readonly busy = new Set<ScheduledTask>();
+  private lastCheckedAt = -Infinity;
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: OwnRuntime,
+    private readonly runtime: ManagedRuntime,
     private readonly log: (line: string) => void,
-    private readonly runCommand: typeof runVedette = runVedette,
+    private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {
-    this.works = worksOf(topology);
+    this.jobs = listScheduledJobs(topology);
   }
 
-  looked({ observedAt, operation }: Snapshot): void {
-    if (observedAt - this.lookedAt < LOOK_EVERY_MS) return;
-    if (acting(operation) !== null) return; // it would be refused, and people told that it failed
-    this.lookedAt = observedAt;
-    for (const work of this.works) {
-      if (this.busy.has(work.what)) continue;
-      this.busy.add(work.what);
-      this.look(work, observedAt)
-        .catch((error: unknown) => this.log(`the ${work.what} by schedule: ${explain(error)}`))
-        .finally(() => this.busy.delete(work.what));
+  onObservation({ observedAt, operation }: Snapshot): void {
+    if (observedAt - this.lastCheckedAt < CHECK_INTERVAL_MS) return;
+    if (getActiveOperation(operation) !== null) return; // it would be refused, and people told that it failed
+    this.lastCheckedAt = observedAt;
+    for (const job of this.jobs) {
+      if (this.busy.has(job.kind)) continue;
+      this.busy.add(job.kind);
+      this.runIfDue(job, observedAt)
+        .catch((error: unknown) => this.log(`the ${job.kind} by schedule: ${describeError(error)}`))
+        .finally(() => this.busy.delete(job.kind));
     }
   }
 
-  private async look({ what, schedule }: Work, now: number): Promise<void> {
+  private async runIfDue({ kind, schedule }: ScheduledJob, now: number): Promise<void> {
     const { runtime } = this;
-    const before = await runtime.store.read(scheduled(what));
-    if (before === null) return runtime.store.write(scheduled(what), fromNowOn(schedule, now));
-    const begun = beginning(schedule, before, now);
-    if (begun === null) return;
-    await runtime.store.write(scheduled(what), begun);
-    this.log(`the ${what} of ${new Date(begun.handled).toISOString()} begins`);
-    const failed = await this.run(what, begun);
+    const previous = await runtime.store.read(getScheduledRunRecord(kind));
+    if (previous === null)
+      return runtime.store.write(getScheduledRunRecord(kind), createScheduleRecord(schedule, now));
+    const started = planScheduledRun(schedule, previous, now);
+    if (started === null) return;
+    await runtime.store.write(getScheduledRunRecord(kind), started);
+    this.log(`the ${kind} of ${new Date(started.handled).toISOString()} begins`);
+    const failure = await this.run(kind, started);
     // The outcome of pruning is no matter of the backup itself.
-    if (failed === null && what === "backup") await this.run("prune", begun);
+    if (failure === null && kind === "backup") await this.run("prune", started);
   }
 
   /** Notes what came of it, and returns why it failed; null: it did not. */
-  private async run(what: Scheduled, begun: ScheduledSeen): Promise<string | null> {
+  private async run(kind: ScheduledTask, started: ScheduledTaskStatus): Promise<string | null> {
     const { runtime, topology } = this;
-    const failed = await this.runCommand(topology, `${runtime.paths.logs}/${what}.log`, ...COMMANDS[what]);
-    await runtime.store.write(scheduled(what), { ...begun, running: false, failed });
-    this.log(failed === null ? `the ${what} is done` : `the ${what} failed: ${failed}`);
-    return failed;
+    const failure = await this.runCommand(
+      topology,
+      `${runtime.paths.logs}/${kind}.log`,
+      ...JOB_COMMANDS[kind],
+    );
+    await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, failed: failure });
+    this.log(failure === null ? `the ${kind} is done` : `the ${kind} failed: ${failure}`);
+    return failure;
   }
 }

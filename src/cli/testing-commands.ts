@@ -1,18 +1,18 @@
-import { JSON_OPTION, inGroup } from "./command.ts";
+import { JSON_OPTION, defineCommandGroup } from "./command.ts";
 
 /** Commands that prove what the cluster promises. */
-export const TESTING = inGroup("Testing", [
+export const TESTING_COMMANDS = defineCommandGroup("Testing", [
   {
     usage: "test-replication",
     summary: "write on the master, read on every replica, say how long each took",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/test-replication.ts")).run,
+    load: async () => (await import("./commands/test-replication.ts")).runTestReplicationCommand,
   },
   {
     usage: "test-failover",
     summary: "make the master fail and watch the Sentinels move it",
     options: [["--fault <fault>", "kill, stop or hang (default kill)"], JSON_OPTION],
-    load: async () => (await import("./commands/test-failover.ts")).run,
+    load: async () => (await import("./commands/test-failover.ts")).runTestFailoverCommand,
   },
   {
     usage: "drill [scenario]",
@@ -25,7 +25,7 @@ export const TESTING = inGroup("Testing", [
       ["--report <file>", "write a report to be looked at: one HTML file"],
       ["--json <file>", "write all figures as JSON, - for standard output (see docs/json-output.md)"],
     ],
-    load: async () => (await import("./commands/drill.ts")).run,
+    load: async () => (await import("./commands/drill.ts")).runDrillCommand,
   },
   {
     usage: "benchmark",
@@ -39,6 +39,6 @@ export const TESTING = inGroup("Testing", [
       ["-t, --tests <names>", "set,get,incr,lpush,rpush,hset,sadd,ping (default set,get)"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/benchmark.ts")).run,
+    load: async () => (await import("./commands/benchmark.ts")).runBenchmarkCommand,
   },
 ]);

@@ -1,13 +1,13 @@
-import { JSON_OPTION, inGroup } from "./command.ts";
+import { JSON_OPTION, defineCommandGroup } from "./command.ts";
 
 /** The commands that look and change nothing. */
-export const WATCHING = inGroup("Watching", [
+export const MONITORING_COMMANDS = defineCommandGroup("Watching", [
   {
     usage: "status",
     summary: "the whole cluster on one screen, and what to do about it",
-    daily: true,
+    common: true,
     options: [["-w, --watch [seconds]", "again every second, or as often as given"], JSON_OPTION],
-    load: async () => (await import("./commands/status.ts")).status,
+    load: async () => (await import("./commands/status.ts")).runStatusCommand,
   },
   {
     usage: "console",
@@ -16,7 +16,7 @@ export const WATCHING = inGroup("Watching", [
       ["--port <port>", "serve one more at this port, until Ctrl-C (0: any)"],
       ["--new-password", "make a new one: who was logged in has to do it again"],
     ],
-    load: async () => (await import("./commands/console.ts")).run,
+    load: async () => (await import("./commands/console.ts")).runConsoleCommand,
   },
   {
     usage: "health",
@@ -26,18 +26,18 @@ export const WATCHING = inGroup("Watching", [
       ["--wait <duration>", "wait so long for it to become well, such as 60s"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/health.ts")).run,
+    load: async () => (await import("./commands/health.ts")).runHealthCommand,
   },
   {
     usage: "doctor",
     summary: "find out what is wrong, why, and how to fix it",
-    daily: true,
+    common: true,
     options: [
       ["--fix", "do what is safe, after showing it"],
       ["--production", "walk the checklist for production instead"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/doctor.ts")).run,
+    load: async () => (await import("./commands/doctor.ts")).runDoctorCommand,
   },
   {
     usage: "dismiss <code>",
@@ -47,54 +47,54 @@ export const WATCHING = inGroup("Watching", [
       ["--undo", "have it told again"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/dismiss.ts")).run,
+    load: async () => (await import("./commands/dismiss.ts")).runDismissCommand,
   },
   {
     usage: "sentinel-status",
     summary: "each Sentinel's view of the cluster",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/status.ts")).sentinelStatus,
+    load: async () => (await import("./commands/status.ts")).runSentinelStatusCommand,
   },
   {
     usage: "addresses",
     summary: "the addresses that Sentinels tell clients, each tried from here",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/addresses.ts")).run,
+    load: async () => (await import("./commands/addresses.ts")).runAddressesCommand,
   },
   {
     usage: "info [node]",
     summary: "INFO of all nodes, or of one",
     options: [["--section <name>", "one section: replication, memory, persistence, …"], JSON_OPTION],
-    load: async () => (await import("./commands/info.ts")).run,
+    load: async () => (await import("./commands/info.ts")).runInfoCommand,
   },
   {
     usage: "ps",
     summary: "the processes: pid, uptime, memory, what is meant to be up",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/ps.ts")).run,
+    load: async () => (await import("./commands/ps.ts")).runPsCommand,
   },
   {
     usage: "metrics",
     summary: "key figures: throughput, hit rate, memory, lag, clients",
     options: [["--prefixes", "memory use, by the beginnings of keys' names in a sample"], JSON_OPTION],
-    load: async () => (await import("./commands/metrics.ts")).run,
+    load: async () => (await import("./commands/metrics.ts")).runMetricsCommand,
   },
   {
     usage: "alerts",
     summary: "alerts that fire now, what they mean and what to do",
     options: [["--test", "send one alert to everybody who gets them, and tell whom it reached"], JSON_OPTION],
-    load: async () => (await import("./commands/alerts.ts")).run,
+    load: async () => (await import("./commands/alerts.ts")).runAlertsCommand,
   },
   {
     usage: "logs [nodes...]",
     summary: "the logs of all nodes, or of some, merged by time",
-    daily: true,
+    common: true,
     options: [
       ["-F, --follow", "go on as lines are written"],
       ["-n, --lines <count>", "how many lines to begin with, or `all` (default 50)"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/logs.ts")).run,
+    load: async () => (await import("./commands/logs.ts")).runLogsCommand,
   },
   {
     usage: "history",
@@ -105,13 +105,13 @@ export const WATCHING = inGroup("Watching", [
       ["-n, --lines <count>", "how many, or all (default 50)"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/history.ts")).run,
+    load: async () => (await import("./commands/history.ts")).runHistoryCommand,
   },
   {
     usage: "report [month]",
     summary: "a month in figures, or as a page to send: availability, failovers, drills, backups",
     options: [["-o, --output <file>", "write it as a page for browsers and printers"], JSON_OPTION],
-    load: async () => (await import("./commands/report.ts")).run,
+    load: async () => (await import("./commands/report.ts")).runReportCommand,
   },
   {
     usage: "events",
@@ -122,7 +122,7 @@ export const WATCHING = inGroup("Watching", [
       ["-n, --lines <count>", "how many to begin with, or all (default 50)"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/events.ts")).run,
+    load: async () => (await import("./commands/events.ts")).runEventsCommand,
   },
   {
     usage: "support-bundle",
@@ -132,12 +132,12 @@ export const WATCHING = inGroup("Watching", [
       ["--since <duration>", "logs and history of the last 90m, 12h, 2d (default: the end of each log)"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/support-bundle.ts")).run,
+    load: async () => (await import("./commands/support-bundle.ts")).runSupportBundleCommand,
   },
   {
     usage: "monitor [node]",
     summary: "slow commands and latency events as they happen",
     options: [["--raw", "every command (MONITOR): it costs the server half of its speed"], JSON_OPTION],
-    load: async () => (await import("./commands/monitor.ts")).run,
+    load: async () => (await import("./commands/monitor.ts")).runMonitorCommand,
   },
 ]);

@@ -1,10 +1,10 @@
 import { userInfo } from "node:os";
-import { behalfIn } from "../runtimes/history.ts";
+import { readAttribution } from "../runtimes/history.ts";
 
 /** The user giving this command: the console's user, else the terminal's owner. A user id that no account stands for (containers) makes userInfo throw. */
-export function whoAmI(): string {
-  const { who } = behalfIn(process.env);
-  if (who !== null) return who;
+export function getCurrentUser(): string {
+  const { user: consoleUser } = readAttribution(process.env);
+  if (consoleUser !== null) return consoleUser;
   try {
     return userInfo().username;
   } catch {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { withNpx } from "./with-make.ts";
+import { prefixCommandsWithNpx } from "./with-make.ts";
 
 it.each([
   ["→ vedette doctor --fix; or `vedette up`", "→ npx vedette doctor --fix; or `npx vedette up`"],
@@ -10,6 +10,6 @@ it.each([
     "npx vedette up, node dist/vedette.js up, vedette updates",
     "npx vedette up, node dist/vedette.js up, vedette updates",
   ],
-])("%j is %j in a checkout", (text, said) => {
-  expect(withNpx(text)).toBe(said);
+])("%j is %j in a checkout", (text, expected) => {
+  expect(prefixCommandsWithNpx(text)).toBe(expected);
 });

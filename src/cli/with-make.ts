@@ -1,15 +1,18 @@
 import { COMMANDS } from "./commands.ts";
 
-const NAMES = [...new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""))].join("|");
+const COMMAND_NAMES = [...new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""))].join("|");
 /** Not where it tells who did something: `by vedette up`. */
-const ADVICE = new RegExp(String.raw`(?<!by |npx |[\w./-])vedette(?=\s+(?:${NAMES})(?![\w-]))`, "g");
+const SUGGESTED_COMMAND = new RegExp(
+  String.raw`(?<!by |npx |[\w./-])vedette(?=\s+(?:${COMMAND_NAMES})(?![\w-]))`,
+  "g",
+);
 
 /** Whether `make` runs this command. */
-export function viaMake(): boolean {
+export function isStartedByMake(): boolean {
   return process.env["VEDETTE_VIA"] === "make";
 }
 
 /** In a checkout `vedette` is on no PATH, but `npx` finds it: what a message has somebody type must work there, too. */
-export function withNpx(text: string): string {
-  return text.replace(ADVICE, "npx vedette");
+export function prefixCommandsWithNpx(text: string): string {
+  return text.replace(SUGGESTED_COMMAND, "npx vedette");
 }

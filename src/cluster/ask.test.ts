@@ -2,23 +2,27 @@ import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../clock.ts";
-import { OPEN } from "../redis/access.ts";
-import { ask } from "./ask.ts";
+import { NO_CREDENTIALS } from "../redis/access.ts";
+import { queryNodeBatch } from "./ask.ts";
 
 it("a question without a pool ends its connection with a reset, which leaves no TIME_WAIT", async () => {
-  let ended: Promise<unknown> = Promise.resolve("nobody came");
+  let closed: Promise<unknown> = Promise.resolve("nobody came");
   const server = createServer((socket) => {
-    ended = once(socket, "end");
-    ended.catch(() => {});
+    closed = once(socket, "end");
+    closed.catch(() => {});
     socket.on("data", (data) => socket.write("+OK\r\n".repeat(data.toString().split("*").length - 1)));
   }).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");
-  const at = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
-  const node = { id: "node", ...at, reach: at };
+  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  const node = { id: "node", ...address, reach: address };
 
-  const heard = await ask(node, [["PING"]], { access: OPEN, deadlineMs: 10_000, clock: systemClock });
+  const reply = await queryNodeBatch(node, [["PING"]], {
+    access: NO_CREDENTIALS,
+    timeoutMs: 10_000,
+    clock: systemClock,
+  });
 
-  expect(heard).toMatchObject({ replies: ["OK"] });
-  await expect(ended).rejects.toMatchObject({ code: "ECONNRESET" });
+  expect(reply).toMatchObject({ replies: ["OK"] });
+  await expect(closed).rejects.toMatchObject({ code: "ECONNRESET" });
 });

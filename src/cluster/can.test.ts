@@ -1,62 +1,82 @@
 import { describe, expect, it } from "vitest";
-import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
-import { can, type Intent } from "./can.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+  buildDefaultCluster,
+} from "../../test/kit/cluster.ts";
+import { checkPreconditions, type OperationIntent } from "./can.ts";
 
-type Built = ReturnType<typeof cluster>;
-type Simple = Exclude<Intent, { node: string } | { to: string | null }>["operation"];
+type ClusterFixture = ReturnType<typeof createClusterBuilder>;
+type SimpleOperation = Exclude<OperationIntent, { node: string } | { to: string | null }>["operation"];
 
-const ALL: Simple[] = ["testFailover", "testReplication", "backup", "flushAll", "benchmark"];
+const SIMPLE_OPERATIONS: SimpleOperation[] = [
+  "testFailover",
+  "testReplication",
+  "backup",
+  "flushAll",
+  "benchmark",
+];
 
-function reason(built: Built, intent: Intent): string | null {
-  return can(built.topology, built.snapshot, intent)?.reason ?? null;
+function getRefusalReason(fixture: ClusterFixture, intent: OperationIntent): string | null {
+  return checkPreconditions(fixture.topology, fixture.snapshot, intent)?.reason ?? null;
 }
 
 /** The operations that are refused. */
-function refused(built: Built): string[] {
-  return ALL.filter((operation) => reason(built, { operation }) !== null);
+function listRefused(fixture: ClusterFixture): string[] {
+  return SIMPLE_OPERATIONS.filter((operation) => getRefusalReason(fixture, { operation }) !== null);
 }
 
-const withReplica = (seen: Parameters<Built["replica"]>[1]) =>
-  cluster().master("redis-master").replica("redis-slave-1", seen).sentinels(3);
+const withReplica = (status: Parameters<ClusterFixture["replica"]>[1]) =>
+  createClusterBuilder().master("redis-master").replica("redis-slave-1", status).sentinels(3);
 
 describe("can", () => {
   it("allows everything on a healthy cluster", () => {
-    expect(refused(seedCluster())).toEqual([]);
+    expect(listRefused(buildDefaultCluster())).toEqual([]);
     for (const node of ["redis-master", "redis-slave-1", "redis-sentinel-1"]) {
-      expect(reason(seedCluster(), { operation: "stopNode", node })).toBeNull();
+      expect(getRefusalReason(buildDefaultCluster(), { operation: "stopNode", node })).toBeNull();
     }
   });
 
-  const cases: [string, () => Built, Simple[]][] = [
+  const cases: [string, () => ClusterFixture, SimpleOperation[]][] = [
     [
       "another operation runs",
-      () => seedCluster().operation("benchmark"),
+      () => buildDefaultCluster().operation("benchmark"),
       ["testFailover", "backup", "flushAll", "benchmark"],
     ],
     [
       "no master is named",
-      () => seedCluster().names(null),
+      () => buildDefaultCluster().reportedMaster(null),
       ["testFailover", "testReplication", "flushAll", "benchmark"],
     ],
     [
       "the master hangs",
-      () => cluster().master("redis-master", { state: "unreachable" }).replica("redis-slave-1").sentinels(3),
+      () =>
+        createClusterBuilder()
+          .master("redis-master", { state: "unreachable" })
+          .replica("redis-slave-1")
+          .sentinels(3),
       ["testFailover", "testReplication", "flushAll", "benchmark"],
     ],
     [
       "the master is fenced",
-      () => cluster().master("redis-master", { fenced: true }).replica("redis-slave-1").sentinels(3),
+      () =>
+        createClusterBuilder().master("redis-master", { fenced: true }).replica("redis-slave-1").sentinels(3),
       ["testFailover", "testReplication", "flushAll", "benchmark"],
     ],
     [
       "two nodes take writes",
-      () => cluster().master("redis-master").master("redis-slave-1").replica("redis-slave-2").sentinels(3),
+      () =>
+        createClusterBuilder()
+          .master("redis-master")
+          .master("redis-slave-1")
+          .replica("redis-slave-2")
+          .sentinels(3),
       ["testFailover", "testReplication", "flushAll", "benchmark"],
     ],
     [
       "a failover is under way",
       () =>
-        cluster()
+        createClusterBuilder()
           .master("redis-master")
           .replica("redis-slave-1")
           .sentinels(3, { flags: ["master", "failover_in_progress"] }),
@@ -64,7 +84,7 @@ describe("can", () => {
     ],
     [
       "there is no replica",
-      () => cluster().master("redis-master").sentinels(3),
+      () => createClusterBuilder().master("redis-master").sentinels(3),
       ["testFailover", "testReplication"],
     ],
     ["no link is up", () => withReplica({ link: "down" }), ["testFailover", "testReplication"]],
@@ -72,18 +92,18 @@ describe("can", () => {
     [
       "the Sentinels are too few",
       () =>
-        cluster()
+        createClusterBuilder()
           .master("redis-master")
           .replica("redis-slave-1")
           .sentinel("redis-sentinel-1")
           .sentinelDown("redis-sentinel-2")
           .sentinelDown("redis-sentinel-3")
-          .names({ host: "127.0.0.1", port: 6379, node: "redis-master" }),
+          .reportedMaster({ host: "127.0.0.1", port: 6379, node: "redis-master" }),
       ["testFailover"],
     ],
   ];
   it.each(cases)("when %s", (_, build, expected) => {
-    expect(refused(build())).toEqual(expected);
+    expect(listRefused(build())).toEqual(expected);
   });
 
   it.each([
@@ -99,149 +119,182 @@ describe("can", () => {
       runId: null,
       ...entry,
     }));
-    const built = cluster()
+    const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinel("redis-sentinel-3", { replicas });
-    expect(reason(built, { operation: "testFailover" })).toContain("known as good to every Sentinel");
+    expect(getRefusalReason(fixture, { operation: "testFailover" })).toContain(
+      "known as good to every Sentinel",
+    );
   });
 
   it("takes a backup from a linked replica even when nobody names a master", () => {
-    expect(reason(seedCluster().names(null), { operation: "backup" })).toBeNull();
+    expect(getRefusalReason(buildDefaultCluster().reportedMaster(null), { operation: "backup" })).toBeNull();
     expect(
-      reason(cluster().master("redis-master").sentinels(3).names(null), { operation: "backup" }),
+      getRefusalReason(createClusterBuilder().master("redis-master").sentinels(3).reportedMaster(null), {
+        operation: "backup",
+      }),
     ).not.toBeNull();
   });
 
   it("always says what to do next", () => {
-    for (const operation of ALL) {
-      const built = cluster().down("redis-master").sentinelDown("redis-sentinel-1");
-      expect(can(built.topology, built.snapshot, { operation })?.next).toMatch(/vedette/);
+    for (const operation of SIMPLE_OPERATIONS) {
+      const fixture = createClusterBuilder().down("redis-master").sentinelDown("redis-sentinel-1");
+      expect(checkPreconditions(fixture.topology, fixture.snapshot, { operation })?.next).toMatch(/vedette/);
     }
   });
 });
 
 describe("can, while paused,", () => {
   it("refuses what needs a failover, and says who paused and how to go on", () => {
-    const built = seedCluster().paused();
-    expect(refused(built)).toEqual(["testFailover"]);
-    expect(can(built.topology, built.snapshot, { operation: "testFailover" })).toEqual({
+    const fixture = buildDefaultCluster().paused();
+    expect(listRefused(fixture)).toEqual(["testFailover"]);
+    expect(checkPreconditions(fixture.topology, fixture.snapshot, { operation: "testFailover" })).toEqual({
       reason: expect.stringMatching(/^paused by ann until .*: new kernel$/),
       next: "vedette resume",
     });
-    expect(reason(built, { operation: "reset" })).toContain("paused by ann");
-    expect(reason(built, { operation: "stopNode", node: "redis-master" })).toContain("paused by ann");
-    expect(reason(built, { operation: "reinit", node: "redis-slave-1" })).toBeNull();
+    expect(getRefusalReason(fixture, { operation: "reset" })).toContain("paused by ann");
+    expect(getRefusalReason(fixture, { operation: "stopNode", node: "redis-master" })).toContain(
+      "paused by ann",
+    );
+    expect(getRefusalReason(fixture, { operation: "reinit", node: "redis-slave-1" })).toBeNull();
   });
 });
 
 describe("can pause", () => {
-  const pause = (built: Built) => reason(built, { operation: "pause" });
-  const dead = () =>
-    cluster().master("redis-master", nothingSeen("down")).replica("redis-slave-1").sentinels(3);
-  const named = { node: "redis-master", host: "127.0.0.1", port: 6379 };
+  const checkPause = (fixture: ClusterFixture) => getRefusalReason(fixture, { operation: "pause" });
+  const withDeadMaster = () =>
+    createClusterBuilder()
+      .master("redis-master", createUnreachableStatus("down"))
+      .replica("redis-slave-1")
+      .sentinels(3);
+  const majorityMaster = { node: "redis-master", host: "127.0.0.1", port: 6379 };
 
   it("allows it with a Sentinel down, not with one that lives and does not listen", () => {
-    const one = () => cluster().master("redis-master").replica("redis-slave-1").sentinels(2);
-    expect(pause(one().sentinelDown("redis-sentinel-3", { pid: null }))).toBeNull();
-    expect(pause(one().sentinelDown("redis-sentinel-3", { pid: 7 }))).toContain(
+    const withTwoSentinels = () =>
+      createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(2);
+    expect(checkPause(withTwoSentinels().sentinelDown("redis-sentinel-3", { pid: null }))).toBeNull();
+    expect(checkPause(withTwoSentinels().sentinelDown("redis-sentinel-3", { pid: 7 }))).toContain(
       "redis-sentinel-3 cannot be told",
     );
   });
 
   it("refuses it where no Sentinel runs, and during a failover", () => {
-    expect(pause(cluster().master("redis-master").sentinelDown("redis-sentinel-1", { pid: null }))).toContain(
-      "no Sentinel runs",
-    );
-    const moving = cluster()
+    expect(
+      checkPause(
+        createClusterBuilder().master("redis-master").sentinelDown("redis-sentinel-1", { pid: null }),
+      ),
+    ).toContain("no Sentinel runs");
+    const failingOver = createClusterBuilder()
       .master("redis-master")
       .sentinels(3, { flags: ["master", "failover_in_progress"] });
-    expect(pause(moving)).toContain("failover is under way");
+    expect(checkPause(failingOver)).toContain("failover is under way");
   });
 
   it("refuses to begin with a dead master, and lets such a pause be extended", () => {
-    expect(pause(dead().names(named))).toContain("the master redis-master is down");
-    expect(pause(dead().names(named).paused())).toBeNull();
+    expect(checkPause(withDeadMaster().reportedMaster(majorityMaster))).toContain(
+      "the master redis-master is down",
+    );
+    expect(checkPause(withDeadMaster().reportedMaster(majorityMaster).paused())).toBeNull();
   });
 });
 
 describe("can reset", () => {
-  const reset = (built: Built) => reason(built, { operation: "reset" });
+  const checkReset = (fixture: ClusterFixture) => getRefusalReason(fixture, { operation: "reset" });
 
   it("allows it on a whole cluster only", () => {
-    expect(reset(seedCluster())).toBeNull();
-    expect(reset(withReplica({ link: "down" }))).toContain(
+    expect(checkReset(buildDefaultCluster())).toBeNull();
+    expect(checkReset(withReplica({ link: "down" }))).toContain(
       "redis-slave-1 is not well and would be forgotten",
     );
-    expect(reset(withReplica(nothingSeen("down")))).toContain("would be forgotten");
-    const two = cluster().master("redis-master").replica("redis-slave-1").sentinels(2);
-    expect(reset(two.sentinelDown("redis-sentinel-3"))).toContain("redis-sentinel-3 is not well");
+    expect(checkReset(withReplica(createUnreachableStatus("down")))).toContain("would be forgotten");
+    const withTwoSentinels = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1")
+      .sentinels(2);
+    expect(checkReset(withTwoSentinels.sentinelDown("redis-sentinel-3"))).toContain(
+      "redis-sentinel-3 is not well",
+    );
   });
 
   it("allows it where there is no quorum because Sentinels that are gone still count", () => {
-    const built = () => cluster().master("redis-master").replica("redis-slave-1");
-    expect(reset(built().sentinels(3, { quorumOk: false, otherSentinels: 5 }))).toBeNull();
-    expect(reset(built().sentinels(3, { quorumOk: false }))).toContain("cannot reach a quorum");
+    const createFixture = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
+    expect(checkReset(createFixture().sentinels(3, { quorumOk: false, otherSentinels: 5 }))).toBeNull();
+    expect(checkReset(createFixture().sentinels(3, { quorumOk: false }))).toContain("cannot reach a quorum");
   });
 
   it("refuses it during a failover and without a quorum", () => {
-    const built = () => cluster().master("redis-master").replica("redis-slave-1");
-    expect(reset(built().sentinels(3, { flags: ["master", "failover_in_progress"] }))).toContain("under way");
+    const createFixture = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
+    expect(checkReset(createFixture().sentinels(3, { flags: ["master", "failover_in_progress"] }))).toContain(
+      "under way",
+    );
     expect(
-      reset(built().sentinels(1).sentinelDown("redis-sentinel-2").sentinelDown("redis-sentinel-3")),
+      checkReset(
+        createFixture().sentinels(1).sentinelDown("redis-sentinel-2").sentinelDown("redis-sentinel-3"),
+      ),
     ).toContain("1 of 3 Sentinels answer");
   });
 });
 
 describe("can reinit", () => {
-  const reinit = (built: Built, node: string) => reason(built, { operation: "reinit", node });
+  const checkReinit = (fixture: ClusterFixture, node: string) =>
+    getRefusalReason(fixture, { operation: "reinit", node });
 
   it("allows a replica, in whatever state it is", () => {
-    expect(reinit(seedCluster(), "redis-slave-1")).toBeNull();
-    expect(reinit(withReplica(nothingSeen("unreachable")), "redis-slave-1")).toBeNull();
-    expect(reinit(withReplica({ link: "sync" }), "redis-slave-1")).toBeNull();
+    expect(checkReinit(buildDefaultCluster(), "redis-slave-1")).toBeNull();
+    expect(checkReinit(withReplica(createUnreachableStatus("unreachable")), "redis-slave-1")).toBeNull();
+    expect(checkReinit(withReplica({ link: "sync" }), "redis-slave-1")).toBeNull();
   });
 
   it("refuses the master by the Sentinels' word, by its own, a Sentinel, and a name that is none", () => {
-    expect(reinit(seedCluster(), "redis-master")).toBe("redis-master is the master");
-    const stray = cluster().master("redis-master").master("redis-slave-1").sentinels(3);
-    expect(reinit(stray, "redis-slave-1")).toBe("redis-slave-1 answers as a master");
-    expect(reinit(seedCluster(), "redis-sentinel-1")).toContain("is a Sentinel");
-    expect(reinit(seedCluster(), "x")).toContain("no node called x");
+    expect(checkReinit(buildDefaultCluster(), "redis-master")).toBe("redis-master is the master");
+    const twoMasters = createClusterBuilder().master("redis-master").master("redis-slave-1").sentinels(3);
+    expect(checkReinit(twoMasters, "redis-slave-1")).toBe("redis-slave-1 answers as a master");
+    expect(checkReinit(buildDefaultCluster(), "redis-sentinel-1")).toContain("is a Sentinel");
+    expect(checkReinit(buildDefaultCluster(), "x")).toContain("no node called x");
   });
 
   it("refuses it without a master to copy from", () => {
-    const built = cluster().master("redis-master", nothingSeen("down")).replica("redis-slave-1").sentinels(3);
-    const named = { node: "redis-master", host: "127.0.0.1", port: 6379 };
-    expect(reinit(built.names(named), "redis-slave-1")).toContain("is down");
-    expect(reinit(seedCluster().operation("backup"), "redis-slave-1")).toContain("backup is under way");
-    const repaired = seedCluster().operation("restart of redis-slave-2", "repair");
-    expect(reinit(repaired, "redis-slave-1")).toBeNull();
+    const fixture = createClusterBuilder()
+      .master("redis-master", createUnreachableStatus("down"))
+      .replica("redis-slave-1")
+      .sentinels(3);
+    const majorityMaster = { node: "redis-master", host: "127.0.0.1", port: 6379 };
+    expect(checkReinit(fixture.reportedMaster(majorityMaster), "redis-slave-1")).toContain("is down");
+    expect(checkReinit(buildDefaultCluster().operation("backup"), "redis-slave-1")).toContain(
+      "backup is under way",
+    );
+    const repaired = buildDefaultCluster().operation("restart of redis-slave-2", "repair");
+    expect(checkReinit(repaired, "redis-slave-1")).toBeNull();
   });
 });
 
 describe("can stopNode", () => {
-  const stop = (built: Built, node: string) => reason(built, { operation: "stopNode", node });
+  const checkStop = (fixture: ClusterFixture, node: string) =>
+    getRefusalReason(fixture, { operation: "stopNode", node });
 
   it("refuses a name that is none", () => {
-    expect(stop(seedCluster(), "redis-slave-9")).toBe("there is no node called redis-slave-9");
+    expect(checkStop(buildDefaultCluster(), "redis-slave-9")).toBe("there is no node called redis-slave-9");
   });
 
   it("refuses the master that nobody could follow, but not one that is down already", () => {
-    expect(stop(withReplica({ link: "down" }), "redis-master")).toContain("nobody could take over");
-    expect(stop(withReplica({ link: "down" }), "redis-slave-1")).toBeNull();
-    const down = cluster().down("redis-master").replica("redis-slave-1", nothingSeen("down")).sentinels(3);
-    expect(stop(down, "redis-master")).toBeNull();
+    expect(checkStop(withReplica({ link: "down" }), "redis-master")).toContain("nobody could take over");
+    expect(checkStop(withReplica({ link: "down" }), "redis-slave-1")).toBeNull();
+    const down = createClusterBuilder()
+      .down("redis-master")
+      .replica("redis-slave-1", createUnreachableStatus("down"))
+      .sentinels(3);
+    expect(checkStop(down, "redis-master")).toBeNull();
   });
 
   it("refuses the Sentinel whose vote is needed", () => {
-    const two = cluster()
+    const withTwoSentinels = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinelDown("redis-sentinel-3");
-    expect(stop(two, "redis-sentinel-1")).toContain("2 must agree");
-    expect(stop(two, "redis-sentinel-3")).toBeNull();
+    expect(checkStop(withTwoSentinels, "redis-sentinel-1")).toContain("2 must agree");
+    expect(checkStop(withTwoSentinels, "redis-sentinel-3")).toBeNull();
   });
 });

@@ -1,31 +1,31 @@
-import { allNodes, type NodeId, type Topology } from "../topology/model.ts";
-import { switchover } from "./can-switchover.ts";
+import { listAllNodes, type NodeId, type Topology } from "../topology/model.ts";
+import { listSwitchoverPreconditions } from "./can-switchover.ts";
 import {
-  candidate,
-  inPlace,
-  linkedReplica,
-  masterUpUnlessPaused,
-  namedMasterUp,
-  nobodyElse,
-  nobodyMissing,
-  noFailover,
-  noStrangerFirst,
-  noOtherOperation,
-  notPaused,
-  oneMaster,
-  ours,
-  quorum,
-  quorumButForTheGone,
-  sentinelsListen,
-  source,
-  writable,
-  noRestore,
-  type Condition,
+  checkFailoverCandidateExists,
+  checkAddressesUnchanged,
+  checkLinkedReplicaExists,
+  checkMasterUpUnlessPaused,
+  checkReportedMasterUp,
+  checkNoForeignListeners,
+  checkAllNodesPresent,
+  checkNoFailoverInProgress,
+  checkNoForeignCandidate,
+  checkNoOtherOperation,
+  checkNotPaused,
+  checkSingleMaster,
+  checkClusterIsManaged,
+  checkQuorumAvailable,
+  checkQuorumIgnoringStalePeers,
+  checkSentinelsResponsive,
+  checkBackupSourceExists,
+  checkMasterWritable,
+  checkNoPendingRestore,
+  type Precondition,
 } from "./conditions.ts";
-import { viewOf, listed, type Refusal, type View } from "./view.ts";
+import { createClusterView, formatList, type OperationRefusal, type ClusterView } from "./view.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-export type Intent =
+export type OperationIntent =
   | { operation: "testFailover" }
   | { operation: "pause" }
   | { operation: "reset" }
@@ -43,56 +43,86 @@ export type Intent =
  *
  * Judges a snapshot only: an operation looks again before it acts, since the world may have moved.
  */
-export function can(topology: Topology, snapshot: Snapshot, intent: Intent): Refusal | null {
-  const view = viewOf(topology, snapshot);
-  return firstOf(view, [inPlace, ours, ...conditionsOf(intent)]);
+export function checkPreconditions(
+  topology: Topology,
+  snapshot: Snapshot,
+  intent: OperationIntent,
+): OperationRefusal | null {
+  const view = createClusterView(topology, snapshot);
+  return findFirstRefusal(view, [
+    checkAddressesUnchanged,
+    checkClusterIsManaged,
+    ...getPreconditions(intent),
+  ]);
 }
 
-function conditionsOf(intent: Intent): Condition[] {
-  if (intent.operation === "switchover") return switchover(intent);
-  return "node" in intent ? ABOUT_NODE[intent.operation](intent.node) : CONDITIONS[intent.operation];
+function getPreconditions(intent: OperationIntent): Precondition[] {
+  if (intent.operation === "switchover") return listSwitchoverPreconditions(intent);
+  return "node" in intent
+    ? NODE_PRECONDITIONS[intent.operation](intent.node)
+    : OPERATION_PRECONDITIONS[intent.operation];
 }
 
 /** The needs of each operation; the first that is missing is told. */
-const CONDITIONS: Record<
-  Exclude<Intent, { node: NodeId } | { to: NodeId | null }>["operation"],
-  Condition[]
+const OPERATION_PRECONDITIONS: Record<
+  Exclude<OperationIntent, { node: NodeId } | { to: NodeId | null }>["operation"],
+  Precondition[]
 > = {
   testFailover: [
-    nobodyElse,
-    noOtherOperation,
-    notPaused,
-    quorum,
-    namedMasterUp,
-    oneMaster,
-    writable,
-    noFailover,
-    noStrangerFirst,
-    candidate,
+    checkNoForeignListeners,
+    checkNoOtherOperation,
+    checkNotPaused,
+    checkQuorumAvailable,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
+    checkNoForeignCandidate,
+    checkFailoverCandidateExists,
   ],
-  testReplication: [namedMasterUp, oneMaster, writable, linkedReplica],
+  testReplication: [checkReportedMasterUp, checkSingleMaster, checkMasterWritable, checkLinkedReplicaExists],
   // Taken from a replica where there is one; a cluster that is failing over still deserves its backup.
-  backup: [noOtherOperation, source],
-  flushAll: [noOtherOperation, namedMasterUp, oneMaster, writable, noFailover],
-  benchmark: [noOtherOperation, namedMasterUp, oneMaster, writable, noFailover],
-  pause: [noOtherOperation, sentinelsListen, masterUpUnlessPaused, noFailover],
+  backup: [checkNoOtherOperation, checkBackupSourceExists],
+  flushAll: [
+    checkNoOtherOperation,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
+  ],
+  benchmark: [
+    checkNoOtherOperation,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
+  ],
+  pause: [
+    checkNoOtherOperation,
+    checkSentinelsResponsive,
+    checkMasterUpUnlessPaused,
+    checkNoFailoverInProgress,
+  ],
   reset: [
-    noOtherOperation,
-    notPaused,
-    quorumButForTheGone,
-    namedMasterUp,
-    oneMaster,
-    noFailover,
-    nobodyMissing,
+    checkNoOtherOperation,
+    checkNotPaused,
+    checkQuorumIgnoringStalePeers,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkNoFailoverInProgress,
+    checkAllNodesPresent,
   ],
 };
 
-const ABOUT_NODE: Record<Extract<Intent, { node: NodeId }>["operation"], (node: NodeId) => Condition[]> = {
-  stopNode,
-  reinit,
+const NODE_PRECONDITIONS: Record<
+  Extract<OperationIntent, { node: NodeId }>["operation"],
+  (node: NodeId) => Precondition[]
+> = {
+  stopNode: getStopPreconditions,
+  reinit: getReinitPreconditions,
 };
 
-function firstOf(view: View, conditions: Condition[]): Refusal | null {
+function findFirstRefusal(view: ClusterView, conditions: Precondition[]): OperationRefusal | null {
   for (const condition of conditions) {
     const refusal = condition(view);
     if (refusal !== null) return refusal;
@@ -101,58 +131,61 @@ function firstOf(view: View, conditions: Condition[]): Refusal | null {
 }
 
 /** Stopping what is stopped already is no harm; stopping what the cluster stands on is. */
-function stopNode(id: NodeId): Condition[] {
+function getStopPreconditions(id: NodeId): Precondition[] {
   return [
-    noOtherOperation,
-    (view) => known(view, id),
-    (view) => lastMaster(view, id),
-    (view) => lastVote(view, id),
+    checkNoOtherOperation,
+    (view) => checkNodeExists(view, id),
+    (view) => checkMasterReplaceable(view, id),
+    (view) => checkQuorumSurvives(view, id),
   ];
 }
 
-function reinit(id: NodeId): Condition[] {
+function getReinitPreconditions(id: NodeId): Precondition[] {
   return [
-    noOtherOperation,
-    (view) => known(view, id),
-    (view) => aReplica(view, id),
-    noRestore,
-    namedMasterUp,
-    oneMaster,
-    writable,
-    noFailover,
+    checkNoOtherOperation,
+    (view) => checkNodeExists(view, id),
+    (view) => checkIsReplica(view, id),
+    checkNoPendingRestore,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
   ];
 }
 
 /** Neither by the Sentinels' word nor by its own may a node be master whose data is to be deleted. */
-function aReplica({ snapshot, topology }: View, id: NodeId): Refusal | null {
+function checkIsReplica({ snapshot, topology }: ClusterView, id: NodeId): OperationRefusal | null {
   if (!topology.redis.nodes.some((node) => node.id === id)) {
     return { reason: `${id} is a Sentinel and holds no data`, next: `vedette restart ${id}` };
   }
   const next = "rebuild a replica; to rebuild this node, move the master away from it first";
   if (snapshot.master?.node === id) return { reason: `${id} is the master`, next };
-  const seen = snapshot.nodes.find((node) => node.node === id);
-  return seen?.role === "master" ? { reason: `${id} answers as a master`, next } : null;
+  const status = snapshot.nodes.find((node) => node.node === id);
+  return status?.role === "master" ? { reason: `${id} answers as a master`, next } : null;
 }
 
-function known({ topology }: View, id: NodeId): Refusal | null {
-  const names = allNodes(topology).map((node) => node.id);
+function checkNodeExists({ topology }: ClusterView, id: NodeId): OperationRefusal | null {
+  const names = listAllNodes(topology).map((node) => node.id);
   if (names.includes(id)) return null;
-  return { reason: `there is no node called ${id}`, next: `the nodes are ${listed(names)}` };
+  return { reason: `there is no node called ${id}`, next: `the nodes are ${formatList(names)}` };
 }
 
-function lastMaster(view: View, id: NodeId): Refusal | null {
+function checkMasterReplaceable(view: ClusterView, id: NodeId): OperationRefusal | null {
   if (view.master?.node !== id || view.master.state === "down") return null;
-  const refusal = notPaused(view) ?? quorum(view) ?? candidate(view);
+  const refusal = checkNotPaused(view) ?? checkQuorumAvailable(view) ?? checkFailoverCandidateExists(view);
   if (refusal === null) return null;
   return { reason: `${id} is the master and nobody could take over: ${refusal.reason}`, next: refusal.next };
 }
 
-function lastVote({ snapshot, reachable }: View, id: NodeId): Refusal | null {
-  if (!reachable.some((sentinel) => sentinel.node === id)) return null;
-  const left = reachable.length - 1;
-  if (left >= snapshot.quorum.needed) return null;
+function checkQuorumSurvives(
+  { snapshot, reachableSentinels }: ClusterView,
+  id: NodeId,
+): OperationRefusal | null {
+  if (!reachableSentinels.some((sentinel) => sentinel.node === id)) return null;
+  const remaining = reachableSentinels.length - 1;
+  if (remaining >= snapshot.quorum.needed) return null;
   return {
-    reason: `without ${id} only ${left} of ${snapshot.sentinels.length} Sentinels would answer, and ${snapshot.quorum.needed} must agree on a failover`,
+    reason: `without ${id} only ${remaining} of ${snapshot.sentinels.length} Sentinels would answer, and ${snapshot.quorum.needed} must agree on a failover`,
     next: "start the other Sentinels first: vedette up",
   };
 }

@@ -1,15 +1,15 @@
 import { expect, it } from "vitest";
-import { cluster } from "../../test/kit/cluster.ts";
+import { createClusterBuilder } from "../../test/kit/cluster.ts";
 import {
   canLoadRdb,
   compareFeatureVersions,
-  isOlder,
+  isOlderRelease,
   parseImageRelease,
   type Release,
 } from "./compatibility.ts";
-import { findings } from "./findings.ts";
+import { evaluateFindings } from "./findings.ts";
 
-function release(name: string): Release {
+function parseRelease(name: string): Release {
   const [product = null, version = null] = name.split(" ");
   return { product, version };
 }
@@ -33,7 +33,7 @@ it.each([
   ["Redis", "Redis 7.0.15", null],
   ["Other 9.0.0", "Redis 7.0.15", null],
 ])("%s can load the RDB of %s: %s", (reader, writer, expected) => {
-  expect(canLoadRdb(release(reader), release(writer))).toBe(expected);
+  expect(canLoadRdb(parseRelease(reader), parseRelease(writer))).toBe(expected);
 });
 
 it.each([
@@ -42,24 +42,24 @@ it.each([
   ["Valkey 8.1.0", "Redis 8.0.0", true],
   ["Redis 8.8.0", "Valkey 9.1.0", false],
 ])("%s is older than %s: %s", (one, other, expected) => {
-  expect(isOlder(release(one), release(other))).toBe(expected);
+  expect(isOlderRelease(parseRelease(one), parseRelease(other))).toBe(expected);
 });
 
 it("does not treat equal version numbers of different products as the same release", () => {
-  const [redis, valkey] = [release("Redis 8.0.2"), release("Valkey 8.0.2")];
+  const [redis, valkey] = [parseRelease("Redis 8.0.2"), parseRelease("Valkey 8.0.2")];
   expect(compareFeatureVersions(redis, valkey)).toBeNull();
-  const { topology, snapshot } = cluster()
+  const { topology, snapshot } = createClusterBuilder()
     .master("redis-master", redis)
     .replica("redis-slave-1", valkey)
     .sentinels(3);
-  expect(findings(topology, snapshot).map(({ code }) => code)).toContain("VERSION_MIX");
+  expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).toContain("VERSION_MIX");
 });
 
 it.each([
   ["redis:8.8.0", "Redis 8.8.0"],
   ["registry.example:5000/valkey/valkey:9.1-alpine", "Valkey 9.1"],
 ])("reads the release of the image %s", (image, expected) => {
-  expect(parseImageRelease(image)).toEqual(release(expected));
+  expect(parseImageRelease(image)).toEqual(parseRelease(expected));
 });
 
 it.each(["redis:8", "redis:latest", "example/my-redis:1.2"])("finds no release in the image %s", (image) => {

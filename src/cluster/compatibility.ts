@@ -40,13 +40,13 @@ export function getRdbVersion({ product, version }: Release): number | null {
 export function canLoadRdb(reader: Release, writer: Release): boolean | null {
   if ((compareFeatureVersions(reader, writer) ?? -1) >= 0) return true;
   const [readable, written] = [getRdbVersion(reader), getRdbVersion(writer)];
-  const isForeign = reader.product !== writer.product && isKnown(reader) && isKnown(writer);
+  const isForeign = reader.product !== writer.product && isKnownRelease(reader) && isKnownRelease(writer);
   // A release that is newer than the table writes a version that is not shared.
   if (isForeign && (written ?? Infinity) > LAST_SHARED_RDB_VERSION) return false;
   if (written === null) return null;
   if (readable !== null) return written <= readable;
   // A release that is newer than the table still loads the versions that both products share.
-  return isKnown(reader) ? true : null;
+  return isKnownRelease(reader) ? true : null;
 }
 
 /**
@@ -64,7 +64,7 @@ export function compareFeatureVersions(one: Release, other: Release): number | n
  * Returns whether `one` should be the master when the two replicate: it has a lower version of the same product, or only
  * its RDB can be loaded by both. False if that is unknown.
  */
-export function isOlder(one: Release, other: Release): boolean {
+export function isOlderRelease(one: Release, other: Release): boolean {
   if (one.product !== other.product)
     return canLoadRdb(other, one) === true && canLoadRdb(one, other) !== true;
   return one.version !== null && other.version !== null && compareNumbers(one.version, other.version) < 0;
@@ -81,7 +81,7 @@ export function parseImageRelease(image: string): Release {
   return { product: name === undefined ? null : name === "redis" ? "Redis" : "Valkey", version };
 }
 
-function isKnown({ product, version }: Release): boolean {
+function isKnownRelease({ product, version }: Release): boolean {
   return RDB_VERSIONS.has(product) && parseFeatureVersion(version) !== null;
 }
 

@@ -1,19 +1,23 @@
-import { settingOf, type RedisNode } from "../topology/model.ts";
+import { getDirectiveValue, type RedisNode } from "../topology/model.ts";
 import { parseSize } from "../topology/units.ts";
-import type { RedisSeen } from "./snapshot.ts";
+import type { RedisStatus } from "./snapshot.ts";
 
-type MemorySeen = Pick<RedisSeen, "memoryBytes" | "maxMemoryBytes" | "evictionPolicy">;
+type MemoryStatus = Pick<RedisStatus, "memoryBytes" | "maxMemoryBytes" | "evictionPolicy">;
 
 /**
  * The amount of keys that a running node would drop at once if it got what the topology says of memory, beyond what it drops as it is:
  * bytes. A lower `maxmemory` is not refused by Redis, and deletes until it is met.
  */
-export function newlyEvicted(node: RedisNode, seen: MemorySeen): number {
-  const said = (name: string, usual: string) => settingOf(node, name) ?? usual;
-  const used = seen.memoryBytes ?? 0;
-  const now = surplus(used, seen.maxMemoryBytes ?? 0, seen.evictionPolicy);
-  const then = surplus(used, parseSize(said("maxmemory", "0")) ?? 0, said("maxmemory-policy", NEVER));
-  return Math.max(0, then - now);
+export function estimateEvictedBytes(node: RedisNode, status: MemoryStatus): number {
+  const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
+  const used = status.memoryBytes ?? 0;
+  const currentExcess = getEvictableBytes(used, status.maxMemoryBytes ?? 0, status.evictionPolicy);
+  const newExcess = getEvictableBytes(
+    used,
+    parseSize(getSetting("maxmemory", "0")) ?? 0,
+    getSetting("maxmemory-policy", NO_EVICTION),
+  );
+  return Math.max(0, newExcess - currentExcess);
 }
 
 /**
@@ -22,17 +26,20 @@ export function newlyEvicted(node: RedisNode, seen: MemorySeen): number {
  *
  * @param textOf the name of the setting and its new value
  */
-export function inSafeOrder<T>(changes: readonly T[], textOf: (change: T) => string): T[] {
-  const place = (change: T) => {
-    const text = textOf(change);
+export function sortChangesToAvoidEviction<T>(
+  changes: readonly T[],
+  formatChange: (change: T) => string,
+): T[] {
+  const getRank = (change: T) => {
+    const text = formatChange(change);
     if (text.startsWith("repl-backlog-size ")) return 0;
-    return !text.startsWith("maxmemory-policy ") ? 1 : text.includes(NEVER) ? 0 : 2;
+    return !text.startsWith("maxmemory-policy ") ? 1 : text.includes(NO_EVICTION) ? 0 : 2;
   };
-  return changes.toSorted((one, other) => place(one) - place(other));
+  return changes.toSorted((one, other) => getRank(one) - getRank(other));
 }
 
-const NEVER = "noeviction";
+const NO_EVICTION = "noeviction";
 
-function surplus(used: number, limit: number, policy: string | null): number {
-  return limit === 0 || (policy ?? NEVER) === NEVER ? 0 : Math.max(0, used - limit);
+function getEvictableBytes(used: number, limit: number, policy: string | null): number {
+  return limit === 0 || (policy ?? NO_EVICTION) === NO_EVICTION ? 0 : Math.max(0, used - limit);
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../topology/model.ts";
 
 /** Where a finding shows up: at its node's own check, or at a check of the cluster. */
-export type CheckGroup =
+export type HealthCheckGroup =
   | "node"
   | "cluster"
   | "master"
@@ -17,15 +17,15 @@ export type CheckGroup =
   | "backups"
   | "failover";
 
-const NO_FAILOVER = "when the master dies nobody takes over, or somebody with less data does";
-const LESS = "one failure less can be borne";
-const WRITES_STOP = "writes are refused";
+const RISK_NO_FAILOVER = "when the master dies nobody takes over, or somebody with less data does";
+const RISK_REDUCED_REDUNDANCY = "one failure less can be borne";
+const RISK_WRITES_REFUSED = "writes are refused";
 
 /**
  * Every finding there is, worst subjects first, with the risk if nothing is done. The codes are a contract: scripts, alerts and
  * docs/findings.md name them.
  */
-export const FINDINGS = {
+export const FINDING_CATALOG = {
   NOT_OURS: {
     group: "node",
     risk: "commands for that server hit somebody else, and the other way round",
@@ -45,8 +45,8 @@ export const FINDINGS = {
   MASTER_IS_REPLICA: { group: "master", risk: "writes fail: clients are sent to a node that refuses them" },
   TWO_MASTERS: { group: "master", risk: "writes to the one that is not named are lost when it is demoted" },
   MASTER_NOT_NAMED: { group: "master", risk: "writes to it are lost when it is demoted" },
-  MASTER_FENCED: { group: "master", risk: WRITES_STOP },
-  TOO_FEW_REPLICAS: { group: "master", risk: WRITES_STOP },
+  MASTER_FENCED: { group: "master", risk: RISK_WRITES_REFUSED },
+  TOO_FEW_REPLICAS: { group: "master", risk: RISK_WRITES_REFUSED },
   FAILOVER_IN_PROGRESS: { group: "master", risk: "writes fail until it has ended" },
   NODE_AUTH: { group: "node", risk: "Vedette can neither see it nor fix it" },
   OPEN_TO_ALL: {
@@ -64,17 +64,17 @@ export const FINDINGS = {
     group: "node",
     risk: "a failover has all clients connect anew, and the last of them are refused",
   },
-  NODE_GAVE_UP: { group: "node", risk: LESS },
-  NODE_DOWN: { group: "node", risk: LESS },
-  NODE_UNREACHABLE: { group: "node", risk: LESS },
-  NODE_WAITING: { group: "node", risk: LESS },
-  NODE_LOADING: { group: "node", risk: LESS },
+  NODE_GAVE_UP: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
+  NODE_DOWN: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
+  NODE_UNREACHABLE: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
+  NODE_WAITING: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
+  NODE_LOADING: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
   REPLICA_WRONG_MASTER: { group: "node", risk: "it may hold other data, and is no candidate for a failover" },
   REPLICA_LINK_DOWN: {
     group: "node",
     risk: "it falls behind: reads are stale and a failover has one candidate less",
   },
-  REPLICA_SYNCING: { group: "node", risk: LESS },
+  REPLICA_SYNCING: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
   REPLICA_LAGS: {
     group: "node",
     risk: "a failover to it loses what it has not got, and reads from it are stale",
@@ -108,9 +108,9 @@ export const FINDINGS = {
     risk: "from then on nobody can connect, replicas and Sentinels included",
   },
   SENTINELS_UNRESPONSIVE: { group: "sentinels", risk: "writes fail until the Sentinels can run a failover" },
-  SENTINEL_AUTH: { group: "node", risk: NO_FAILOVER },
+  SENTINEL_AUTH: { group: "node", risk: RISK_NO_FAILOVER },
   SENTINEL_DOWN: { group: "node", risk: "one more lost Sentinel may end failover" },
-  SENTINEL_NOT_MONITORING: { group: "sentinels", risk: NO_FAILOVER },
+  SENTINEL_NOT_MONITORING: { group: "sentinels", risk: RISK_NO_FAILOVER },
   SENTINELS_DISAGREE: {
     group: "sentinels",
     risk: "clients go to different masters, by the Sentinel that they ask",
@@ -119,7 +119,7 @@ export const FINDINGS = {
   SENTINEL_CLOCK: { group: "node", risk: "it does not notice that a master hangs" },
   SENTINEL_SEES_DOWN: { group: "sentinels", risk: "a failover may come although the node works" },
   SENTINEL_MISSES_REPLICA: { group: "sentinels", risk: "a failover by this Sentinel does not choose it" },
-  SENTINEL_MISSES_PEER: { group: "sentinels", risk: NO_FAILOVER },
+  SENTINEL_MISSES_PEER: { group: "sentinels", risk: RISK_NO_FAILOVER },
   SENTINEL_STALE_ENTRY: {
     group: "sentinels",
     risk: "dead entries count: a majority of all known Sentinels may not be reached",
@@ -177,11 +177,11 @@ export const FINDINGS = {
   },
   EVICTION: { group: "memory", risk: "keys vanish without an error when memory is full" },
   PERSISTENCE_OFF: { group: "persistence", risk: "when all processes end the data is gone" },
-} as const satisfies Record<string, { group: CheckGroup; risk: string }>;
+} as const satisfies Record<string, { group: HealthCheckGroup; risk: string }>;
 
-export type FindingCode = keyof typeof FINDINGS;
+export type FindingCode = keyof typeof FINDING_CATALOG;
 
-export const FINDING_CODES = Object.keys(FINDINGS) as readonly FindingCode[];
+export const FINDING_CODES = Object.keys(FINDING_CATALOG) as readonly FindingCode[];
 
 /** `error` hurts service now, `warning` may later, `info` is advice and never changes an exit code. */
 export type Severity = "error" | "warning" | "info";
@@ -199,13 +199,13 @@ export interface Finding {
 }
 
 /** Makes one, with its fields in the order in which `--json` has them. */
-export function finding(
+export function createFinding(
   code: FindingCode,
   severity: Severity,
   node: NodeId | null,
-  words: Pick<Finding, "message" | "action">,
+  text: Pick<Finding, "message" | "action">,
 ): Finding {
-  return { code, severity, node, ...words };
+  return { code, severity, node, ...text };
 }
 
 /** True when nothing is wrong: healthy means nothing above `info`. */
@@ -213,10 +213,11 @@ export function isHealthy(findings: readonly Pick<Finding, "severity">[]): boole
   return findings.every(({ severity }) => severity === "info");
 }
 
-const WEIGHT = { error: 0, warning: 1, info: 2 } as const;
+const SEVERITY_RANK = { error: 0, warning: 1, info: 2 } as const;
 
 /** Compares by severity, then by the order of `codes`. */
-export function worstFirst<Code>(codes: readonly Code[]) {
+export function createSeverityComparator<Code>(codes: readonly Code[]) {
   return (one: { code: Code; severity: Severity }, other: typeof one): number =>
-    WEIGHT[one.severity] - WEIGHT[other.severity] || codes.indexOf(one.code) - codes.indexOf(other.code);
+    SEVERITY_RANK[one.severity] - SEVERITY_RANK[other.severity] ||
+    codes.indexOf(one.code) - codes.indexOf(other.code);
 }

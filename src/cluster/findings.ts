@@ -1,28 +1,39 @@
 import type { Topology } from "../topology/model.ts";
-import { FINDING_CODES, worstFirst, type Finding, type FindingCode, type Severity } from "./finding.ts";
-import { judgeAccess, judgeScripts, judgeShut, judgeOldWay } from "./judge/access.ts";
-import { judgeCluster } from "./judge/advice.ts";
-import { checkApplicationLoad } from "./judge/application.ts";
-import { judgeBackups } from "./judge/backups.ts";
-import { judgeCertificates, judgeExpired } from "./judge/certificates.ts";
-import { judgeClocks, judgeTiming } from "./judge/timing.ts";
-import { judgeCompanions, judgeDeliveries } from "./judge/companions.ts";
-import { judgeFailing } from "./judge/absence.ts";
 import {
-  judgeElsewhere,
-  judgeForeign,
-  judgeForeignSentinels,
-  judgeUnapplied,
-  judgeForeignReplicas,
+  FINDING_CODES,
+  createSeverityComparator,
+  type Finding,
+  type FindingCode,
+  type Severity,
+} from "./finding.ts";
+import {
+  checkAnonymousAccess,
+  checkScriptBlock,
+  checkClusterWideAuthFailure,
+  checkLegacyAccess,
+} from "./judge/access.ts";
+import { checkDeployment } from "./judge/advice.ts";
+import { checkApplicationLoad } from "./judge/application.ts";
+import { checkBackups } from "./judge/backups.ts";
+import { checkCertificateExpiry, checkAllCertificatesExpired } from "./judge/certificates.ts";
+import { checkSentinelClocks, checkSentinelTiming } from "./judge/timing.ts";
+import { checkAuxServices, checkAlertDelivery } from "./judge/companions.ts";
+import { checkRecentCrashLoops } from "./judge/absence.ts";
+import {
+  checkAddressMismatch,
+  checkForeignListeners,
+  checkForeignSentinels,
+  checkUnappliedChanges,
+  checkForeignReplicas,
 } from "./judge/foreign.ts";
-import { judgeCrowds } from "./judge/full.ts";
-import { judgeLostWrites } from "./judge/lost-writes.ts";
-import { judgeMaster } from "./judge/master.ts";
-import { judgeNodes } from "./judge/nodes.ts";
-import { judgeRestore, judgeRotation } from "./judge/unfinished.ts";
-import { judgeSentinels } from "./judge/sentinels.ts";
+import { checkClientCounts } from "./judge/full.ts";
+import { checkLostWrites } from "./judge/lost-writes.ts";
+import { checkMaster } from "./judge/master.ts";
+import { checkDataNodes } from "./judge/nodes.ts";
+import { checkUnfinishedRestore, checkUnfinishedRotation } from "./judge/unfinished.ts";
+import { checkSentinels } from "./judge/sentinels.ts";
 import type { Snapshot } from "./snapshot.ts";
-import { listed, viewOf, type View } from "./view.ts";
+import { formatList, createClusterView, type ClusterView } from "./view.ts";
 
 /**
  * Judges a snapshot: everything that is not as it should be, the worst first.
@@ -30,46 +41,47 @@ import { listed, viewOf, type View } from "./view.ts";
  * The only place where that is decided; commands, console, metrics and exit codes print what it says. A
  * finding that merely follows from another is left out: a node that is down has no link to report.
  */
-export function findings(topology: Topology, snapshot: Snapshot): Finding[] {
-  const view = viewOf(topology, snapshot);
-  const elsewhere = judgeElsewhere(view);
-  if (elsewhere !== null) return [elsewhere];
-  const restore = judgeRestore(view);
-  if (restore?.severity === "error") return [...judgeForeign(view), restore];
-  const whole = nothingRuns(view) ?? judgeShut(view) ?? judgeExpired(view);
-  if (whole !== null) return [...judgeForeign(view), whole];
-  const found = [
-    ...judgeForeign(view),
-    ...judgeMaster(view),
-    ...judgeAccess(view),
-    judgeScripts(view),
+export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
+  const view = createClusterView(topology, snapshot);
+  const addressMismatch = checkAddressMismatch(view);
+  if (addressMismatch !== null) return [addressMismatch];
+  const restore = checkUnfinishedRestore(view);
+  if (restore?.severity === "error") return [...checkForeignListeners(view), restore];
+  const clusterWide =
+    checkAllNodesDown(view) ?? checkClusterWideAuthFailure(view) ?? checkAllCertificatesExpired(view);
+  if (clusterWide !== null) return [...checkForeignListeners(view), clusterWide];
+  const all = [
+    ...checkForeignListeners(view),
+    ...checkMaster(view),
+    ...checkAnonymousAccess(view),
+    checkScriptBlock(view),
     ...checkApplicationLoad(view),
-    ...judgeCertificates(view),
-    ...judgeNodes(view),
-    ...judgeFailing(view),
-    ...judgeCrowds(view),
-    ...judgeForeignReplicas(view),
-    ...judgeSentinels(view),
-    ...judgeForeignSentinels(view),
-    ...judgeClocks(view),
-    ...judgeTiming(view),
-    ...judgeCompanions(view),
-    judgeDeliveries(view),
-    ...judgeBackups(view),
-    ...judgeLostWrites(view),
+    ...checkCertificateExpiry(view),
+    ...checkDataNodes(view),
+    ...checkRecentCrashLoops(view),
+    ...checkClientCounts(view),
+    ...checkForeignReplicas(view),
+    ...checkSentinels(view),
+    ...checkForeignSentinels(view),
+    ...checkSentinelClocks(view),
+    ...checkSentinelTiming(view),
+    ...checkAuxServices(view),
+    checkAlertDelivery(view),
+    ...checkBackups(view),
+    ...checkLostWrites(view),
     restore,
-    judgeRotation(view),
-    judgeOldWay(view),
-    judgeUnapplied(view),
-    ...judgeCluster(view),
+    checkUnfinishedRotation(view),
+    checkLegacyAccess(view),
+    checkUnappliedChanges(view),
+    ...checkDeployment(view),
   ].filter((finding) => finding !== null);
-  return onePerCause(found)
-    .filter((finding) => isTold(snapshot, finding))
-    .sort(worstFirst(FINDING_CODES));
+  return mergeDuplicateFindings(all)
+    .filter((finding) => shouldReportFinding(snapshot, finding))
+    .sort(createSeverityComparator(FINDING_CODES));
 }
 
 /** Only advice can be dismissed: what hurts somebody is told whatever was said of it once. */
-export function isTold(
+export function shouldReportFinding(
   { dismissed }: Snapshot,
   { code, severity }: { code: string; severity: Severity },
 ): boolean {
@@ -77,7 +89,7 @@ export function isTold(
 }
 
 /** The findings that Sentinels have alike when they have them, and that one command mends for all. */
-const SHARED: ReadonlySet<FindingCode> = new Set([
+const MERGEABLE_CODES: ReadonlySet<FindingCode> = new Set([
   "SENTINEL_MISSES_REPLICA",
   "SENTINEL_STALE_ENTRY",
   "SENTINEL_TILT",
@@ -85,37 +97,37 @@ const SHARED: ReadonlySet<FindingCode> = new Set([
 ]);
 
 /** Three Sentinels that remember the same replica are one finding, as they are one thing to do. */
-function onePerCause(found: readonly Finding[]): Finding[] {
-  const alike = new Map<string, [Finding, ...Finding[]]>();
-  for (const [at, finding] of found.entries()) {
+function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
+  const groups = new Map<string, [Finding, ...Finding[]]>();
+  for (const [index, finding] of all.entries()) {
     const { code, node, message, action } = finding;
-    const said = message.replaceAll(node ?? "", "");
-    const cause = SHARED.has(code) ? JSON.stringify([code, said, action]) : `${at}`;
-    const others = alike.get(cause);
-    if (others === undefined) alike.set(cause, [finding]);
-    else others.push(finding);
+    const messageWithoutNode = message.replaceAll(node ?? "", "");
+    const key = MERGEABLE_CODES.has(code) ? JSON.stringify([code, messageWithoutNode, action]) : `${index}`;
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [finding]);
+    else group.push(finding);
   }
-  return [...alike.values()].map(([first, ...others]) => {
+  return [...groups.values()].map(([first, ...others]) => {
     const nodes = others.flatMap(({ node }) => node ?? []);
     if (nodes.length === 0) return first;
-    return { ...first, node: null, message: `${first.message}; the same with ${listed(nodes)}` };
+    return { ...first, node: null, message: `${first.message}; the same with ${formatList(nodes)}` };
   });
 }
 
 /** Instead of one finding a node. A node that was given up is worth its own. */
-function nothingRuns({ snapshot: { nodes, sentinels } }: View): Finding | null {
-  const dead =
+function checkAllNodesDown({ snapshot: { nodes, sentinels } }: ClusterView): Finding | null {
+  const isAllDown =
     nodes.every((node) => node.state === "down" && !node.gaveUp) &&
     sentinels.every(
       (sentinel) => !sentinel.up && !sentinel.authError && sentinel.pid === null && !sentinel.gaveUp,
     );
-  if (!dead) return null;
-  const wanted = [...nodes, ...sentinels].some((node) => node.wanted);
+  if (!isAllDown) return null;
+  const shouldBeRunning = [...nodes, ...sentinels].some((node) => node.wanted);
   return {
-    code: wanted ? "ALL_DOWN" : "NOT_STARTED",
+    code: shouldBeRunning ? "ALL_DOWN" : "NOT_STARTED",
     severity: "error",
     node: null,
-    message: wanted
+    message: shouldBeRunning
       ? "nothing runs, though it was started and nobody stopped it: a reboot, or all processes were killed"
       : "nothing runs: the cluster has not been started, or was taken down",
     action: "vedette up",

@@ -1,37 +1,41 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
-import { FINDINGS, isHealthy, type Finding } from "./finding.ts";
-import { findings } from "./findings.ts";
-import { healthChecks } from "./health.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+  buildDefaultCluster,
+} from "../../test/kit/cluster.ts";
+import { FINDING_CATALOG, isHealthy, type Finding } from "./finding.ts";
+import { evaluateFindings } from "./findings.ts";
+import { buildHealthChecks } from "./health.ts";
 
-type Built = ReturnType<typeof cluster>;
+type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
 
-function checks(built: Built) {
-  const { topology, snapshot } = built;
-  return healthChecks(topology, snapshot, findings(topology, snapshot));
+function getChecks(builder: ClusterBuilder) {
+  const { topology, snapshot } = builder;
+  return buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot));
 }
 
-const failures = (built: Built) =>
-  checks(built)
+const listFailedChecks = (builder: ClusterBuilder) =>
+  getChecks(builder)
     .filter(({ ok }) => !ok)
     .map(({ check }) => check);
 
 describe("healthChecks", () => {
   it("has a line that fails for each finding, whatever is set up", () => {
-    const { topology, snapshot } = seedCluster();
-    const unseen = (Object.keys(FINDINGS) as Finding["code"][]).filter((code) => {
-      const found: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
-      return !healthChecks(topology, snapshot, [found]).some(
+    const { topology, snapshot } = buildDefaultCluster();
+    const unreported = (Object.keys(FINDING_CATALOG) as Finding["code"][]).filter((code) => {
+      const warning: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
+      return !buildHealthChecks(topology, snapshot, [warning]).some(
         ({ ok, detail }) => !ok && detail.includes(code),
       );
     });
-    expect(unseen).toEqual([]);
+    expect(unreported).toEqual([]);
   });
 
   it("passes every check of a healthy cluster, one line a subject", () => {
-    expect(failures(seedCluster())).toEqual([]);
-    expect(checks(seedCluster()).map(({ check }) => check)).toEqual([
+    expect(listFailedChecks(buildDefaultCluster())).toEqual([]);
+    expect(getChecks(buildDefaultCluster()).map(({ check }) => check)).toEqual([
       "master",
       "redis-master",
       "redis-slave-1",
@@ -50,29 +54,43 @@ describe("healthChecks", () => {
   });
 
   it("says no `ok` of what merely follows: without Sentinels nobody knows the master", () => {
-    const built = cluster().master("redis-master").sentinelDown("redis-sentinel-1").names(null);
-    expect(failures(built)).toEqual(["master", "redis-sentinel-1", "sentinels", "quorum", "memory"]);
+    const builder = createClusterBuilder()
+      .master("redis-master")
+      .sentinelDown("redis-sentinel-1")
+      .reportedMaster(null);
+    expect(listFailedChecks(builder)).toEqual([
+      "master",
+      "redis-sentinel-1",
+      "sentinels",
+      "quorum",
+      "memory",
+    ]);
   });
 
   it("has one line for a cluster that was not started", () => {
-    const built = cluster()
+    const builder = createClusterBuilder()
       .down("redis-master", { wanted: false })
       .sentinelDown("redis-sentinel-1", { wanted: false });
-    expect(checks(built)).toEqual([
+    expect(getChecks(builder)).toEqual([
       { check: "cluster", ok: false, detail: expect.stringContaining("NOT_STARTED") },
     ]);
   });
 
   it("is not fooled by a node that wants a password, loads, lags or cannot save", () => {
-    const replica = (seen: Parameters<Built["replica"]>[1]) =>
-      failures(cluster().master("redis-master").replica("redis-slave-1", seen).sentinels(3));
+    const listFailuresForReplica = (status: Parameters<ClusterBuilder["replica"]>[1]) =>
+      listFailedChecks(
+        createClusterBuilder().master("redis-master").replica("redis-slave-1", status).sentinels(3),
+      );
     expect(
-      replica({ ...nothingSeen("unreachable", "NOAUTH Authentication required."), authError: true }),
+      listFailuresForReplica({
+        ...createUnreachableStatus("unreachable", "NOAUTH Authentication required."),
+        authError: true,
+      }),
     ).toEqual(["redis-slave-1"]);
-    expect(replica({ state: "loading" })).toEqual(["redis-slave-1"]);
-    expect(replica({ lagBytes: 20e6 })).toEqual(["redis-slave-1"]);
+    expect(listFailuresForReplica({ state: "loading" })).toEqual(["redis-slave-1"]);
+    expect(listFailuresForReplica({ lagBytes: 20e6 })).toEqual(["redis-slave-1"]);
     const persistence = { aofEnabled: true, lastSaveOk: false, lastAofWriteOk: true, lastAofRewriteOk: true };
-    expect(replica({ persistence })).toEqual(["persistence"]);
+    expect(listFailuresForReplica({ persistence })).toEqual(["persistence"]);
   });
 
   it("fails exactly when a finding is above info, whatever the cluster looks like", () => {
@@ -99,32 +117,32 @@ describe("healthChecks", () => {
       quorumOk: fc.constantFrom(null, true, false),
       pid: fc.constantFrom(null, 800),
     });
-    const whole = fc.record({
+    const clusterState = fc.record({
       nodes: fc.array(node, { minLength: 1, maxLength: 3 }),
       sentinels: fc.array(sentinel, { minLength: 1, maxLength: 3 }),
       steward: fc.boolean(),
     });
     let unhealthy = 0;
     fc.assert(
-      fc.property(whole, ({ nodes, sentinels, steward }) => {
-        const built = cluster().steward({ running: steward });
-        for (const [at, { role, link, ...seen }] of nodes.entries()) {
-          const live = seen.state === "up" || seen.state === "loading";
-          const gone = nothingSeen(seen.state);
-          const name = `redis-${at}`;
-          if (!live) built.down(name, { ...seen, ...gone, fenced: false });
-          else if (role === "master") built.master(name, seen);
-          else built.replica(name, { ...seen, link, fenced: false });
+      fc.property(clusterState, ({ nodes, sentinels, steward }) => {
+        const builder = createClusterBuilder().supervisor({ running: steward });
+        for (const [index, { role, link, ...status }] of nodes.entries()) {
+          const isResponding = status.state === "up" || status.state === "loading";
+          const emptyStatus = createUnreachableStatus(status.state);
+          const name = `redis-${index}`;
+          if (!isResponding) builder.down(name, { ...status, ...emptyStatus, fenced: false });
+          else if (role === "master") builder.master(name, status);
+          else builder.replica(name, { ...status, link, fenced: false });
         }
-        for (const [at, { at: port, ...seen }] of sentinels.entries()) {
+        for (const [index, { at: port, ...status }] of sentinels.entries()) {
           const master = port === null ? null : { host: "127.0.0.1", port };
-          if (seen.up) built.sentinel(`sentinel-${at}`, { ...seen, master });
-          else built.sentinelDown(`sentinel-${at}`, { pid: seen.pid });
+          if (status.up) builder.sentinel(`sentinel-${index}`, { ...status, master });
+          else builder.sentinelDown(`sentinel-${index}`, { pid: status.pid });
         }
-        const { topology, snapshot } = built;
-        const found = findings(topology, snapshot);
-        const failed = healthChecks(topology, snapshot, found).some(({ ok }) => !ok);
-        expect(failed).toBe(!isHealthy(found));
+        const { topology, snapshot } = builder;
+        const reported = evaluateFindings(topology, snapshot);
+        const failed = buildHealthChecks(topology, snapshot, reported).some(({ ok }) => !ok);
+        expect(failed).toBe(!isHealthy(reported));
         if (failed) unhealthy += 1;
       }),
       { numRuns: 500 },
@@ -133,17 +151,17 @@ describe("healthChecks", () => {
   });
 
   it("shows every finding above info at a check", () => {
-    const built = cluster()
+    const builder = createClusterBuilder()
       .master("redis-master", { minReplicas: { toWrite: 1, good: 0 } })
       .replica("redis-slave-1", { priority: 0, version: "7.2.4" })
       .sentinels(2)
       .sentinel("redis-sentinel-3", { tilt: true, otherSentinels: 9 })
-      .steward({ running: false });
-    const { topology, snapshot } = built;
-    const details = checks(built)
+      .supervisor({ running: false });
+    const { topology, snapshot } = builder;
+    const details = getChecks(builder)
       .map(({ detail }) => detail)
       .join("\n");
-    const codes = findings(topology, snapshot).filter(({ severity }) => severity !== "info");
+    const codes = evaluateFindings(topology, snapshot).filter(({ severity }) => severity !== "info");
     expect(codes.length).toBeGreaterThan(4);
     for (const { code } of codes) expect(details).toContain(code);
   });

@@ -1,11 +1,11 @@
 import prettyBytes from "pretty-bytes";
 import type { Topology } from "../topology/model.ts";
-import { FINDINGS, isHealthy, type CheckGroup, type Finding } from "./finding.ts";
-import { isGuest } from "./guest.ts";
-import { pauseSentence } from "./pause.ts";
-import type { RedisSeen, SentinelSeen, Snapshot } from "./snapshot.ts";
-import { listed, nameAt, viewOf, type View } from "./view.ts";
-import { showBytes } from "../topology/units.ts";
+import { FINDING_CATALOG, isHealthy, type HealthCheckGroup, type Finding } from "./finding.ts";
+import { isExternalMaster } from "./guest.ts";
+import { describePause } from "./pause.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
+import { formatList, formatNodeOrAddress, createClusterView, type ClusterView } from "./view.ts";
+import { formatBytes } from "../topology/units.ts";
 
 /** One line of `vedette health`. */
 export interface HealthCheck {
@@ -21,31 +21,33 @@ export interface HealthCheck {
  * Some check fails exactly when a finding is above `info`. A check whose subject is not well, but only as a
  * consequence of something else that was found, fails too: no line says `ok` of what was not seen to be well.
  */
-export function healthChecks(
+export function buildHealthChecks(
   topology: Topology,
   snapshot: Snapshot,
   findings: readonly Finding[],
 ): HealthCheck[] {
-  const bad = findings.filter((finding) => finding.severity !== "info");
-  const place = ({ code, node }: Finding) =>
-    FINDINGS[code].group === "node" && node === null ? "cluster" : FINDINGS[code].group;
-  const whole = bad.filter((finding) => place(finding) === "cluster");
-  if (whole.length > 0) return [failed("cluster", whole)];
-  const view = viewOf(topology, snapshot);
-  const all = subjects(view);
+  const problems = findings.filter((finding) => finding.severity !== "info");
+  const getGroup = ({ code, node }: Finding) =>
+    FINDING_CATALOG[code].group === "node" && node === null ? "cluster" : FINDING_CATALOG[code].group;
+  const clusterWide = problems.filter((finding) => getGroup(finding) === "cluster");
+  if (clusterWide.length > 0) return [createFailedCheck("cluster", clusterWide)];
+  const view = createClusterView(topology, snapshot);
+  const components = summarizeComponents(view);
   // Some subjects have a line only where they are set up, and may have a finding without.
-  const unlisted = [...new Set(bad.map(place))].filter((group) => all.every(({ kind }) => kind !== group));
-  const more = unlisted.map((kind): Subject => ({ kind, seen: "", well: false }));
-  return [...all, ...more].map(({ kind, check = kind, seen, well }) => {
-    const mine = bad.filter(
-      (finding) => place(finding) === kind && (kind !== "node" || finding.node === check),
+  const unlisted = [...new Set(problems.map(getGroup))].filter((group) =>
+    components.every(({ kind }) => kind !== group),
+  );
+  const extra = unlisted.map((kind): ComponentHealth => ({ kind, summary: "", isOk: false }));
+  return [...components, ...extra].map(({ kind, check = kind, summary, isOk }) => {
+    const related = problems.filter(
+      (finding) => getGroup(finding) === kind && (kind !== "node" || finding.node === check),
     );
-    if (mine.length > 0) return failed(check, mine);
-    return { check, ok: well || isHealthy(findings), detail: seen };
+    if (related.length > 0) return createFailedCheck(check, related);
+    return { check, ok: isOk || isHealthy(findings), detail: summary };
   });
 }
 
-function failed(check: string, findings: Finding[]): HealthCheck {
+function createFailedCheck(check: string, findings: Finding[]): HealthCheck {
   return {
     check,
     ok: false,
@@ -53,137 +55,155 @@ function failed(check: string, findings: Finding[]): HealthCheck {
   };
 }
 
-interface Subject {
-  kind: CheckGroup;
+interface ComponentHealth {
+  kind: HealthCheckGroup;
   /** The name of its line, where that is not its kind: a node's. */
   check?: string;
   /** Its observed state when nothing was found. */
-  seen: string;
-  well: boolean;
+  summary: string;
+  isOk: boolean;
 }
 
-function subjects(view: View): Subject[] {
+function summarizeComponents(view: ClusterView): ComponentHealth[] {
   const { snapshot } = view;
   return [
-    masterSubject(view),
-    ...snapshot.nodes.map(nodeSubject),
-    ...snapshot.sentinels.map(sentinelSubject),
-    agreement(view),
-    quorumSubject(view),
-    persistence(view),
-    memory(view),
-    versions(view),
-    steward(view),
-    ...proxy(view),
-    ...monitoring(view),
-    ...backups(view),
-    ...pause(view),
+    summarizeMaster(view),
+    ...snapshot.nodes.map(summarizeNode),
+    ...snapshot.sentinels.map(summarizeSentinel),
+    summarizeAgreement(view),
+    summarizeQuorum(view),
+    summarizePersistence(view),
+    summarizeMemory(view),
+    summarizeVersions(view),
+    summarizeSupervisor(view),
+    ...summarizeProxy(view),
+    ...summarizeMonitoring(view),
+    ...summarizeBackups(view),
+    ...summarizePause(view),
   ];
 }
 
-function masterSubject({ topology, snapshot, master }: View): Subject {
-  const seen =
+function summarizeMaster({ topology, snapshot, master }: ClusterView): ComponentHealth {
+  const summary =
     snapshot.master === null
       ? "not known"
-      : `${nameAt(topology, snapshot.master)} at ${snapshot.master.host}:${snapshot.master.port}, epoch ${snapshot.epoch ?? "unknown"}`;
-  const isAdopted = snapshot.master !== null && isGuest(snapshot, snapshot.master);
-  const well = isAdopted || (master?.state === "up" && master.role === "master");
-  return { kind: "master", seen, well };
+      : `${formatNodeOrAddress(topology, snapshot.master)} at ${snapshot.master.host}:${snapshot.master.port}, epoch ${snapshot.epoch ?? "unknown"}`;
+  const isAdopted = snapshot.master !== null && isExternalMaster(snapshot, snapshot.master);
+  const isOk = isAdopted || (master?.state === "up" && master.role === "master");
+  return { kind: "master", summary, isOk };
 }
 
-function nodeSubject(node: RedisSeen): Subject {
+function summarizeNode(node: RedisStatus): ComponentHealth {
   const common = { check: node.node, kind: "node" } as const;
-  if (node.state !== "up") return { ...common, seen: node.reason ?? node.state, well: false };
+  if (node.state !== "up") return { ...common, summary: node.reason ?? node.state, isOk: false };
   if (node.role !== "replica")
-    return { ...common, seen: `answers as ${node.role ?? "neither role"}`, well: true };
+    return { ...common, summary: `answers as ${node.role ?? "neither role"}`, isOk: true };
   const lag = [
     node.lagBytes === null ? null : `${prettyBytes(node.lagBytes)} behind`,
     node.lagSeconds === null ? null : `heard from its master ${node.lagSeconds} s ago`,
   ].filter((part) => part !== null);
-  const seen = [`replica, link ${node.link ?? "unknown"}`, ...lag].join(", ");
-  return { ...common, seen, well: node.link === "up" };
+  const summary = [`replica, link ${node.link ?? "unknown"}`, ...lag].join(", ");
+  return { ...common, summary, isOk: node.link === "up" };
 }
 
-function sentinelSubject(sentinel: SentinelSeen): Subject {
-  const seen = sentinel.up ? "answers" : (sentinel.reason ?? "down");
-  return { check: sentinel.node, kind: "node", seen, well: sentinel.up };
+function summarizeSentinel(sentinel: SentinelStatus): ComponentHealth {
+  const summary = sentinel.up ? "answers" : (sentinel.reason ?? "down");
+  return { check: sentinel.node, kind: "node", summary, isOk: sentinel.up };
 }
 
-function agreement({ topology, snapshot, reachable }: View): Subject {
-  const named = [
-    ...new Set(reachable.map(({ master }) => (master === null ? "nobody" : nameAt(topology, master)))),
+function summarizeAgreement({ topology, snapshot, reachableSentinels }: ClusterView): ComponentHealth {
+  const reportedMasters = [
+    ...new Set(
+      reachableSentinels.map(({ master }) =>
+        master === null ? "nobody" : formatNodeOrAddress(topology, master),
+      ),
+    ),
   ];
-  const count = `${reachable.length} of ${snapshot.sentinels.length}`;
-  const [only] = named;
-  const agree = named.length === 1 && only !== "nobody";
-  const seen = agree ? `${count} name ${only}` : `${count} answer and name ${listed(named) || "nobody"}`;
-  return { kind: "sentinels", seen, well: agree && snapshot.master !== null };
+  const count = `${reachableSentinels.length} of ${snapshot.sentinels.length}`;
+  const [only] = reportedMasters;
+  const agree = reportedMasters.length === 1 && only !== "nobody";
+  const summary = agree
+    ? `${count} name ${only}`
+    : `${count} answer and name ${formatList(reportedMasters) || "nobody"}`;
+  return { kind: "sentinels", summary, isOk: agree && snapshot.master !== null };
 }
 
-function quorumSubject({ snapshot: { quorum } }: View): Subject {
-  const seen = `${quorum.reachable} Sentinels answer, ${quorum.needed} needed`;
-  return { kind: "quorum", seen, well: quorum.ok };
+function summarizeQuorum({ snapshot: { quorum } }: ClusterView): ComponentHealth {
+  const summary = `${quorum.reachable} Sentinels answer, ${quorum.needed} needed`;
+  return { kind: "quorum", summary, isOk: quorum.ok };
 }
 
-function persistence({ snapshot }: View): Subject {
-  const asked = snapshot.nodes.filter((node) => node.persistence !== null);
-  const seen = `no failed save or append-only write on ${asked.length} of ${snapshot.nodes.length} nodes`;
-  return { kind: "persistence", seen, well: asked.length > 0 };
+function summarizePersistence({ snapshot }: ClusterView): ComponentHealth {
+  const reporting = snapshot.nodes.filter((node) => node.persistence !== null);
+  const summary = `no failed save or append-only write on ${reporting.length} of ${snapshot.nodes.length} nodes`;
+  return { kind: "persistence", summary, isOk: reporting.length > 0 };
 }
 
-function memory({ master }: View): Subject {
+function summarizeMemory({ master }: ClusterView): ComponentHealth {
   if (master === null || master.memoryBytes === null)
-    return { kind: "memory", seen: "not known", well: false };
-  const limit = master.maxMemoryBytes ? ` of ${showBytes(master.maxMemoryBytes)}` : ", no limit";
-  return { kind: "memory", seen: `the master uses ${showBytes(master.memoryBytes)}${limit}`, well: true };
+    return { kind: "memory", summary: "not known", isOk: false };
+  const limit = master.maxMemoryBytes ? ` of ${formatBytes(master.maxMemoryBytes)}` : ", no limit";
+  return {
+    kind: "memory",
+    summary: `the master uses ${formatBytes(master.memoryBytes)}${limit}`,
+    isOk: true,
+  };
 }
 
-function versions({ snapshot }: View): Subject {
-  const found = [...new Set(snapshot.nodes.flatMap(({ version }) => version ?? []))];
-  const seen = found.length > 0 ? `all answer with ${listed(found)}` : "not known";
-  return { kind: "versions", seen, well: found.length > 0 };
+function summarizeVersions({ snapshot }: ClusterView): ComponentHealth {
+  const versions = [...new Set(snapshot.nodes.flatMap(({ version }) => version ?? []))];
+  const summary = versions.length > 0 ? `all answer with ${formatList(versions)}` : "not known";
+  return { kind: "versions", summary, isOk: versions.length > 0 };
 }
 
-function steward({ snapshot }: View): Subject {
+function summarizeSupervisor({ snapshot }: ClusterView): ComponentHealth {
   const { running, pid } = snapshot.steward;
-  return { kind: "steward", seen: `runs${pid === null ? "" : ` (process ${pid})`}`, well: running };
+  return { kind: "steward", summary: `runs${pid === null ? "" : ` (process ${pid})`}`, isOk: running };
 }
 
-function proxy({ snapshot: { companions } }: View): Subject[] {
-  const found = companions.filter(({ kind }) => kind === "proxy");
-  return found.map(({ url, state }) => ({
+function summarizeProxy({ snapshot: { companions } }: ClusterView): ComponentHealth[] {
+  const proxies = companions.filter(({ kind }) => kind === "proxy");
+  return proxies.map(({ url, state }) => ({
     kind: "proxy",
-    seen: `runs at ${url}`,
-    well: state === "running",
+    summary: `runs at ${url}`,
+    isOk: state === "running",
   }));
 }
 
 /** A line of its own only where something is to watch the cluster. */
-function monitoring({ snapshot }: View): Subject[] {
-  const companions = snapshot.companions.filter(({ kind }) => kind !== "proxy");
-  if (companions.length === 0) return [];
-  const able = companions.filter(({ missing }) => missing === null);
-  const running = able.filter(({ state }) => state === "running").length;
-  const seen = `${running} of ${companions.length} run`;
-  return [{ kind: "monitoring", seen, well: running === able.length }];
+function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
+  const services = snapshot.companions.filter(({ kind }) => kind !== "proxy");
+  if (services.length === 0) return [];
+  const installed = services.filter(({ missing }) => missing === null);
+  const running = installed.filter(({ state }) => state === "running").length;
+  const summary = `${running} of ${services.length} run`;
+  return [{ kind: "monitoring", summary, isOk: running === installed.length }];
 }
 
-function backups({ topology, snapshot: { backup, archive, keysKept } }: View): Subject[] {
+function summarizeBackups({
+  topology,
+  snapshot: { backup, archive, keysKept },
+}: ClusterView): ComponentHealth[] {
   const { schedule, drill, pointInTime } = topology.backup;
-  const made = keysKept?.id ?? null;
+  const backupId = keysKept?.id ?? null;
   if (schedule === null && drill === null && !pointInTime)
-    return made === null ? [] : [{ kind: "backups", seen: made, well: true }];
-  const time = (at: number) => new Date(at).toISOString();
-  const last = backup?.tries ? `the last one by schedule: ${time(backup.at)}` : "none was due yet";
-  const until = archive?.until
-    ? `the archive reaches to ${time(archive.until)}`
+    return backupId === null ? [] : [{ kind: "backups", summary: backupId, isOk: true }];
+  const formatTime = (at: number) => new Date(at).toISOString();
+  const lastBackupText = backup?.tries
+    ? `the last one by schedule: ${formatTime(backup.at)}`
+    : "none was due yet";
+  const archiveText = archive?.until
+    ? `the archive reaches to ${formatTime(archive.until)}`
     : "the archive has not begun yet";
-  const seen = [...(schedule === null ? [] : [last]), ...(pointInTime ? [until] : [])].join(", ");
-  return [{ kind: "backups", seen, well: true }];
+  const summary = [
+    ...(schedule === null ? [] : [lastBackupText]),
+    ...(pointInTime ? [archiveText] : []),
+  ].join(", ");
+  return [{ kind: "backups", summary, isOk: true }];
 }
 
 /** A line of its own only while there is something to say: a pause was asked for, so it is no failure. */
-function pause({ snapshot: { pause: seen, observedAt } }: View): Subject[] {
-  if (seen === null) return [];
-  return [{ kind: "failover", seen: pauseSentence(seen, observedAt), well: true }];
+function summarizePause({ snapshot: { pause: activePause, observedAt } }: ClusterView): ComponentHealth[] {
+  if (activePause === null) return [];
+  return [{ kind: "failover", summary: describePause(activePause, observedAt), isOk: true }];
 }

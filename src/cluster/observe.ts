@@ -1,10 +1,10 @@
 import type { ClusterNode, Topology } from "../topology/model.ts";
-import { ask, type NodeReply, type ObserveOptions, type Question } from "./ask.ts";
-import { assemble } from "./assemble.ts";
-import { redisSeen } from "./redis-seen.ts";
-import { sentinelSeen } from "./sentinel-seen.ts";
-import type { NodeProcess, RuntimeFacts, Snapshot } from "./snapshot.ts";
-import { parseInfo, serverInfo } from "../redis/info.ts";
+import { queryNodeBatch, type NodeReply, type ObserveOptions, type BatchCommand } from "./ask.ts";
+import { assembleSnapshot } from "./assemble.ts";
+import { buildRedisStatus } from "./redis-seen.ts";
+import { buildSentinelStatus } from "./sentinel-seen.ts";
+import type { NodeProcess, RuntimeStatus, Snapshot } from "./snapshot.ts";
+import { parseInfo, getServerInfo } from "../redis/info.ts";
 import { RedisError } from "../redis/redis-error.ts";
 
 /**
@@ -13,44 +13,49 @@ import { RedisError } from "../redis/redis-error.ts";
  * Asks every node and Sentinel in parallel, one round trip each. Never throws for a dead, hung or
  * foreign node: that is a value in the snapshot. Nothing is told of a foreign one but that it answers.
  */
-export async function observe(
+export async function collectSnapshot(
   topology: Topology,
-  facts: RuntimeFacts,
+  facts: RuntimeStatus,
   options: ObserveOptions,
 ): Promise<Snapshot> {
   const processes = new Map(facts.processes.map((process) => [process.node, process]));
-  const own = new Set(facts.processes.flatMap(({ serves }) => serves ?? []));
-  const see = async <T>(
+  const managedPids = new Set(facts.processes.flatMap(({ serves }) => serves ?? []));
+  const collectStatus = async <T>(
     node: ClusterNode,
-    questions: Question[],
-    seen: (process: NodeProcess, heard: NodeReply) => T,
+    commands: BatchCommand[],
+    buildStatus: (process: NodeProcess, reply: NodeReply) => T,
   ): Promise<T> => {
-    const process = processOf(processes, node);
-    const heard = await ask(node, questions, options);
-    if (!isForeign(process, heard, own)) return seen(process, heard);
-    return { ...seen(process, noReply(`${node.host}:${node.port}`)), foreign: "another process" };
+    const process = getNodeProcess(processes, node);
+    const reply = await queryNodeBatch(node, commands, options);
+    if (!isForeignListener(process, reply, managedPids)) return buildStatus(process, reply);
+    return {
+      ...buildStatus(process, createDisplacedReply(`${node.host}:${node.port}`)),
+      foreign: "another process",
+    };
   };
   // Where everybody is meant to come in, it is no question.
-  const access: Question[] = options.access.password === null ? [] : [["ACL", "GETUSER", "default"]];
-  const askRedis = [...REDIS_QUESTIONS, ...access];
-  const askSentinel = [...sentinelQuestions(topology.name), ...access];
+  const aclCommands: BatchCommand[] = options.access.password === null ? [] : [["ACL", "GETUSER", "default"]];
+  const redisCommands = [...REDIS_STATUS_COMMANDS, ...aclCommands];
+  const sentinelCommands = [...listSentinelStatusCommands(topology.name), ...aclCommands];
   const [nodes, sentinels] = await Promise.all([
     Promise.all(
       topology.redis.nodes.map((node) =>
-        see(node, askRedis, (process, heard) => redisSeen(node, process, heard)),
+        collectStatus(node, redisCommands, (process, reply) => buildRedisStatus(node, process, reply)),
       ),
     ),
     Promise.all(
       topology.sentinel.nodes.map((node) =>
-        see(node, askSentinel, (process, heard) => sentinelSeen(topology, node, process, heard)),
+        collectStatus(node, sentinelCommands, (process, reply) =>
+          buildSentinelStatus(topology, node, process, reply),
+        ),
       ),
     ),
   ]);
-  return assemble(topology, facts, { nodes, sentinels, observedAt: options.clock.now() });
+  return assembleSnapshot(topology, facts, { nodes, sentinels, observedAt: options.clock.now() });
 }
 
 // One parameter each and no section list: CONFIG GET takes several since 7.0 only, as INFO does.
-const REDIS_QUESTIONS: Question[] = [
+const REDIS_STATUS_COMMANDS: BatchCommand[] = [
   ["INFO"],
   ["CONFIG", "GET", "replica-priority"],
   ["CONFIG", "GET", "min-replicas-to-write"],
@@ -58,7 +63,7 @@ const REDIS_QUESTIONS: Question[] = [
   ["SLOWLOG", "GET", "1"],
 ];
 
-function sentinelQuestions(name: string): Question[] {
+function listSentinelStatusCommands(name: string): BatchCommand[] {
   return [
     ["INFO"],
     ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
@@ -71,7 +76,7 @@ function sentinelQuestions(name: string): Question[] {
 }
 
 /** A node that the runtime knows nothing of: it may still answer. */
-function processOf(processes: Map<string, NodeProcess>, node: ClusterNode): NodeProcess {
+function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode): NodeProcess {
   return (
     processes.get(node.id) ?? {
       node: node.id,
@@ -91,21 +96,25 @@ function processOf(processes: Map<string, NodeProcess>, node: ClusterNode): Node
  *
  * @param own what all nodes of the cluster serve as: one of them at another's address is no stranger
  */
-export function isForeign(process: NodeProcess, heard: NodeReply, own: ReadonlySet<number>): boolean {
-  if ("error" in heard && heard.error.kind === "stranger") return true;
+export function isForeignListener(
+  process: NodeProcess,
+  reply: NodeReply,
+  managedPids: ReadonlySet<number>,
+): boolean {
+  if ("error" in reply && reply.error.kind === "stranger") return true;
   if (process.serves === undefined) return false;
-  if ("error" in heard) return process.serves === null && ANSWERS.has(heard.error.kind);
-  const [info] = heard.replies;
+  if ("error" in reply) return process.serves === null && LIVE_SERVER_ERROR_KINDS.has(reply.error.kind);
+  const [info] = reply.replies;
   // Its first section alone: all of it is read later, and once is enough.
   const [server = ""] = typeof info === "string" ? info.split("\r\n\r\n", 1) : [];
-  const { pid } = serverInfo(parseInfo(server));
-  return pid !== null && !own.has(pid);
+  const { pid } = getServerInfo(parseInfo(server));
+  return pid !== null && !managedPids.has(pid);
 }
 
 /** The kinds of error that only a living server gives to a client that it does not know. */
-const ANSWERS = new Set<RedisError["kind"]>(["auth", "loading", "reply", "tls", "closed"]);
+const LIVE_SERVER_ERROR_KINDS = new Set<RedisError["kind"]>(["auth", "loading", "reply", "tls", "closed"]);
 
 /** A node's own reply while somebody else answered: nothing. */
-function noReply(address: string): NodeReply {
+function createDisplacedReply(address: string): NodeReply {
   return { error: new RedisError("refused", `asking ${address}`, "another process answers there") };
 }

@@ -1,88 +1,89 @@
 import {
-  clientsInfo,
-  keyspaceInfo,
-  memoryInfo,
+  getClientsInfo,
+  getKeyspaceInfo,
+  getMemoryInfo,
   parseInfo,
-  persistenceInfo,
-  replicationInfo,
-  serverInfo,
-  statsInfo,
-  type Info,
+  getPersistenceInfo,
+  getReplicationInfo,
+  getServerInfo,
+  getStatsInfo,
+  type ParsedInfo,
   type PersistenceInfo,
   type ReplicationInfo,
   type ServerInfo,
 } from "../redis/info.ts";
-import { letsAnybodyIn } from "../redis/access.ts";
+import { isPasswordlessDefaultUser } from "../redis/access.ts";
 import { parseSlowlog } from "../redis/slow.ts";
 import type { RedisError } from "../redis/redis-error.ts";
-import { START_FENCE } from "../topology/durability.ts";
+import { START_FENCE_MIN_REPLICAS } from "../topology/durability.ts";
 import type { RedisNode } from "../topology/model.ts";
 import type { NodeReply } from "./ask.ts";
-import { NOT_YET } from "./trouble.ts";
-import type { NodeProcess, NodeState, Progress, RedisSeen } from "./snapshot.ts";
+import { NOT_LISTENING_YET_REASON } from "./trouble.ts";
+import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
 
 /** Of a node that answers nothing else yet. */
-export const READS = { state: "loading", reason: "reads its data set" } as const;
+export const LOADING_STATE = { state: "loading", reason: "reads its data set" } as const;
 
 /** Joins what a data node said with what the runtime knows of its process. `lagBytes` is filled in later. */
-export function redisSeen(node: RedisNode, process: NodeProcess, heard: NodeReply): RedisSeen {
-  if ("error" in heard) return silent(node, process, heard.error);
-  const [text, priority, minReplicas, slow, user] = heard.replies;
+export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: NodeReply): RedisStatus {
+  if ("error" in reply) return buildUnavailableStatus(node, process, reply.error);
+  const [text, priority, minReplicas, slowLog, defaultUser] = reply.replies;
   const info = parseInfo(typeof text === "string" ? text : "");
-  const toWrite = configNumber(minReplicas);
-  const replication = replicationInfo(info);
-  const memory = memoryInfo(info);
-  const stats = statsInfo(info);
-  const clients = clientsInfo(info);
+  const toWrite = parseConfigNumber(minReplicas);
+  const replication = getReplicationInfo(info);
+  const memory = getMemoryInfo(info);
+  const stats = getStatsInfo(info);
+  const clients = getClientsInfo(info);
   const isMaster = replication.role === "master";
-  const loading = persistenceInfo(info).loading === true;
+  const loading = getPersistenceInfo(info).loading === true;
   return {
     node: node.id,
     host: node.host,
     port: node.port,
-    ...(loading ? READS : { state: "up", reason: null }),
+    ...(loading ? LOADING_STATE : { state: "up", reason: null }),
     complaints: {},
     authError: false,
-    open: letsAnybodyIn(user),
+    open: isPasswordlessDefaultUser(defaultUser),
     foreign: null,
     role: replication.role,
-    link: linkOf(replication),
-    follows: followsOf(replication),
+    link: getLinkState(replication),
+    follows: getReplicationSource(replication),
     offset: isMaster ? replication.masterOffset : replication.replicaOffset,
     replId: replication.replId,
     replId2: replication.replId2,
     lagBytes: null,
     lagSeconds: replication.lastIoSeconds ?? replication.linkDownSeconds,
-    priority: configNumber(priority) ?? replication.priority,
-    fenced: isMaster && toWrite !== null && toWrite >= START_FENCE,
+    priority: parseConfigNumber(priority) ?? replication.priority,
+    fenced: isMaster && toWrite !== null && toWrite >= START_FENCE_MIN_REPLICAS,
     connectedReplicas: isMaster ? countOnlineReplicas(replication) : null,
-    minReplicas: minReplicasOf(replication, toWrite),
+    minReplicas: getMinReplicasStatus(replication, toWrite),
     memoryBytes: memory.usedBytes,
     maxMemoryBytes: memory.maxBytes,
     scriptBytes: memory.scriptBytes,
     evictionPolicy: memory.policy,
     clients: clients.connected,
     maxClients: clients.max,
-    lastSlowId: parseSlowlog(slow)[0]?.id ?? null,
+    lastSlowId: parseSlowlog(slowLog)[0]?.id ?? null,
     opsPerSecond: stats.opsPerSecond,
     evictedKeys: stats.evictedKeys,
     trackedKeys: stats.trackedKeys,
-    keys: keyspaceInfo(info),
-    progress: progressOf(persistenceInfo(info), replication),
-    certificateUntil: heard.certificateUntil ?? null,
-    persistence: persistenceOf(info),
-    ...processSeen(process, serverInfo(info)),
+    keys: getKeyspaceInfo(info),
+    progress: getProgress(getPersistenceInfo(info), replication),
+    certificateUntil: reply.certificateUntil ?? null,
+    persistence: getPersistenceStatus(info),
+    ...buildProcessStatus(process, getServerInfo(info)),
   };
 }
 
-function silent(node: RedisNode, process: NodeProcess, error: RedisError): RedisSeen {
-  const state = stateOf(process, error);
+function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: RedisError): RedisStatus {
+  const state = deriveNodeState(process, error);
   return {
     node: node.id,
     host: node.host,
     port: node.port,
     state,
-    reason: state === "waiting" || state === "down" ? process.reason : whySilent(process, error),
+    reason:
+      state === "waiting" || state === "down" ? process.reason : describeUnreachableReason(process, error),
     complaints: {},
     ...(error.reply === "BUSY" && { isInScript: true }),
     authError: error.kind === "auth",
@@ -111,12 +112,12 @@ function silent(node: RedisNode, process: NodeProcess, error: RedisError): Redis
     progress: null,
     certificateUntil: null,
     persistence: null,
-    ...processSeen(process, null),
+    ...buildProcessStatus(process, null),
   };
 }
 
 /** The process of a node or Sentinel, with what its server tells of it; `server` is null when that does not answer. */
-export function processSeen({ pid, gaveUp, failing, wanted }: NodeProcess, server: ServerInfo | null) {
+export function buildProcessStatus({ pid, gaveUp, failing, wanted }: NodeProcess, server: ServerInfo | null) {
   return {
     runId: server?.runId ?? null,
     product: server?.product ?? null,
@@ -132,15 +133,15 @@ export function processSeen({ pid, gaveUp, failing, wanted }: NodeProcess, serve
 }
 
 /** Why a node whose process runs does not answer. */
-export function whySilent({ state }: NodeProcess, error: RedisError): string {
-  return state === "running" && error.kind === "refused" ? NOT_YET : error.message;
+export function describeUnreachableReason({ state }: NodeProcess, error: RedisError): string {
+  return state === "running" && error.kind === "refused" ? NOT_LISTENING_YET_REASON : error.message;
 }
 
 /**
  * A node that rejects us or hangs is there, whether or not the runtime knows its process; only silence with
  * no process behind it is `down`.
  */
-function stateOf(process: NodeProcess, error: RedisError): NodeState {
+function deriveNodeState(process: NodeProcess, error: RedisError): NodeState {
   if (error.kind === "auth" || error.kind === "reply" || error.kind === "tls") return "unreachable";
   if (error.kind === "loading") return "loading";
   if (process.state === "waiting") return "waiting";
@@ -148,45 +149,50 @@ function stateOf(process: NodeProcess, error: RedisError): NodeState {
   return error.kind === "timeout" ? "unreachable" : "down";
 }
 
-function minReplicasOf(
+function getMinReplicasStatus(
   { role, goodReplicas }: ReplicationInfo,
   toWrite: number | null,
-): RedisSeen["minReplicas"] {
+): RedisStatus["minReplicas"] {
   return role === "master" && goodReplicas !== null && toWrite !== null
     ? { toWrite, good: goodReplicas }
     : null;
 }
 
-function linkOf({ role, linkUp, syncing }: ReplicationInfo): RedisSeen["link"] {
+function getLinkState({ role, linkUp, syncing }: ReplicationInfo): RedisStatus["link"] {
   if (role !== "replica") return null;
   if (syncing === true) return "sync";
   return linkUp === true ? "up" : "down";
 }
 
-function followsOf({ role, masterHost, masterPort }: ReplicationInfo): RedisSeen["follows"] {
+function getReplicationSource({ role, masterHost, masterPort }: ReplicationInfo): RedisStatus["follows"] {
   if (role !== "replica" || masterHost === null || masterPort === null) return null;
   return { host: masterHost, port: masterPort };
 }
 
-function progressOf(persistence: PersistenceInfo, { syncing, ...copy }: ReplicationInfo): Progress | null {
-  const { loading, loadedBytes, loadBytes, saveInProgress, savedKeys, saveKeys } = persistence;
-  const bytes = (work: Progress["work"], done: number | null, total: number | null): Progress => ({
+function getProgress(persistence: PersistenceInfo, { syncing, ...sync }: ReplicationInfo): Progress | null {
+  const { loading, loadedBytes, loadTotalBytes, saveInProgress, savedKeys, saveTotalKeys } = persistence;
+  const createByteProgress = (
+    work: Progress["work"],
+    done: number | null,
+    total: number | null,
+  ): Progress => ({
     work,
     done: done ?? 0,
     total: total || null,
     unit: "bytes",
   });
-  if (loading === true) return bytes(syncing === true ? "load-copy" : "load", loadedBytes, loadBytes);
-  if (syncing === true) return bytes("copy", copy.copiedBytes, copy.copyBytes);
+  if (loading === true)
+    return createByteProgress(syncing === true ? "load-copy" : "load", loadedBytes, loadTotalBytes);
+  if (syncing === true) return createByteProgress("copy", sync.syncReadBytes, sync.syncTotalBytes);
   if (saveInProgress !== true || savedKeys === null) return null;
-  return { work: "save", done: savedKeys, total: saveKeys || null, unit: "keys" };
+  return { work: "save", done: savedKeys, total: saveTotalKeys || null, unit: "keys" };
 }
 
 /** A status that the server does not report has not failed. */
-function persistenceOf(info: Info): RedisSeen["persistence"] {
-  const persistence = persistenceInfo(info);
+function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
+  const persistence = getPersistenceInfo(info);
   if (persistence.aofEnabled === null) return null;
-  const { aofBytes: bytes, aofRewrittenBytes: rewritten } = persistence;
+  const { aofBytes: bytes, aofBaseBytes: rewritten } = persistence;
   const { changesSinceSave: changes, lastSaveTime: savedAt } = persistence;
   return {
     aofEnabled: persistence.aofEnabled,
@@ -199,7 +205,7 @@ function persistenceOf(info: Info): RedisSeen["persistence"] {
 }
 
 /** The value of a CONFIG GET of one parameter; null when it was refused (an ACL, a renamed command). */
-function configNumber(reply: unknown): number | null {
+function parseConfigNumber(reply: unknown): number | null {
   if (!Array.isArray(reply) || typeof reply[1] !== "string" || !/^\d+$/.test(reply[1])) return null;
   return Number(reply[1]);
 }

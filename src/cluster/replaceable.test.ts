@@ -1,44 +1,58 @@
 import { expect, it } from "vitest";
-import { cluster } from "../../test/kit/cluster.ts";
-import { findings } from "./findings.ts";
-import { replaceable, votesNeeded, whyIrreplaceable, writesWithout } from "./replaceable.ts";
+import { createClusterBuilder } from "../../test/kit/cluster.ts";
+import { evaluateFindings } from "./findings.ts";
+import {
+  canReplaceMaster,
+  getRequiredFailoverVotes,
+  findFailoverBlocker,
+  describeMasterStopImpact,
+} from "./replaceable.ts";
 
 it.each([
   [0, true],
   [1, true],
   [2, false],
 ])("with %i of three Sentinels in TILT a master that has ended can be replaced: %s", (tilted, expected) => {
-  const built = cluster()
+  const builder = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1")
     .sentinels(3 - tilted);
-  if (tilted > 0) built.sentinels(tilted, { tilt: true });
-  expect(replaceable(built.topology, built.snapshot, "redis-master")).toBe(expected);
+  if (tilted > 0) builder.sentinels(tilted, { tilt: true });
+  expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(expected);
 });
 
 it("counts by the quorum that the Sentinels have, and not by the topology's, and tells of it", () => {
-  const strict = cluster().master("redis-master").replica("redis-slave-1").sentinels(2, { quorum: 3 });
+  const strict = createClusterBuilder()
+    .master("redis-master")
+    .replica("redis-slave-1")
+    .sentinels(2, { quorum: 3 });
   strict.sentinel("redis-sentinel-3", { up: false, quorum: null });
   const { topology, snapshot } = strict;
   expect(topology.sentinel.quorum).toBe(2);
-  expect(votesNeeded(topology, snapshot.sentinels)).toBe(3);
-  expect(whyIrreplaceable(topology, snapshot, "redis-master")).toBe(
+  expect(getRequiredFailoverVotes(topology, snapshot.sentinels)).toBe(3);
+  expect(findFailoverBlocker(topology, snapshot, "redis-master")).toBe(
     "2 of 3 Sentinels can vote, and 3 must agree",
   );
-  const told = findings(topology, snapshot).filter(({ code }) => code === "SENTINEL_QUORUM");
-  expect(told.map(({ node }) => node)).toEqual(["redis-sentinel-1", "redis-sentinel-2"]);
-  expect(votesNeeded(topology, [{ up: false, quorum: 5 }])).toBe(2);
+  const quorumFindings = evaluateFindings(topology, snapshot).filter(
+    ({ code }) => code === "SENTINEL_QUORUM",
+  );
+  expect(quorumFindings.map(({ node }) => node)).toEqual(["redis-sentinel-1", "redis-sentinel-2"]);
+  expect(getRequiredFailoverVotes(topology, [{ up: false, quorum: 5 }])).toBe(2);
 });
 
 it("promises a promotion only where there is somebody to be promoted, and to promote", () => {
-  const said = (built: ReturnType<typeof cluster>) =>
-    writesWithout(built.topology, built.snapshot, "redis-master");
-  const whole = () => cluster().master("redis-master").replica("redis-slave-1");
-  expect(said(whole().sentinels(3))).toBe(
+  const describeImpact = (builder: ReturnType<typeof createClusterBuilder>) =>
+    describeMasterStopImpact(builder.topology, builder.snapshot, "redis-master");
+  const buildMasterAndReplica = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
+  expect(describeImpact(buildMasterAndReplica().sentinels(3))).toBe(
     "writes fail for about 5 s until the Sentinels have promoted a replica",
   );
-  expect(said(cluster().master("redis-master").down("redis-slave-1").sentinels(3))).toBe(
+  expect(
+    describeImpact(createClusterBuilder().master("redis-master").down("redis-slave-1").sentinels(3)),
+  ).toBe(
     "writes fail until it is started again, for nobody is promoted (no replica that is up may be promoted)",
   );
-  expect(said(whole().sentinels(1).sentinels(2, { up: false }))).toContain("1 of 3 Sentinels can vote");
+  expect(describeImpact(buildMasterAndReplica().sentinels(1).sentinels(2, { up: false }))).toContain(
+    "1 of 3 Sentinels can vote",
+  );
 });

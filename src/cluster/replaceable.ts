@@ -1,17 +1,20 @@
-import { majority, type NodeId, type Topology } from "../topology/model.ts";
-import { pauseSentence } from "./pause.ts";
-import type { SentinelSeen, Snapshot } from "./snapshot.ts";
-import { rivals } from "./stale.ts";
+import { getSentinelMajority, type NodeId, type Topology } from "../topology/model.ts";
+import { describePause } from "./pause.ts";
+import type { SentinelStatus, Snapshot } from "./snapshot.ts";
+import { listPromotableForeignReplicas } from "./stale.ts";
 import { hasMaster } from "./view.ts";
 
 /** Votes that a failover takes: of a majority, and of as many as the Sentinels ask for now, whatever the topology says. */
-export function votesNeeded(
+export function getRequiredFailoverVotes(
   topology: Topology,
-  sentinels: readonly Pick<SentinelSeen, "up" | "quorum">[],
+  sentinels: readonly Pick<SentinelStatus, "up" | "quorum">[],
 ): number {
-  const inForce = sentinels.flatMap(({ up, quorum }) => (up ? (quorum ?? []) : []));
+  const effectiveQuorums = sentinels.flatMap(({ up, quorum }) => (up ? (quorum ?? []) : []));
   // The one that asks for the fewest begins it.
-  return Math.max(majority(topology), inForce.length === 0 ? topology.sentinel.quorum : Math.min(...inForce));
+  return Math.max(
+    getSentinelMajority(topology),
+    effectiveQuorums.length === 0 ? topology.sentinel.quorum : Math.min(...effectiveQuorums),
+  );
 }
 
 /**
@@ -20,9 +23,11 @@ export function votesNeeded(
  * Only then may a master that has ended be held back for their decision. Where they cannot, everybody would wait for the
  * very node that is kept waiting; where they might promote a server that is none of ours, it is better back before they do.
  */
-export function replaceable(topology: Topology, snapshot: Snapshot, id: NodeId): boolean {
-  const choosesOurs = snapshot.sentinels.every((each) => rivals(topology, each).length === 0);
-  return choosesOurs && whyIrreplaceable(topology, snapshot, id) === null;
+export function canReplaceMaster(topology: Topology, snapshot: Snapshot, id: NodeId): boolean {
+  const hasOnlyManagedCandidates = snapshot.sentinels.every(
+    (sentinel) => listPromotableForeignReplicas(topology, sentinel).length === 0,
+  );
+  return hasOnlyManagedCandidates && findFailoverBlocker(topology, snapshot, id) === null;
 }
 
 /**
@@ -32,29 +37,30 @@ export function replaceable(topology: Topology, snapshot: Snapshot, id: NodeId):
  * master there until the promoted one has been seen up and the replicas follow it (sentinelFailoverDetectEnd): if the
  * promoted one dies before, that Sentinel waits for it without end, and has no vote about it.
  */
-export function whyIrreplaceable(
+export function findFailoverBlocker(
   topology: Topology,
   { nodes, sentinels }: Pick<Snapshot, "nodes" | "sentinels">,
   id: NodeId,
 ): string | null {
-  const needed = votesNeeded(topology, sentinels);
+  const needed = getRequiredFailoverVotes(topology, sentinels);
   const voters = sentinels.filter(({ up, tilt, watches }) => up && !tilt && watches === id);
   if (voters.length < needed)
     return `${voters.length} of ${sentinels.length} Sentinels can vote, and ${needed} must agree`;
-  const candidate = nodes.some(
+  const hasCandidate = nodes.some(
     ({ node, state, role, priority }) =>
       node !== id && state === "up" && role === "replica" && (priority ?? 0) > 0,
   );
-  return candidate ? null : "no replica that is up may be promoted";
+  return hasCandidate ? null : "no replica that is up may be promoted";
 }
 
 /** The fate of writes if this master were stopped now. */
-export function writesWithout(topology: Topology, snapshot: Snapshot, id: NodeId): string {
+export function describeMasterStopImpact(topology: Topology, snapshot: Snapshot, id: NodeId): string {
   const { pause, observedAt } = snapshot;
-  const why = pause === null ? whyIrreplaceable(topology, snapshot, id) : pauseSentence(pause, observedAt);
-  return why === null
+  const blocker =
+    pause === null ? findFailoverBlocker(topology, snapshot, id) : describePause(pause, observedAt);
+  return blocker === null
     ? `writes fail for about ${topology.sentinel.downAfterMs / 1000} s until the Sentinels have promoted a replica`
-    : `writes fail until it is started again, for nobody is promoted (${why})`;
+    : `writes fail until it is started again, for nobody is promoted (${blocker})`;
 }
 
 /**
@@ -64,19 +70,19 @@ export function writesWithout(topology: Topology, snapshot: Snapshot, id: NodeId
  *
  * @param forMs how long nobody has been master
  */
-export function areHeldUp(topology: Topology, now: Snapshot, forMs: number): boolean {
-  const { nodes, sentinels } = now;
-  if (hasMaster(now)) return false;
+export function areSentinelsStalled(topology: Topology, snapshot: Snapshot, masterlessMs: number): boolean {
+  const { nodes, sentinels } = snapshot;
+  if (hasMaster(snapshot)) return false;
   // A node that does not answer may be a master that is merely slow: Sentinels wait, too.
-  const isSilent = nodes.some(({ state }) => state === "unreachable" || state === "loading");
-  if (isSilent && forMs <= topology.sentinel.downAfterMs) return false;
+  const hasUnresponsiveNode = nodes.some(({ state }) => state === "unreachable" || state === "loading");
+  if (hasUnresponsiveNode && masterlessMs <= topology.sentinel.downAfterMs) return false;
   // A node that waits to be started safely waits for an answer of theirs.
-  const fit = nodes.some(
+  const hasCandidate = nodes.some(
     ({ state, role, priority }) =>
       state === "waiting" || (state === "up" && role === "replica" && priority !== 0),
   );
-  const able = sentinels.filter(({ up, tilt }) => up && !tilt).length;
-  const busy = sentinels.filter(({ up, tilt, pid }) => (up ? tilt : pid !== null)).length;
-  const needed = votesNeeded(topology, sentinels);
-  return fit && able < needed && able + busy >= needed;
+  const responsive = sentinels.filter(({ up, tilt }) => up && !tilt).length;
+  const stalled = sentinels.filter(({ up, tilt, pid }) => (up ? tilt : pid !== null)).length;
+  const needed = getRequiredFailoverVotes(topology, sentinels);
+  return hasCandidate && responsive < needed && responsive + stalled >= needed;
 }

@@ -1,17 +1,17 @@
 import { describe, expect, it } from "vitest";
-import { cluster, seedCluster } from "../../test/kit/cluster.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../test/kit/cluster.ts";
 import { RedisError, type RedisErrorKind } from "../redis/redis-error.ts";
-import { assemble } from "./assemble.ts";
-import { redisSeen } from "./redis-seen.ts";
-import { NOT_YET } from "./trouble.ts";
-import { sentinelSeen } from "./sentinel-seen.ts";
-import type { NodeProcess, RedisSeen, SentinelSeen } from "./snapshot.ts";
+import { assembleSnapshot } from "./assemble.ts";
+import { buildRedisStatus } from "./redis-seen.ts";
+import { NOT_LISTENING_YET_REASON } from "./trouble.ts";
+import { buildSentinelStatus } from "./sentinel-seen.ts";
+import type { NodeProcess, RedisStatus, SentinelStatus } from "./snapshot.ts";
 
-const { topology } = seedCluster();
+const { topology } = buildDefaultCluster();
 const [node] = topology.redis.nodes;
 const [sentinel] = topology.sentinel.nodes;
 
-const process = (state: NodeProcess["state"], reason: string | null = null): NodeProcess => ({
+const createProcess = (state: NodeProcess["state"], reason: string | null = null): NodeProcess => ({
   node: node.id,
   state,
   pid: state === "stopped" ? null : 42,
@@ -21,10 +21,12 @@ const process = (state: NodeProcess["state"], reason: string | null = null): Nod
   gaveUp: false,
 });
 
-const error = (kind: RedisErrorKind) => ({ error: new RedisError(kind, "INFO 127.0.0.1:6379", `${kind}!`) });
+const createErrorReply = (kind: RedisErrorKind) => ({
+  error: new RedisError(kind, "INFO 127.0.0.1:6379", `${kind}!`),
+});
 
 describe("a data node that gave no answer", () => {
-  const cases: [NodeProcess["state"], RedisErrorKind, RedisSeen["state"]][] = [
+  const cases: [NodeProcess["state"], RedisErrorKind, RedisStatus["state"]][] = [
     ["stopped", "refused", "down"],
     ["stopped", "timeout", "unreachable"],
     ["stopped", "auth", "unreachable"],
@@ -35,17 +37,19 @@ describe("a data node that gave no answer", () => {
     ["waiting", "auth", "unreachable"],
   ];
   it.each(cases)("whose process is %s, met with %s, is %s", (state, kind, expected) => {
-    const seen = redisSeen(node, process(state, "why"), error(kind));
-    expect(seen).toMatchObject({ state: expected, authError: kind === "auth", role: null, lagBytes: null });
-    const ours = expected === "down" || expected === "waiting";
-    const starts = expected === "unreachable" && kind === "refused";
-    expect(seen.reason).toBe(ours ? "why" : starts ? NOT_YET : `INFO 127.0.0.1:6379: ${kind}!`);
+    const status = buildRedisStatus(node, createProcess(state, "why"), createErrorReply(kind));
+    expect(status).toMatchObject({ state: expected, authError: kind === "auth", role: null, lagBytes: null });
+    const usesProcessReason = expected === "down" || expected === "waiting";
+    const isStarting = expected === "unreachable" && kind === "refused";
+    expect(status.reason).toBe(
+      usesProcessReason ? "why" : isStarting ? NOT_LISTENING_YET_REASON : `INFO 127.0.0.1:6379: ${kind}!`,
+    );
   });
 });
 
 describe("a data node that answers", () => {
-  const info = (...lines: string[]) => lines.join("\r\n");
-  const MASTER = info(
+  const buildInfo = (...lines: string[]) => lines.join("\r\n");
+  const MASTER_INFO = buildInfo(
     "# Server",
     "process_id:77",
     "# Persistence",
@@ -53,11 +57,11 @@ describe("a data node that answers", () => {
     "# Replication",
     "role:master",
   );
-  const replies = (text: string, priority: unknown = ["replica-priority", "100"], minimum = "0") => ({
+  const createReplies = (text: string, priority: unknown = ["replica-priority", "100"], minimum = "0") => ({
     replies: [text, priority, ["min-replicas-to-write", minimum]],
   });
 
-  it.each<[string, string[], RedisSeen["progress"]]>([
+  it.each<[string, string[], RedisStatus["progress"]]>([
     ["rests", ["# Persistence", "loading:0", "rdb_bgsave_in_progress:0"], null],
     [
       "loads",
@@ -86,40 +90,42 @@ describe("a data node that answers", () => {
       { work: "save", done: 5, total: 9, unit: "keys" },
     ],
   ])("tells how far it is when it %s", (_, lines, progress) => {
-    expect(redisSeen(node, process("running"), replies(info(...lines)))).toMatchObject({ progress });
+    expect(
+      buildRedisStatus(node, createProcess("running"), createReplies(buildInfo(...lines))),
+    ).toMatchObject({ progress });
   });
 
   it("is up though the runtime knows no process, and its own pid counts", () => {
-    expect(redisSeen(node, process("stopped"), replies(MASTER))).toMatchObject({
+    expect(buildRedisStatus(node, createProcess("stopped"), createReplies(MASTER_INFO))).toMatchObject({
       state: "up",
       pid: 77,
       role: "master",
     });
-    expect(redisSeen(node, process("running"), replies(MASTER)).pid).toBe(77);
+    expect(buildRedisStatus(node, createProcess("running"), createReplies(MASTER_INFO)).pid).toBe(77);
   });
 
   it("is fenced from the start fence up, and only as a master", () => {
-    const fenced = (text: string, minimum: string) =>
-      redisSeen(node, process("running"), replies(text, undefined, minimum)).fenced;
-    expect(fenced(MASTER, "1000")).toBe(true);
-    expect(fenced(MASTER, "999")).toBe(false);
-    expect(fenced(MASTER.replace("role:master", "role:slave"), "1000")).toBe(false);
+    const isFenced = (text: string, minimum: string) =>
+      buildRedisStatus(node, createProcess("running"), createReplies(text, undefined, minimum)).fenced;
+    expect(isFenced(MASTER_INFO, "1000")).toBe(true);
+    expect(isFenced(MASTER_INFO, "999")).toBe(false);
+    expect(isFenced(MASTER_INFO.replace("role:master", "role:slave"), "1000")).toBe(false);
   });
 
   it("that refuses CONFIG still tells what INFO has", () => {
-    const text = info(
+    const text = buildInfo(
       "# Replication",
       "role:slave",
       "slave_priority:7",
       "master_link_status:down",
       "master_link_down_since_seconds:9",
     );
-    const seen = redisSeen(
+    const status = buildRedisStatus(
       node,
-      process("running"),
-      replies(text, new RedisError("reply", "CONFIG GET", "NOPERM")),
+      createProcess("running"),
+      createReplies(text, new RedisError("reply", "CONFIG GET", "NOPERM")),
     );
-    expect(seen).toMatchObject({ state: "up", priority: 7, link: "down", lagSeconds: 9 });
+    expect(status).toMatchObject({ state: "up", priority: 7, link: "down", lagSeconds: 9 });
   });
 });
 
@@ -137,10 +143,10 @@ describe("a Sentinel", () => {
       "config-epoch",
       "4",
     ];
-    const heard = {
+    const reply = {
       replies: ["# Sentinel\r\nsentinel_tilt:0", ["127.0.0.1", "6380"], entry, [], [], "OK 3 usable"],
     };
-    expect(sentinelSeen(topology, sentinel, process("running"), heard)).toMatchObject({
+    expect(buildSentinelStatus(topology, sentinel, createProcess("running"), reply)).toMatchObject({
       up: true,
       masterNode: "redis-slave-1",
       epoch: 4,
@@ -150,11 +156,17 @@ describe("a Sentinel", () => {
   });
 
   it("that does not answer keeps the reason", () => {
-    const hung = sentinelSeen(topology, sentinel, process("running"), error("timeout"));
-    expect(hung).toMatchObject({ up: false, reason: "INFO 127.0.0.1:6379: timeout!", quorumOk: null });
-    expect(sentinelSeen(topology, sentinel, process("stopped", "exit 1"), error("refused")).reason).toBe(
-      "exit 1",
+    const hung = buildSentinelStatus(
+      topology,
+      sentinel,
+      createProcess("running"),
+      createErrorReply("timeout"),
     );
+    expect(hung).toMatchObject({ up: false, reason: "INFO 127.0.0.1:6379: timeout!", quorumOk: null });
+    expect(
+      buildSentinelStatus(topology, sentinel, createProcess("stopped", "exit 1"), createErrorReply("refused"))
+        .reason,
+    ).toBe("exit 1");
   });
 });
 
@@ -166,21 +178,26 @@ describe("assemble", () => {
     pause: null,
     companions: [],
   };
-  const build = (nodes: RedisSeen[], sentinels: SentinelSeen[]) =>
-    assemble(topology, facts, { nodes, sentinels, observedAt: 1 });
-  const { nodes, sentinels } = seedCluster().snapshot;
-  const naming = (port: number, epoch = 0): SentinelSeen => ({
+  const buildSnapshot = (nodes: RedisStatus[], sentinels: SentinelStatus[]) =>
+    assembleSnapshot(topology, facts, { nodes, sentinels, observedAt: 1 });
+  const { nodes, sentinels } = buildDefaultCluster().snapshot;
+  const withMasterAt = (port: number, epoch = 0): SentinelStatus => ({
     ...sentinels[0]!,
     master: { host: "127.0.0.1", port },
     epoch,
   });
-  const silent = { ...sentinels[0]!, ...cluster().master("a").sentinelDown("s").snapshot.sentinels[0]! };
+  const downSentinel = {
+    ...sentinels[0]!,
+    ...createClusterBuilder().master("a").sentinelDown("s").snapshot.sentinels[0]!,
+  };
 
   it("names a master only by a majority of all Sentinels, not of those that answer", () => {
-    expect(build(nodes, [naming(6379), naming(6379), naming(6380)]).master?.node).toBe("redis-master");
-    expect(build(nodes, [naming(6379), silent, silent]).master).toBeNull();
-    expect(build(nodes, [naming(6379), naming(6380), silent]).master).toBeNull();
-    expect(build(nodes, [naming(9999), naming(9999), silent]).master).toEqual({
+    expect(
+      buildSnapshot(nodes, [withMasterAt(6379), withMasterAt(6379), withMasterAt(6380)]).master?.node,
+    ).toBe("redis-master");
+    expect(buildSnapshot(nodes, [withMasterAt(6379), downSentinel, downSentinel]).master).toBeNull();
+    expect(buildSnapshot(nodes, [withMasterAt(6379), withMasterAt(6380), downSentinel]).master).toBeNull();
+    expect(buildSnapshot(nodes, [withMasterAt(9999), withMasterAt(9999), downSentinel]).master).toEqual({
       host: "127.0.0.1",
       port: 9999,
       node: null,
@@ -188,33 +205,45 @@ describe("assemble", () => {
   });
 
   it("takes the highest epoch, whoever has it", () => {
-    expect(build(nodes, [naming(6379, 3), naming(6379, 3), naming(6380, 4)]).epoch).toBe(4);
-    expect(build(nodes, [silent, silent, silent]).epoch).toBeNull();
+    expect(
+      buildSnapshot(nodes, [withMasterAt(6379, 3), withMasterAt(6379, 3), withMasterAt(6380, 4)]).epoch,
+    ).toBe(4);
+    expect(buildSnapshot(nodes, [downSentinel, downSentinel, downSentinel]).epoch).toBeNull();
   });
 
   it("has a quorum when enough answer and none says no", () => {
-    expect(build(nodes, [naming(6379), naming(6379), silent]).quorum).toEqual({
+    expect(buildSnapshot(nodes, [withMasterAt(6379), withMasterAt(6379), downSentinel]).quorum).toEqual({
       ok: true,
       needed: 2,
       reachable: 2,
     });
-    expect(build(nodes, [naming(6379), silent, silent]).quorum.ok).toBe(false);
-    expect(build(nodes, [naming(6379), naming(6379), { ...naming(6379), quorumOk: false }]).quorum.ok).toBe(
-      false,
-    );
+    expect(buildSnapshot(nodes, [withMasterAt(6379), downSentinel, downSentinel]).quorum.ok).toBe(false);
+    expect(
+      buildSnapshot(nodes, [
+        withMasterAt(6379),
+        withMasterAt(6379),
+        { ...withMasterAt(6379), quorumOk: false },
+      ]).quorum.ok,
+    ).toBe(false);
   });
 
   it("counts lag against the named master, never below 0, and only within one history", () => {
-    const at = (seen: RedisSeen | undefined, offset: number, replId = "h") => ({
-      ...seen!,
+    const withOffset = (status: RedisStatus | undefined, offset: number, replId = "h") => ({
+      ...status!,
       lagBytes: null,
       offset,
       replId,
     });
     const [master, one, two, three] = nodes;
-    const seen = [at(master, 100), at(one, 60), at(two, 130), at(three, 60, "other")];
-    const lag = (list: SentinelSeen[]) => build(seen, list).nodes.map(({ lagBytes }) => lagBytes);
-    expect(lag(sentinels)).toEqual([null, 40, 0, null]);
-    expect(lag([silent, silent, silent])).toEqual([null, null, null, null]);
+    const statuses = [
+      withOffset(master, 100),
+      withOffset(one, 60),
+      withOffset(two, 130),
+      withOffset(three, 60, "other"),
+    ];
+    const getLags = (list: SentinelStatus[]) =>
+      buildSnapshot(statuses, list).nodes.map(({ lagBytes }) => lagBytes);
+    expect(getLags(sentinels)).toEqual([null, 40, 0, null]);
+    expect(getLags([downSentinel, downSentinel, downSentinel])).toEqual([null, null, null, null]);
   });
 });

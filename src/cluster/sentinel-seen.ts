@@ -1,36 +1,36 @@
-import { clientsInfo, parseInfo, sentinelInfo, serverInfo } from "../redis/info.ts";
-import { letsAnybodyIn } from "../redis/access.ts";
+import { getClientsInfo, parseInfo, getSentinelInfo, getServerInfo } from "../redis/info.ts";
+import { isPasswordlessDefaultUser } from "../redis/access.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import {
-  parseAddress,
-  parseMaster,
-  parsePeers,
-  parsePeriods,
-  parseQuorum,
-  parseReplicas,
+  parseMasterAddress,
+  parseSentinelMaster,
+  parseSentinelPeers,
+  parseSentinelPeriods,
+  parseQuorumCheck,
+  parseSentinelReplicas,
 } from "../redis/sentinel-replies.ts";
 import type { SentinelNode, Topology } from "../topology/model.ts";
-import { isAway } from "./stale.ts";
+import { isFlaggedUnreachable } from "./stale.ts";
 import type { NodeReply } from "./ask.ts";
-import { whySilent, processSeen } from "./redis-seen.ts";
-import type { NodeProcess, SentinelSeen } from "./snapshot.ts";
-import { redisAt } from "./view.ts";
+import { describeUnreachableReason, buildProcessStatus } from "./redis-seen.ts";
+import type { NodeProcess, SentinelStatus } from "./snapshot.ts";
+import { findRedisNodeIdAt } from "./view.ts";
 
 /** Joins what a Sentinel said (the replies to `sentinelQuestions`, in their order) with its process. */
-export function sentinelSeen(
+export function buildSentinelStatus(
   topology: Topology,
   node: SentinelNode,
   process: NodeProcess,
-  heard: NodeReply,
-): SentinelSeen {
-  if ("error" in heard) return silent(node, process, heard.error);
-  const [text, address, entry, replicas, peers, ckquorum, debug, user] = heard.replies;
+  reply: NodeReply,
+): SentinelStatus {
+  if ("error" in reply) return buildUnavailableStatus(node, process, reply.error);
+  const [text, address, entry, replicas, peers, ckquorum, debug, defaultUser] = reply.replies;
   const info = parseInfo(typeof text === "string" ? text : "");
-  const clients = clientsInfo(info);
-  const said = parseMaster(entry);
+  const clients = getClientsInfo(info);
+  const monitored = parseSentinelMaster(entry);
   // Not the entry's own address: during a failover clients are told the promoted replica already.
-  const master = parseAddress(address);
-  const quorum = parseQuorum(ckquorum);
+  const master = parseMasterAddress(address);
+  const quorum = parseQuorumCheck(ckquorum);
   return {
     node: node.id,
     host: node.host,
@@ -39,54 +39,57 @@ export function sentinelSeen(
     reason: null,
     complaints: {},
     authError: false,
-    open: letsAnybodyIn(user),
+    open: isPasswordlessDefaultUser(defaultUser),
     foreign: null,
     master,
-    masterNode: redisAt(topology, master),
-    watches: redisAt(topology, said),
-    epoch: said?.configEpoch ?? null,
-    flags: said?.flags ?? [],
+    masterNode: findRedisNodeIdAt(topology, master),
+    watches: findRedisNodeIdAt(topology, monitored),
+    epoch: monitored?.configEpoch ?? null,
+    flags: monitored?.flags ?? [],
     quorumOk: quorum.ok,
     quorumMessage: quorum.message,
-    quorum: said?.quorum ?? null,
-    parallelSyncs: said?.parallelSyncs ?? null,
-    tilt: sentinelInfo(info).tilt === true,
-    replicas: parseReplicas(replicas).map(({ host, port, flags, linkUp, priority, offset, runId }) => ({
+    quorum: monitored?.quorum ?? null,
+    parallelSyncs: monitored?.parallelSyncs ?? null,
+    tilt: getSentinelInfo(info).tilt === true,
+    replicas: parseSentinelReplicas(replicas).map(
+      ({ host, port, flags, linkUp, priority, offset, runId }) => ({
+        host,
+        port,
+        flags,
+        linkUp,
+        // Sentinel assumes 100 until it has read the replica's INFO (SENTINEL_DEFAULT_SLAVE_PRIORITY).
+        priority: priority ?? 100,
+        offset,
+        runId,
+      }),
+    ),
+    otherSentinels: monitored?.otherSentinels ?? parseSentinelPeers(peers).length,
+    peers: parseSentinelPeers(peers).map(({ host, port, flags, lastPingReplyMs }) => ({
       host,
       port,
-      flags,
-      linkUp,
-      // Sentinel assumes 100 until it has read the replica's INFO (SENTINEL_DEFAULT_SLAVE_PRIORITY).
-      priority: priority ?? 100,
-      offset,
-      runId,
+      up: !isFlaggedUnreachable(flags),
+      silentMs: lastPingReplyMs,
     })),
-    otherSentinels: said?.otherSentinels ?? parsePeers(peers).length,
-    peers: parsePeers(peers).map(({ host, port, flags, silentMs }) => ({
-      host,
-      port,
-      up: !isAway(flags),
-      silentMs,
-    })),
-    silentMs: said?.silentMs ?? null,
-    pendingMs: said?.pendingMs ?? null,
-    downAfterMs: said?.downAfterMs ?? null,
+    silentMs: monitored?.lastPingReplyMs ?? null,
+    pendingMs: monitored?.pendingPingMs ?? null,
+    downAfterMs: monitored?.downAfterMs ?? null,
     clients: clients.connected,
     maxClients: clients.max,
-    certificateUntil: heard.certificateUntil ?? null,
-    periods: parsePeriods(debug),
-    ...processSeen(process, serverInfo(info)),
+    certificateUntil: reply.certificateUntil ?? null,
+    periods: parseSentinelPeriods(debug),
+    ...buildProcessStatus(process, getServerInfo(info)),
   };
 }
 
-function silent(node: SentinelNode, process: NodeProcess, error: RedisError): SentinelSeen {
-  const absent = process.state === "stopped" && error.kind === "refused";
+function buildUnavailableStatus(node: SentinelNode, process: NodeProcess, error: RedisError): SentinelStatus {
+  const isStopped = process.state === "stopped" && error.kind === "refused";
   return {
     node: node.id,
     host: node.host,
     port: node.port,
     up: false,
-    reason: absent || process.state === "waiting" ? process.reason : whySilent(process, error),
+    reason:
+      isStopped || process.state === "waiting" ? process.reason : describeUnreachableReason(process, error),
     complaints: {},
     authError: error.kind === "auth",
     open: false,
@@ -109,6 +112,6 @@ function silent(node: SentinelNode, process: NodeProcess, error: RedisError): Se
     maxClients: null,
     certificateUntil: null,
     periods: null,
-    ...processSeen(process, null),
+    ...buildProcessStatus(process, null),
   };
 }

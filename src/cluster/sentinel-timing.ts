@@ -1,10 +1,10 @@
-import { downAfterNow } from "../render/down-after.ts";
-import { leastDownAfterMs } from "../topology/failover-profiles.ts";
+import { getEffectiveDownAfterMs } from "../render/down-after.ts";
+import { getMinDownAfterMs } from "../topology/failover-profiles.ts";
 import type { Topology } from "../topology/model.ts";
 import type { SentinelPeriods } from "../topology/failover-profiles.ts";
 
 /** A Sentinel's timing, as it says itself; ms. */
-export interface TimingSeen {
+export interface SentinelTimingStatus {
   /** Null when it does not watch our master. */
   downAfterMs: number | null;
   /** Null where it cannot say (Redis 6.2): then it runs with the stock ones and cannot be given others. */
@@ -12,20 +12,22 @@ export interface TimingSeen {
 }
 
 /** The timing that the Sentinels should have now: the topology's, or while it is paused a longer down-after. */
-export function timingNow(
-  wanted: Topology["sentinel"],
+export function getDesiredSentinelTiming(
+  desired: Topology["sentinel"],
   pause: { since: number; until: number } | null,
   now: number,
 ): Topology["sentinel"] {
-  const raised = (ms: number) => downAfterNow(ms, pause, now);
+  const adjustForPause = (ms: number) => getEffectiveDownAfterMs(ms, pause, now);
   return {
-    ...wanted,
-    downAfterMs: raised(wanted.downAfterMs),
-    startDownAfterMs: raised(wanted.startDownAfterMs),
+    ...desired,
+    downAfterMs: adjustForPause(desired.downAfterMs),
+    startDownAfterMs: adjustForPause(desired.startDownAfterMs),
   };
 }
 
-export type TimingStep = { set: "down-after"; ms: number } | { set: "periods"; periods: SentinelPeriods };
+export type SentinelTimingStep =
+  | { set: "down-after"; ms: number }
+  | { set: "periods"; periods: SentinelPeriods };
 
 /**
  * The timing values to set on a Sentinel now, in this order; nothing when it runs as it should.
@@ -33,32 +35,38 @@ export type TimingStep = { set: "down-after"; ms: number } | { set: "periods"; p
  * The down-after is lowered only by a look that found the periods right, and raised before they are touched: with a
  * longer ping period than the down-after allows for (rule A), a healthy new master is failed over again.
  */
-export function timingSteps(wanted: Topology["sentinel"], seen: TimingSeen): TimingStep[] {
-  const { downAfterMs, periods } = seen;
+export function planSentinelTimingSteps(
+  desired: Topology["sentinel"],
+  actual: SentinelTimingStatus,
+): SentinelTimingStep[] {
+  const { downAfterMs, periods } = actual;
   if (downAfterMs === null) return [];
-  if (periods === null) return setDownAfter(downAfterMs, wanted.startDownAfterMs);
-  if (samePeriods(periods, wanted.periods)) return setDownAfter(downAfterMs, wanted.downAfterMs);
-  const safe = leastDownAfterMs(Math.max(periods.ping, wanted.periods.ping));
-  const raise = downAfterMs < safe ? setDownAfter(downAfterMs, Math.max(safe, wanted.startDownAfterMs)) : [];
-  return [...raise, { set: "periods", periods: wanted.periods }];
+  if (periods === null) return planDownAfterChange(downAfterMs, desired.startDownAfterMs);
+  if (arePeriodsEqual(periods, desired.periods)) return planDownAfterChange(downAfterMs, desired.downAfterMs);
+  const minSafeMs = getMinDownAfterMs(Math.max(periods.ping, desired.periods.ping));
+  const raiseSteps =
+    downAfterMs < minSafeMs
+      ? planDownAfterChange(downAfterMs, Math.max(minSafeMs, desired.startDownAfterMs))
+      : [];
+  return [...raiseSteps, { set: "periods", periods: desired.periods }];
 }
 
-function setDownAfter(is: number, ms: number): TimingStep[] {
-  return is === ms ? [] : [{ set: "down-after", ms }];
+function planDownAfterChange(currentMs: number, ms: number): SentinelTimingStep[] {
+  return currentMs === ms ? [] : [{ set: "down-after", ms }];
 }
 
-function samePeriods(one: SentinelPeriods, other: SentinelPeriods): boolean {
-  return periodWords(one).join(" ") === periodWords(other).join(" ");
+function arePeriodsEqual(one: SentinelPeriods, other: SentinelPeriods): boolean {
+  return toSentinelDebugArgs(one).join(" ") === toSentinelDebugArgs(other).join(" ");
 }
 
 /** The arguments of SENTINEL DEBUG for these periods. */
-export function periodWords({ ping, info, ask, publish, tilt }: SentinelPeriods): string[] {
+export function toSentinelDebugArgs({ ping, info, ask, publish, tilt }: SentinelPeriods): string[] {
   const pairs = { ping, info, ask, publish, tilt };
   return Object.entries(pairs).flatMap(([name, ms]) => [`${name}-period`, String(ms)]);
 }
 
 /** `ping-period 250, info-period 500, …` or `down-after 1000`, in ms. */
-export function timingSentence(step: TimingStep): string {
+export function describeTimingStep(step: SentinelTimingStep): string {
   if (step.set === "down-after") return `down-after is ${step.ms} ms now`;
   const { ping, info, ask, publish, tilt } = step.periods;
   return `periods are set: ping ${ping} ms, INFO ${info} ms, ask ${ask} ms, publish ${publish} ms, TILT ${tilt} ms`;

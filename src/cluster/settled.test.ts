@@ -1,47 +1,56 @@
 import { describe, expect, it } from "vitest";
-import { cluster, nothingSeen, seedCluster } from "../../test/kit/cluster.ts";
-import { settling, unsettled, unsettledNode } from "./settled.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+  buildDefaultCluster,
+} from "../../test/kit/cluster.ts";
+import { summarizeConvergenceWait, listConvergenceIssues, listNodeConvergenceIssues } from "./settled.ts";
 
-function missing(built: ReturnType<typeof cluster>): string[] {
-  return unsettled(built.topology, built.snapshot);
+function listIssues(builder: ReturnType<typeof createClusterBuilder>): string[] {
+  return listConvergenceIssues(builder.topology, builder.snapshot);
 }
 
-const UNREACHED = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 900 }];
+const DISCONNECTED_PEERS = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 900 }];
 
 describe("a whole cluster", () => {
   it("misses nothing, whatever its size", () => {
-    expect(missing(seedCluster())).toEqual([]);
-    expect(missing(cluster().master("redis-master").sentinels(1))).toEqual([]);
-    expect(missing(seedCluster().sentinels(2))).toEqual([]);
+    expect(listIssues(buildDefaultCluster())).toEqual([]);
+    expect(listIssues(createClusterBuilder().master("redis-master").sentinels(1))).toEqual([]);
+    expect(listIssues(buildDefaultCluster().sentinels(2))).toEqual([]);
   });
 
   it("may have a Sentinel that another one never reaches: to wait for that would hold up every operation", () => {
     expect(
-      missing(cluster().master("redis-master").sentinels(2).sentinel("s", { peers: UNREACHED })),
+      listIssues(
+        createClusterBuilder()
+          .master("redis-master")
+          .sentinels(2)
+          .sentinel("s", { peers: DISCONNECTED_PEERS }),
+      ),
     ).toEqual([]);
   });
 
   it("may have a replica that shall never be promoted", () => {
-    const never = cluster()
+    const withUnpromotableReplica = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 0 }, { configuredPriority: 0 })
       .sentinels(3);
-    expect(missing(never)).toEqual([]);
+    expect(listIssues(withUnpromotableReplica)).toEqual([]);
   });
 });
 
 describe("a cluster is not whole", () => {
-  const built = () => cluster().master("redis-master");
+  const buildMaster = () => createClusterBuilder().master("redis-master");
 
-  it.each<[string, ReturnType<typeof cluster>, string[]]>([
+  it.each<[string, ReturnType<typeof createClusterBuilder>, string[]]>([
     [
       "before a master is named",
-      seedCluster().names(null),
+      buildDefaultCluster().reportedMaster(null),
       ["no majority of the Sentinels names a master yet"],
     ],
     [
       "before a master is named, which Sentinels are silent",
-      cluster()
+      createClusterBuilder()
         .master("redis-master")
         .sentinelDown("a", { reason: "refused" })
         .sentinelDown("b")
@@ -50,31 +59,31 @@ describe("a cluster is not whole", () => {
     ],
     [
       "while the master is fenced",
-      cluster().master("redis-master", { fenced: true }).sentinels(1),
+      createClusterBuilder().master("redis-master", { fenced: true }).sentinels(1),
       ["redis-master refuses writes until the Sentinels confirm it as master"],
     ],
     [
       "while the named node is a replica",
-      cluster()
+      createClusterBuilder()
         .replica("redis-master", { follows: { host: "h", port: 1 } })
         .sentinels(1),
       ["redis-master is named master but still a replica"],
     ],
     [
       "while a node waits",
-      built()
-        .down("redis-slave-1", { ...nothingSeen("waiting"), reason: "no Sentinel answers" })
+      buildMaster()
+        .down("redis-slave-1", { ...createUnreachableStatus("waiting"), reason: "no Sentinel answers" })
         .sentinels(1),
       ["redis-slave-1 is waiting: no Sentinel answers"],
     ],
     [
       "with a second master",
-      built().master("redis-slave-1", { link: "up" }).sentinels(1),
+      buildMaster().master("redis-slave-1", { link: "up" }).sentinels(1),
       ["redis-slave-1 is not a replica yet"],
     ],
     [
       "while a replica has its data through another replica",
-      built()
+      buildMaster()
         .replica("redis-slave-1")
         .replica("redis-slave-2", { follows: { host: "127.0.0.1", port: 6380 } })
         .sentinels(1),
@@ -82,7 +91,7 @@ describe("a cluster is not whole", () => {
     ],
     [
       "while a replica may not be promoted",
-      built().replica("redis-slave-1", { priority: 0 }).sentinels(1),
+      buildMaster().replica("redis-slave-1", { priority: 0 }).sentinels(1),
       [
         "redis-slave-1 may not be promoted yet",
         "redis-sentinel-1 has not found redis-slave-1 fit to be promoted yet",
@@ -90,39 +99,42 @@ describe("a cluster is not whole", () => {
     ],
     [
       "while a Sentinel is at an older epoch",
-      built().sentinels(2, { epoch: 2 }).sentinel("s", { epoch: 1 }),
+      buildMaster().sentinels(2, { epoch: 2 }).sentinel("s", { epoch: 1 }),
       ["s does not agree with the others yet"],
     ],
     [
       "while a Sentinel takes the master for down",
-      built()
+      buildMaster()
         .sentinels(2)
         .sentinel("s", { flags: ["master", "s_down"] }),
       ["s reports s_down"],
     ],
     [
       "without a quorum",
-      built().sentinels(2).sentinel("s", { quorumOk: false, quorumMessage: "NOQUORUM 1" }),
+      buildMaster().sentinels(2).sentinel("s", { quorumOk: false, quorumMessage: "NOQUORUM 1" }),
       ["s sees no quorum: NOQUORUM 1"],
     ],
     [
       // Of five Sentinels, two that know only each other would see a majority of two in CKQUORUM.
       "while a Sentinel does not know all others",
-      built().sentinels(4).sentinel("s", { otherSentinels: 2 }),
+      buildMaster().sentinels(4).sentinel("s", { otherSentinels: 2 }),
       ["s knows 2 of 4 other Sentinels yet"],
     ],
     [
       "while a Sentinel has no link to one that has just started",
-      built().sentinels(2, { uptimeSeconds: 1 }).sentinel("s", { peers: UNREACHED }),
+      buildMaster().sentinels(2, { uptimeSeconds: 1 }).sentinel("s", { peers: DISCONNECTED_PEERS }),
       ["s has not reached redis-sentinel-1 yet"],
     ],
     [
       "while a Sentinel is down, which is said once",
-      built().sentinelDown("a", { uptimeSeconds: 1 }).sentinel("b").sentinel("s", { peers: UNREACHED }),
+      buildMaster()
+        .sentinelDown("a", { uptimeSeconds: 1 })
+        .sentinel("b")
+        .sentinel("s", { peers: DISCONNECTED_PEERS }),
       ["a does not answer"],
     ],
-  ])("%s", (_, given, said) => {
-    expect(missing(given)).toEqual(said);
+  ])("%s", (_, builder, expected) => {
+    expect(listIssues(builder)).toEqual(expected);
   });
 
   it.each<[string, object]>([
@@ -132,8 +144,8 @@ describe("a cluster is not whole", () => {
     ["has not seen in sync", { linkUp: false }],
     ["still reads priority 0 of", { priority: 0 }],
   ])("while a Sentinel %s a replica", (_, entry) => {
-    const whole = built().replica("redis-slave-1");
-    const seen = {
+    const healthy = buildMaster().replica("redis-slave-1");
+    const polled = {
       host: "127.0.0.1",
       port: 6380,
       flags: ["slave"],
@@ -142,51 +154,59 @@ describe("a cluster is not whole", () => {
       offset: 1,
       runId: null,
     };
-    expect(missing(whole.sentinels(1, { replicas: [seen] }))).toEqual([]);
-    const other = built()
+    expect(listIssues(healthy.sentinels(1, { replicas: [polled] }))).toEqual([]);
+    const other = buildMaster()
       .replica("redis-slave-1")
-      .sentinels(1, { replicas: [{ ...seen, ...entry }] });
-    expect(missing(other)).toEqual(["redis-sentinel-1 has not found redis-slave-1 fit to be promoted yet"]);
+      .sentinels(1, { replicas: [{ ...polled, ...entry }] });
+    expect(listIssues(other)).toEqual([
+      "redis-sentinel-1 has not found redis-slave-1 fit to be promoted yet",
+    ]);
   });
 });
 
 it("a Sentinel that was restarted does its part once the others have reached it", () => {
-  const fresh = () => cluster().master("redis-master").sentinels(2, { uptimeSeconds: 1 });
-  const of = ({ topology, snapshot }: ReturnType<typeof cluster>) =>
-    unsettledNode(topology, snapshot, "redis-sentinel-1");
-  expect(of(fresh().sentinel("s", { peers: UNREACHED }))).toEqual(["s has not reached redis-sentinel-1 yet"]);
-  expect(of(fresh().sentinel("s"))).toEqual([]);
+  const buildRestartedCluster = () =>
+    createClusterBuilder().master("redis-master").sentinels(2, { uptimeSeconds: 1 });
+  const listSentinelIssues = ({ topology, snapshot }: ReturnType<typeof createClusterBuilder>) =>
+    listNodeConvergenceIssues(topology, snapshot, "redis-sentinel-1");
+  expect(listSentinelIssues(buildRestartedCluster().sentinel("s", { peers: DISCONNECTED_PEERS }))).toEqual([
+    "s has not reached redis-sentinel-1 yet",
+  ]);
+  expect(listSentinelIssues(buildRestartedCluster().sentinel("s"))).toEqual([]);
 });
 
 describe("a cluster that settles is waited for", () => {
-  const master = () => cluster().master("redis-master");
-  const low = { priority: 0 };
+  const buildMaster = () => createClusterBuilder().master("redis-master");
+  const unpromotable = { priority: 0 };
 
-  it.each<[string, ReturnType<typeof cluster>, string | null]>([
+  it.each<[string, ReturnType<typeof createClusterBuilder>, string | null]>([
     [
       "for its replicas",
-      master().replica("redis-slave-1", low).replica("redis-slave-2", low).sentinels(1),
+      buildMaster()
+        .replica("redis-slave-1", unpromotable)
+        .replica("redis-slave-2", unpromotable)
+        .sentinels(1),
       "2 replicas to sync",
     ],
     [
       "for its master",
-      cluster().master("redis-master", { fenced: true }).sentinels(1),
+      createClusterBuilder().master("redis-master", { fenced: true }).sentinels(1),
       "the Sentinels to confirm redis-master as master",
     ],
     [
       "for its Sentinels",
-      master().sentinels(4).sentinel("s", { otherSentinels: 2 }),
+      buildMaster().sentinels(4).sentinel("s", { otherSentinels: 2 }),
       "the Sentinels to agree and know every replica",
     ],
-    ["and told in full where a node is down", master().down("redis-slave-1").sentinels(1), null],
+    ["and told in full where a node is down", buildMaster().down("redis-slave-1").sentinels(1), null],
     [
       "and told in full where a Sentinel sees trouble",
-      master()
+      buildMaster()
         .sentinels(2)
         .sentinel("s", { flags: ["master", "s_down"] }),
       null,
     ],
-  ])("%s", (_, { topology, snapshot }, said) => {
-    expect(settling(topology, snapshot)).toBe(said);
+  ])("%s", (_, { topology, snapshot }, expected) => {
+    expect(summarizeConvergenceWait(topology, snapshot)).toBe(expected);
   });
 });

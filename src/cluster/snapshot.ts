@@ -1,7 +1,7 @@
-import type { UpkeepSeen } from "./upkeep-seen.ts";
+import type { MaintenanceStatus } from "./upkeep-seen.ts";
 import type { NodeId } from "../topology/model.ts";
 import type { SentinelPeriods } from "../topology/failover-profiles.ts";
-import type { CompanionKind } from "../topology/companions.ts";
+import type { AuxServiceKind } from "../topology/companions.ts";
 
 /** The state of the cluster now. A snapshot is taken once by `observe` and judged afterwards; a dead node is a value in it, never an exception. */
 
@@ -30,7 +30,7 @@ export interface NodeProcess {
   /** It is down, and `failing`. */
   gaveUp: boolean;
   /** Null or absent for one that does not end again and again. */
-  failing?: Failing | null;
+  failing?: CrashLoop | null;
   /**
    * The `process_id` that the node's own server answers with; null when it has none, so that whoever answers is somebody
    * else. Absent where the runtime cannot tell.
@@ -41,7 +41,7 @@ export interface NodeProcess {
 }
 
 /** Of what ends again and again, until it has been up for long enough. */
-export interface Failing {
+export interface CrashLoop {
   /** With its own last words, where there are any. */
   why: string;
   /** When the steward tries it again: wall clock ms; null while it runs. */
@@ -49,8 +49,8 @@ export interface Failing {
 }
 
 /** The process of a companion: an exporter, Prometheus, Alertmanager, Grafana. */
-export interface CompanionSeen extends NodeProcess {
-  kind: CompanionKind;
+export interface AuxServiceStatus extends NodeProcess {
+  kind: AuxServiceKind;
   /** Where it is reached from this machine. */
   url: string;
   /** Why it cannot run here at all, with what to do; null when it can. */
@@ -73,7 +73,7 @@ export interface Progress {
  * The complaints of a node in trouble, from its own log: why it ended, has no link to its master, could not save, or not write its
  * append-only file. Nothing where it does not tell.
  */
-export interface Complaints {
+export interface NodeLogErrors {
   end?: string;
   link?: string;
   save?: string;
@@ -81,11 +81,11 @@ export interface Complaints {
 }
 
 /** The facts that every server tells of itself, and its process. */
-interface ServerSeen extends Address {
+interface ServerStatus extends Address {
   node: NodeId;
   /** Set when it is not up: the waiting reason, or the error that we met. */
   reason: string | null;
-  complaints: Complaints;
+  complaints: NodeLogErrors;
   /** `NOAUTH` or `WRONGPASS` when the node rejected our credentials. */
   authError: boolean;
   /** It lets in who gives no password, though the cluster has one. */
@@ -107,11 +107,11 @@ interface ServerSeen extends Address {
   pid: number | null;
   gaveUp: boolean;
   /** As of its process. */
-  failing?: Failing | null;
+  failing?: CrashLoop | null;
   wanted: boolean;
 }
 
-export interface RedisSeen extends ServerSeen {
+export interface RedisStatus extends ServerStatus {
   state: NodeState;
   /** It says that it is in a script, and hears nobody until that ends. Absent: it does not. */
   isInScript?: boolean;
@@ -168,7 +168,7 @@ export interface RedisSeen extends ServerSeen {
   } | null;
 }
 
-export interface SentinelSeen extends ServerSeen {
+export interface SentinelStatus extends ServerStatus {
   up: boolean;
   /** The master's address as this Sentinel tells it to clients. */
   master: Address | null;
@@ -213,7 +213,7 @@ export interface SentinelSeen extends ServerSeen {
   periods: SentinelPeriods | null;
 }
 
-export interface StewardSeen {
+export interface SupervisorStatus {
   running: boolean;
   pid: number | null;
   startedAt: number | null;
@@ -238,7 +238,7 @@ export type OperationKind =
   | "repair";
 
 /** The operation that holds the cluster's lease. */
-export interface OperationSeen {
+export interface OperationStatus {
   name: string;
   kind: OperationKind;
   pid: number;
@@ -249,7 +249,7 @@ export interface OperationSeen {
 }
 
 /** Failover and the steward's own acting are held until a time, by a person. Times are wall clock ms. */
-export interface PauseSeen {
+export interface PauseStatus {
   by: string;
   /** "" when none was given. */
   reason: string;
@@ -257,7 +257,7 @@ export interface PauseSeen {
   until: number;
 }
 
-export interface Snapshot extends Omit<RuntimeFacts, "processes"> {
+export interface Snapshot extends Omit<RuntimeStatus, "processes"> {
   cluster: string;
   /** Wall clock ms. */
   observedAt: number;
@@ -267,18 +267,18 @@ export interface Snapshot extends Omit<RuntimeFacts, "processes"> {
   epoch: number | null;
   /** Sentinels: how many must vote, how many answered us, and whether that is enough. */
   quorum: { ok: boolean; needed: number; reachable: number };
-  nodes: RedisSeen[];
-  sentinels: SentinelSeen[];
+  nodes: RedisStatus[];
+  sentinels: SentinelStatus[];
   /** On which machine each node is, as far as there are several and that is known. */
   machines?: ReadonlyMap<NodeId, string>;
 }
 
 /** Facts of the runtime, which `observe` gathers beside the wire. */
-export interface RuntimeFacts extends UpkeepSeen {
+export interface RuntimeStatus extends MaintenanceStatus {
   processes: NodeProcess[];
-  steward: StewardSeen;
-  operation: OperationSeen | null;
+  steward: SupervisorStatus;
+  operation: OperationStatus | null;
   /** Null also when a pause has run out, whether or not everything it changed was put back. */
-  pause: PauseSeen | null;
-  companions: CompanionSeen[];
+  pause: PauseStatus | null;
+  companions: AuxServiceStatus[];
 }

@@ -1,16 +1,16 @@
 import { isHiddenNode, type NodeId, type Topology } from "../topology/model.ts";
-import type { CompanionKind } from "../topology/companions.ts";
+import type { AuxServiceKind } from "../topology/companions.ts";
 import type { Finding } from "./finding.ts";
 import type {
   Address,
   NodeState,
-  PauseSeen,
+  PauseStatus,
   Progress,
-  RedisSeen,
-  SentinelSeen,
+  RedisStatus,
+  SentinelStatus,
   Snapshot,
 } from "./snapshot.ts";
-import { redisAt } from "./view.ts";
+import { findRedisNodeIdAt } from "./view.ts";
 
 /** `vedette status --json`. Fields are added, never renamed or removed, within one `schema`. */
 export interface StatusJson {
@@ -26,7 +26,7 @@ export interface StatusJson {
   /** While failover is held on request. Times are ISO 8601, UTC. */
   pause: { by: string; reason: string; since: string; until: string } | null;
   /** The companions that watch the cluster, in the order in which they start. */
-  monitoring: { name: string; kind: CompanionKind; state: "up" | "down" | "missing"; url: string }[];
+  monitoring: { name: string; kind: AuxServiceKind; state: "up" | "down" | "missing"; url: string }[];
   findings: Finding[];
 }
 
@@ -68,21 +68,25 @@ export interface SentinelJson {
   flags: string[];
 }
 
-export function statusJson(topology: Topology, snapshot: Snapshot, findings: readonly Finding[]): StatusJson {
+export function toStatusJson(
+  topology: Topology,
+  snapshot: Snapshot,
+  findings: readonly Finding[],
+): StatusJson {
   return {
     schema: 1,
     cluster: snapshot.cluster,
     observedAt: new Date(snapshot.observedAt).toISOString(),
-    master: snapshot.master === null ? null : named(topology, snapshot.master),
+    master: snapshot.master === null ? null : toNamedAddress(topology, snapshot.master),
     epoch: snapshot.epoch,
     quorum: {
       ok: snapshot.quorum.ok,
       needed: snapshot.quorum.needed,
       reachable: snapshot.quorum.reachable,
     },
-    nodes: snapshot.nodes.map((node) => nodeJson(topology, node)),
-    sentinels: snapshot.sentinels.map((sentinel) => sentinelJson(topology, sentinel)),
-    pause: pauseJson(snapshot.pause),
+    nodes: snapshot.nodes.map((node) => toNodeJson(topology, node)),
+    sentinels: snapshot.sentinels.map((sentinel) => toSentinelJson(topology, sentinel)),
+    pause: toPauseJson(snapshot.pause),
     monitoring: snapshot.companions.map(({ node, kind, state, url, missing }) => ({
       name: node,
       kind,
@@ -99,13 +103,13 @@ export function statusJson(topology: Topology, snapshot: Snapshot, findings: rea
   };
 }
 
-function pauseJson(pause: PauseSeen | null): StatusJson["pause"] {
+function toPauseJson(pause: PauseStatus | null): StatusJson["pause"] {
   if (pause === null) return null;
   const { by, reason, since, until } = pause;
   return { by, reason, since: new Date(since).toISOString(), until: new Date(until).toISOString() };
 }
 
-function nodeJson(topology: Topology, node: RedisSeen): NodeJson {
+function toNodeJson(topology: Topology, node: RedisStatus): NodeJson {
   return {
     node: node.node,
     host: node.host,
@@ -126,18 +130,18 @@ function nodeJson(topology: Topology, node: RedisSeen): NodeJson {
   };
 }
 
-function sentinelJson(topology: Topology, sentinel: SentinelSeen): SentinelJson {
+function toSentinelJson(topology: Topology, sentinel: SentinelStatus): SentinelJson {
   return {
     node: sentinel.node,
     host: sentinel.host,
     port: sentinel.port,
     up: sentinel.up,
-    master: sentinel.master === null ? null : named(topology, sentinel.master),
+    master: sentinel.master === null ? null : toNamedAddress(topology, sentinel.master),
     epoch: sentinel.epoch,
     flags: sentinel.flags,
   };
 }
 
-function named(topology: Topology, { host, port }: Address): NamedAddress {
-  return { node: redisAt(topology, { host, port }), host, port };
+function toNamedAddress(topology: Topology, { host, port }: Address): NamedAddress {
+  return { node: findRedisNodeIdAt(topology, { host, port }), host, port };
 }

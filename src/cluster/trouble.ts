@@ -1,5 +1,5 @@
 /** The meaning of a node's own words, where that decides what helps. */
-export type Trouble =
+export type FailureCause =
   /** Its data is whole, and of a newer Redis, or of another one. */
   | "newer data"
   /** The same, and needs a module that it does not load. */
@@ -21,7 +21,7 @@ export type Trouble =
   | "wrong password";
 
 /** In this order: what is the matter with a file matters more than which file it is. */
-const SIGNS: [Trouble, RegExp][] = [
+const CAUSE_PATTERNS: [FailureCause, RegExp][] = [
   ["too many clients", /max number of clients/],
   ["taken port", /address already in use/i],
   ["full disk", /no space left|disk quota|disk full|short write|unable to write command to disk/i],
@@ -36,7 +36,7 @@ const SIGNS: [Trouble, RegExp][] = [
   ["wrong configuration", /^'|\bACL\b|config|can't (?:chdir|open)/i],
 ];
 
-const UNREAD: ReadonlySet<Trouble> = new Set([
+const DATA_LOAD_FAILURES: ReadonlySet<FailureCause> = new Set([
   "newer data",
   "missing module",
   "few databases",
@@ -44,19 +44,19 @@ const UNREAD: ReadonlySet<Trouble> = new Set([
 ]);
 
 /** Of a process that nobody can connect to: Redis listens before it reads its data. */
-export const NOT_YET = "it has just started and does not listen yet";
+export const NOT_LISTENING_YET_REASON = "it has just started and does not listen yet";
 
 /** Of a node that answers so: it is there, and goes on for those whom it has let in. */
-export function isFull({ reason }: { reason: string | null }): boolean {
-  return troubleOf(reason) === "too many clients";
+export function isAtMaxClients({ reason }: { reason: string | null }): boolean {
+  return classifyFailure(reason) === "too many clients";
 }
 
 /** Whether a server would end on its data again, until somebody has helped. */
-export function isUnread(trouble: Trouble | null): boolean {
-  return trouble !== null && UNREAD.has(trouble);
+export function isDataLoadFailure(cause: FailureCause | null): boolean {
+  return cause !== null && DATA_LOAD_FAILURES.has(cause);
 }
 
-export function troubleOf(words: string | null | undefined): Trouble | null {
-  if (words == null) return null;
-  return SIGNS.find(([, sign]) => sign.test(words))?.[0] ?? null;
+export function classifyFailure(message: string | null | undefined): FailureCause | null {
+  if (message == null) return null;
+  return CAUSE_PATTERNS.find(([, pattern]) => pattern.test(message))?.[0] ?? null;
 }

@@ -2,7 +2,7 @@ import type { NodeId } from "../topology/model.ts";
 import type { TlsSettings } from "../topology/security.ts";
 
 /** The outcome of the last work by a schedule, and how far the schedule is. Times are wall clock ms. */
-export interface ScheduledSeen {
+export interface ScheduledTaskStatus {
   /** The last due time that was taken up. */
   handled: number;
   /** When it was begun last. */
@@ -16,7 +16,7 @@ export interface ScheduledSeen {
 }
 
 /** How far the archive of append-only files is. Times are wall clock ms. */
-export interface ArchiveSeen {
+export interface AofArchiveStatus {
   node: NodeId | null;
   /** When somebody last looked for what is new. */
   at: number;
@@ -27,7 +27,7 @@ export interface ArchiveSeen {
 }
 
 /** A backup's record of the keys that should be there after it. */
-export interface KeysKept {
+export interface KeyCountBaseline {
   /** Of the backup; null where somebody has emptied or replaced everything by name: then nothing is expected. */
   id: string | null;
   /** The store that it is in. */
@@ -44,7 +44,7 @@ export interface KeysKept {
 }
 
 /** Data of a backup has taken, or is taking, the place of what the cluster held, which is kept. */
-export interface RestoreSeen {
+export interface RestoreStatus {
   /** Id of the backup, or the path of a file. */
   what: string;
   /** False while nodes may hold old data, new data, or half of it. */
@@ -52,7 +52,7 @@ export interface RestoreSeen {
 }
 
 /** Writes that a failover dropped, and that were neither put back nor deleted since. */
-export interface LostWritesSeen {
+export interface LostWritesStatus {
   id: string;
   /** The old master, who had them alone, and its successor. */
   node: NodeId;
@@ -67,10 +67,10 @@ export interface LostWritesSeen {
 }
 
 /** Such writes whose record is damaged or cannot be read, and why. */
-export type UnreadLostWrites = Pick<LostWritesSeen, "id" | "node"> & { why: string };
+export type UnreadableLostWrites = Pick<LostWritesStatus, "id" | "node"> & { why: string };
 
 /** The application may run no scripts, since too many of them did not end. */
-export interface ScriptsRefusedSeen {
+export interface ScriptBlockStatus {
   /** Wall clock ms. */
   since: number;
   /** How many had to be ended within minutes. */
@@ -87,20 +87,20 @@ export interface OverloadEvent {
 }
 
 /** Old and new passwords are both valid: somebody began to rotate them. */
-export interface RotationSeen {
+export interface PasswordRotationStatus {
   users: string[];
   /** Since when Vedette uses the new ones: wall clock ms; null before. */
   since: number | null;
 }
 
 /** Messages about alerts that were handed over on none of these ways, when it was last tried. */
-export interface UndeliveredSeen {
+export interface AlertDeliveryFailures {
   /** `id` as of `waysOf`; null why: Alertmanager's log does not tell. */
   ways: { id: string; why: string | null }[];
 }
 
 /** Of a note that nobody wants to be told of any more. */
-export interface Dismissed {
+export interface FindingDismissal {
   reason: string;
   by: string;
   /** Wall clock ms. */
@@ -108,7 +108,7 @@ export interface Dismissed {
 }
 
 /** A server that `vedette adopt` has brought in: the nodes copy it, or it copies them since the master has moved. */
-export interface GuestSeen {
+export interface ExternalMasterStatus {
   host: string;
   port: number;
   /** All nodes have copied it. */
@@ -120,7 +120,7 @@ export interface GuestSeen {
 }
 
 /** Where a node listened: the steward leads on from there. */
-export interface OldDoor {
+export interface LegacyEndpoint {
   node: NodeId;
   host: string;
   port: number;
@@ -131,10 +131,10 @@ export interface OldDoor {
 }
 
 /** How clients came in before the addresses, users or TLS of a running cluster were changed: they still can. */
-export interface OldWaySeen {
+export interface LegacyAccessStatus {
   /** Wall clock ms. */
   since: number;
-  doors: OldDoor[];
+  doors: LegacyEndpoint[];
   /** Previous users or passwords are still valid. */
   hasUsers: boolean;
   /** One of those users needs no password. */
@@ -148,38 +148,38 @@ export interface OldWaySeen {
 }
 
 /** The records of works on the cluster, beside its nodes. */
-export interface UpkeepSeen {
+export interface MaintenanceStatus {
   /** How the running nodes' addresses differ from the topology's; null or absent when they do not. */
   elsewhere?: string | null;
   /** The same where the cluster was looked at where it runs, and all else is as it is there. */
   unapplied?: string | null;
   /** Null or absent where clients come in as the topology says, and in no other way. */
-  oldWay?: OldWaySeen | null;
+  oldWay?: LegacyAccessStatus | null;
   /** Null or absent when there is none that was not committed. */
-  restore?: RestoreSeen | null;
+  restore?: RestoreStatus | null;
   /** Null or absent when no passwords are rotated. */
-  rotation?: RotationSeen | null;
+  rotation?: PasswordRotationStatus | null;
   /** Null or absent while the application may do what the topology says. */
-  scriptsRefused?: ScriptsRefusedSeen | null;
+  scriptsRefused?: ScriptBlockStatus | null;
   /** Includes old events. Null or absent when none was ever recorded. */
   overloads?: OverloadEvent[] | null;
   /** Null or absent when none is adopted. */
-  guest?: GuestSeen | null;
+  guest?: ExternalMasterStatus | null;
   /** Absent: none. */
-  lostWrites?: LostWritesSeen[];
-  lostWritesUnread?: UnreadLostWrites[];
+  lostWrites?: LostWritesStatus[];
+  lostWritesUnread?: UnreadableLostWrites[];
   /** The backup that the schedule wanted last; null or absent before the first. */
-  backup?: ScheduledSeen | null;
+  backup?: ScheduledTaskStatus | null;
   /** The same of letting old backups go, which follows a backup that was made. */
-  prune?: ScheduledSeen | null;
+  prune?: ScheduledTaskStatus | null;
   /** The same of drills. */
-  drill?: ScheduledSeen | null;
+  drill?: ScheduledTaskStatus | null;
   /** Null or absent before the first archive. */
-  archive?: ArchiveSeen | null;
+  archive?: AofArchiveStatus | null;
   /** Null or absent when alerts reach all who are to get them, as far as anybody knows. */
-  undelivered?: UndeliveredSeen | null;
+  undelivered?: AlertDeliveryFailures | null;
   /** The newest backup from before keys went, or else the newest; null or absent before the first. */
-  keysKept?: KeysKept | null;
+  keysKept?: KeyCountBaseline | null;
   /** By the code of each note; null or absent: none. */
-  dismissed?: Record<string, Dismissed> | null;
+  dismissed?: Record<string, FindingDismissal> | null;
 }

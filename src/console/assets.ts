@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 
 /** Of every page and every report: it must work offline, by day, by night, on a phone, on a wall and on paper. Colours say nothing alone. */
-export const STYLE = `
+export const BASE_CSS = `
 :root {
   color-scheme: light dark;
   --page: light-dark(#f5f6f8, #10151d); --card: light-dark(#fff, #19212c); --ink: light-dark(#1b2330, #e6ebf2);
@@ -106,10 +106,10 @@ footer { margin-top: 32px; color: var(--soft); font-size: 13px; }
 `;
 
 /** Lets browsers use it where it stands in the page itself, as in one that is to be sent. */
-export const STYLE_HASH = `'sha256-${createHash("sha256").update(STYLE).digest("base64")}'`;
+export const BASE_CSS_CSP_HASH = `'sha256-${createHash("sha256").update(BASE_CSS).digest("base64")}'`;
 
 /** Puts what the server has drawn in the place of what it drew before, and touches nothing else: somebody may be reading or typing there. */
-export const LIVE = `
+export const LIVE_UPDATE_SCRIPT = `
 const now = document.getElementById("now");
 const lost = document.getElementById("lost");
 const news = new EventSource(now.dataset.from);

@@ -1,118 +1,143 @@
 import { html } from "hono/html";
 import type { Html } from "./html.ts";
-import { clock, day } from "./times.ts";
+import { formatHourMinute, formatDayMonth } from "./times.ts";
 
 /** The time axis that all charts of one story share. Lengths are SVG units. */
-export interface Axis {
+export interface TimeAxis {
   fromMs: number;
   toMs: number;
   left: number;
   width: number;
   /** Of the whole chart. */
-  whole: number;
+  totalWidth: number;
   /** Round moments, and what is written below them. */
   ticks: { ms: number; label: string }[];
   /** A moment in words. */
-  say: (ms: number) => string;
+  formatTime: (ms: number) => string;
 }
 
 /** Of a chart; where less is there it is scrolled sideways, so that its text stays readable. */
 export const CHART_WIDTH = 920;
-const RIGHT = 16;
+const RIGHT_MARGIN = 16;
 
 /** Of a chart; `left` is for the names of the nodes. */
-interface Size {
-  whole: number;
+interface ChartSize {
+  totalWidth: number;
   left: number;
-  ticks: number;
+  maxTicks: number;
 }
-const WIDE: Size = { whole: CHART_WIDTH, left: 128, ticks: 10 };
-export const ON_PHONE: Size = { whole: 334, left: 108, ticks: 4 };
+const DESKTOP_CHART_SIZE: ChartSize = { totalWidth: CHART_WIDTH, left: 128, maxTicks: 10 };
+export const PHONE_CHART_SIZE: ChartSize = { totalWidth: 334, left: 108, maxTicks: 4 };
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
-const SHORT_STEPS = [100, 200, 500, ...[1, 2, 5, 10, 20, 60, 120, 300, 600].map((each) => each * SECOND)];
-const LONG_STEPS = [MINUTE, 10 * MINUTE, 20 * MINUTE, HOUR, 3 * HOUR, 6 * HOUR, DAY, 3 * DAY, 7 * DAY];
+const RELATIVE_TICK_STEPS_MS = [
+  100,
+  200,
+  500,
+  ...[1, 2, 5, 10, 20, 60, 120, 300, 600].map((count) => count * SECOND),
+];
+const CLOCK_TICK_STEPS_MS = [
+  MINUTE,
+  10 * MINUTE,
+  20 * MINUTE,
+  HOUR,
+  3 * HOUR,
+  6 * HOUR,
+  DAY,
+  3 * DAY,
+  7 * DAY,
+];
 
 /** Counted from a drill's first fault. */
-export function sinceFault(fromMs: number, toMs: number): Axis {
-  const step = stepOf(SHORT_STEPS, toMs - fromMs, WIDE);
+export function createFaultRelativeAxis(fromMs: number, toMs: number): TimeAxis {
+  const step = chooseTickStep(RELATIVE_TICK_STEPS_MS, toMs - fromMs, DESKTOP_CHART_SIZE);
   const first = Math.ceil(fromMs / step);
   const count = Math.floor(toMs / step) - first + 1;
   const ticks = Array.from({ length: count }, (_, i) => (first + i) * step);
   return {
-    ...span(fromMs, toMs, WIDE),
-    ticks: ticks.map((ms) => ({ ms, label: seconds(ms) })),
-    say: (ms) => `${(ms / SECOND).toFixed(2)} s`,
+    ...getAxisBounds(fromMs, toMs, DESKTOP_CHART_SIZE),
+    ticks: ticks.map((ms) => ({ ms, label: formatFaultOffset(ms) })),
+    formatTime: (ms) => `${(ms / SECOND).toFixed(2)} s`,
   };
 }
 
 /** By the wall clock, in the local time that people and Redis's own logs use. */
-export function byClock(fromMs: number, toMs: number, size = WIDE): Axis {
-  const step = stepOf(LONG_STEPS, toMs - fromMs, size);
+export function createWallClockAxis(fromMs: number, toMs: number, size = DESKTOP_CHART_SIZE): TimeAxis {
+  const step = chooseTickStep(CLOCK_TICK_STEPS_MS, toMs - fromMs, size);
   const ticks = [];
   const next = new Date(fromMs);
   next.setHours(0, 0, 0, 0);
   while (next.getTime() <= toMs) {
     const ms = next.getTime();
-    if (ms >= fromMs) ticks.push({ ms, label: step < DAY ? clock(ms) : day(ms) });
+    if (ms >= fromMs) ticks.push({ ms, label: step < DAY ? formatHourMinute(ms) : formatDayMonth(ms) });
     // Days are not all of one length.
     if (step >= DAY) next.setDate(next.getDate() + step / DAY);
     else next.setTime(ms + step);
   }
   const isLong = toMs - fromMs > DAY;
   return {
-    ...span(fromMs, toMs, size),
+    ...getAxisBounds(fromMs, toMs, size),
     ticks,
-    say: (ms) => (isLong ? `${day(ms)} ${clock(ms)}` : clock(ms)),
+    formatTime: (ms) => (isLong ? `${formatDayMonth(ms)} ${formatHourMinute(ms)}` : formatHourMinute(ms)),
   };
 }
 
-function span(fromMs: number, toMs: number, { whole, left }: Size): Omit<Axis, "ticks" | "say"> {
-  return { fromMs, toMs: Math.max(toMs, fromMs + 1), left, width: whole - left - RIGHT, whole };
+function getAxisBounds(
+  fromMs: number,
+  toMs: number,
+  { totalWidth, left }: ChartSize,
+): Omit<TimeAxis, "ticks" | "formatTime"> {
+  return {
+    fromMs,
+    toMs: Math.max(toMs, fromMs + 1),
+    left,
+    width: totalWidth - left - RIGHT_MARGIN,
+    totalWidth,
+  };
 }
 
-function stepOf(steps: readonly number[], length: number, { ticks }: Size): number {
-  return steps.find((each) => length / each <= ticks) ?? Math.max(...steps);
+function chooseTickStep(steps: readonly number[], length: number, { maxTicks }: ChartSize): number {
+  return steps.find((step) => length / step <= maxTicks) ?? Math.max(...steps);
 }
 
 /** Where a moment is, kept within the chart. */
-export function x({ fromMs, toMs, left, width }: Axis, ms: number): number {
-  const share = (Math.min(toMs, Math.max(fromMs, ms)) - fromMs) / (toMs - fromMs);
-  return round(left + share * width);
+export function timeToX({ fromMs, toMs, left, width }: TimeAxis, ms: number): number {
+  const fraction = (Math.min(toMs, Math.max(fromMs, ms)) - fromMs) / (toMs - fromMs);
+  return roundToTenth(left + fraction * width);
 }
 
 /** Grid lines from `top` to `bottom`, with the times below. */
-export function timeGrid(axis: Axis, top: number, bottom: number): Html {
+export function renderTimeGrid(axis: TimeAxis, top: number, bottom: number): Html {
   const lines = axis.ticks.map(({ ms, label }) => {
-    const at = x(axis, ms);
+    const at = timeToX(axis, ms);
     return html`<line class="grid" x1="${at}" x2="${at}" y1="${top}" y2="${bottom}" />
       <text class="tick" x="${at}" y="${bottom + 16}" text-anchor="middle">${label}</text>`;
   });
   return html`${lines}`;
 }
 
-function seconds(ms: number): string {
+function formatFaultOffset(ms: number): string {
   if (ms === 0) return "fault";
   const text = (Math.abs(ms) / SECOND).toFixed(ms % SECOND === 0 ? 0 : 1);
   return `${ms > 0 ? "+" : "−"}${text} s`;
 }
 
-export function round(value: number): number {
+export function roundToTenth(value: number): number {
   return Math.round(value * 10) / 10;
 }
 
 /** The next round number: 1, 2 or 5 times a power of ten. */
-export function nice(value: number): number {
+export function roundUpToNiceNumber(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   return [1, 2, 5, 10].map((each) => each * power).find((each) => each >= value) ?? value;
 }
 
 /** A name that fits beside a chart: what tells long ones apart is mostly at their ends. */
-export function fitting(name: string, most: number): string {
-  if (name.length <= most) return name;
-  const begin = Math.floor((most - 1) / 3);
-  return `${name.slice(0, begin)}…${name.slice(begin + 1 - most)}`;
+export function truncateMiddle(name: string, maxLength: number): string {
+  if (name.length <= maxLength) return name;
+  const prefixLength = Math.floor((maxLength - 1) / 3);
+  return `${name.slice(0, prefixLength)}…${name.slice(prefixLength + 1 - maxLength)}`;
 }

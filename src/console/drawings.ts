@@ -1,61 +1,65 @@
 import prettyBytes from "pretty-bytes";
 import { html } from "hono/html";
-import { heir } from "../cluster/outlook.ts";
-import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
-import { nameAt } from "../cluster/view.ts";
-import { isBridged, type NodeId, type Topology } from "../topology/model.ts";
-import { noAnswer, type Late } from "./looks.ts";
+import { predictNextMaster } from "../cluster/outlook.ts";
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import { formatNodeOrAddress } from "../cluster/view.ts";
+import { usesBridgeNetwork, type NodeId, type Topology } from "../topology/model.ts";
+import { describeUnresponsiveNode, type UnresponsiveNode } from "./looks.ts";
 import type { Html } from "./html.ts";
 
 /** Beyond so many beside each other names would be too small to be read. */
-const MANY = 5;
+const MAX_BOXES_PER_ROW = 5;
 
 /** The facts shown of a node in its box. */
-interface Box {
+interface NodeBox {
   node: string;
   tone: "good" | "poor" | "bad" | "sentinel";
-  words: string;
+  statusText: string;
   /** Where there are several. */
-  machine: string | null;
+  hostLabel: string | null;
 }
 
 /**
  * The replication tree, with how far each node is behind; beside it the Sentinels and the master each names. The stylesheet draws the links: a row below
  * the master where there is room for one, otherwise a tree.
  */
-export function clusterDrawing(topology: Topology, snapshot: Snapshot, late: readonly Late[]): Html {
+export function renderClusterDiagram(
+  topology: Topology,
+  snapshot: Snapshot,
+  unresponsive: readonly UnresponsiveNode[],
+): Html {
   const { nodes, sentinels, master, quorum } = snapshot;
-  const top = nodes.find(({ node }) => node === master?.node) ?? null;
-  const others = nodes.filter((each) => each !== top);
-  const isMany = Math.max(others.length, sentinels.length) > MANY;
-  const machines = new Set([...nodes, ...sentinels].map(({ host }) => host));
-  const isSpread = machines.size > 1 && !isBridged(topology);
-  const machine = ({ host }: { host: string }) => (isSpread ? host : null);
-  const next = heir(topology, snapshot);
-  const boxOf = (seen: RedisSeen): Box => ({
-    node: seen.node,
-    tone: tone(seen),
-    words: wordsOf(seen, seen === top, next),
-    machine: machine(seen),
+  const masterNode = nodes.find(({ node }) => node === master?.node) ?? null;
+  const others = nodes.filter((each) => each !== masterNode);
+  const hasManyNodes = Math.max(others.length, sentinels.length) > MAX_BOXES_PER_ROW;
+  const hosts = new Set([...nodes, ...sentinels].map(({ host }) => host));
+  const isMultiHost = hosts.size > 1 && !usesBridgeNetwork(topology);
+  const getHostLabel = ({ host }: { host: string }) => (isMultiHost ? host : null);
+  const failoverCandidate = predictNextMaster(topology, snapshot);
+  const toNodeBox = (status: RedisStatus): NodeBox => ({
+    node: status.node,
+    tone: getNodeTone(status),
+    statusText: describeNodeState(status, status === masterNode, failoverCandidate),
+    hostLabel: getHostLabel(status),
   });
-  const first: Box =
-    top === null
+  const masterBox: NodeBox =
+    masterNode === null
       ? {
-          node: master === null ? "no master" : nameAt(topology, master),
+          node: master === null ? "no master" : formatNodeOrAddress(topology, master),
           tone: master === null ? "bad" : "sentinel",
-          words: master === null ? "the Sentinels name none" : "master, and no node of this cluster",
-          machine: master === null ? null : machine(master),
+          statusText: master === null ? "the Sentinels name none" : "master, and no node of this cluster",
+          hostLabel: master === null ? null : getHostLabel(master),
         }
-      : boxOf(top);
-  return html`<div class="${isMany ? "cluster many" : "cluster"}">
+      : toNodeBox(masterNode);
+  return html`<div class="${hasManyNodes ? "cluster many" : "cluster"}">
     <div class="copies">
-      ${box(first, late)}
+      ${renderNodeBox(masterBox, unresponsive)}
       <ul>
         ${others.map(
-          (each) =>
-            html`<li class="${isLinked(each) ? "" : "broken"}">
-              <small>${lag(each)}</small>
-              ${box(boxOf(each), late)}
+          (replica) =>
+            html`<li class="${isLinked(replica) ? "" : "broken"}">
+              <small>${formatLag(replica)}</small>
+              ${renderNodeBox(toNodeBox(replica), unresponsive)}
             </li>`,
         )}
       </ul>
@@ -63,11 +67,12 @@ export function clusterDrawing(topology: Topology, snapshot: Snapshot, late: rea
     <div class="votes">
       <p>${quorum.reachable} of ${sentinels.length} Sentinels answer, ${quorum.needed} needed</p>
       <ul>
-        ${sentinels.map((each) => {
-          const named = each.master === null ? "nobody" : nameAt(topology, each.master);
-          const words = each.up ? `names ${named}` : "does not answer";
+        ${sentinels.map((sentinel) => {
+          const reportedMaster =
+            sentinel.master === null ? "nobody" : formatNodeOrAddress(topology, sentinel.master);
+          const statusText = sentinel.up ? `names ${reportedMaster}` : "does not answer";
           return html`<li>
-            ${box({ node: each.node, tone: each.up ? "sentinel" : "bad", words, machine: machine(each) }, late)}
+            ${renderNodeBox({ node: sentinel.node, tone: sentinel.up ? "sentinel" : "bad", statusText, hostLabel: getHostLabel(sentinel) }, unresponsive)}
           </li>`;
         })}
       </ul>
@@ -75,34 +80,38 @@ export function clusterDrawing(topology: Topology, snapshot: Snapshot, late: rea
   </div>`;
 }
 
-function tone({ state, fenced, link }: RedisSeen): Box["tone"] {
+function getNodeTone({ state, fenced, link }: RedisStatus): NodeBox["tone"] {
   if (state !== "up" || fenced) return "bad";
   return link === null || link === "up" ? "good" : "poor";
 }
 
-function wordsOf(
-  { node, state, fenced, link, role }: RedisSeen,
+function describeNodeState(
+  { node, state, fenced, link, role }: RedisStatus,
   isMaster: boolean,
-  next: NodeId | null,
+  failoverCandidate: NodeId | null,
 ): string {
   if (state !== "up") return state;
   if (isMaster) return fenced ? "master, refuses writes" : "master";
   if (role !== "replica") return "master, and not the named one";
   if (link !== "up") return link === "sync" ? "replica, copies all data" : "replica without a link";
-  return node === next ? "replica, next in line" : "replica";
+  return node === failoverCandidate ? "replica, next in line" : "replica";
 }
 
-const isLinked = ({ state, link }: RedisSeen): boolean => state === "up" && link === "up";
+const isLinked = ({ state, link }: RedisStatus): boolean => state === "up" && link === "up";
 
-function lag(seen: RedisSeen): string {
-  if (!isLinked(seen)) return "no copy";
-  return seen.lagBytes === null ? "copies" : `${prettyBytes(seen.lagBytes)} behind`;
+function formatLag(status: RedisStatus): string {
+  if (!isLinked(status)) return "no copy";
+  return status.lagBytes === null ? "copies" : `${prettyBytes(status.lagBytes)} behind`;
 }
 
-function box({ node, tone, words, machine }: Box, late: readonly Late[]): Html {
-  const owing = late.find((each) => each.node === node);
-  return html`<div class="box ${owing === undefined ? tone : "poor"}">
-    <b>${node}</b> <span>${owing === undefined ? words : noAnswer(owing)}</span>
-    ${machine === null ? null : html`<span>${machine}</span>`}
+function renderNodeBox(
+  { node, tone, statusText, hostLabel }: NodeBox,
+  unresponsive: readonly UnresponsiveNode[],
+): Html {
+  const pendingReply = unresponsive.find((each) => each.node === node);
+  return html`<div class="box ${pendingReply === undefined ? tone : "poor"}">
+    <b>${node}</b>
+    <span>${pendingReply === undefined ? statusText : describeUnresponsiveNode(pendingReply)}</span>
+    ${hostLabel === null ? null : html`<span>${hostLabel}</span>`}
   </div>`;
 }

@@ -2,12 +2,12 @@ import type { Context as Request, Hono } from "hono";
 import { html } from "hono/html";
 import type { Clock } from "../clock.ts";
 import type { Context } from "../operations/context.ts";
-import { plainPage } from "./html.ts";
-import type { Visitor, Visitors } from "./visitors.ts";
-import { typedLine } from "./orders.ts";
+import { renderPlainPage } from "./html.ts";
+import type { ConsoleSession, SessionStore } from "./visitors.ts";
+import { sanitizeInputLine } from "./orders.ts";
 
 /** Load balancers and probes have no password; the rest is what the login page is made of. */
-const OPEN =
+const PUBLIC_PATH_PATTERN =
   /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|look)\/[^/]+)$/;
 
 /** Key prefixes are application data, so the share link does not grant access to them. */
@@ -15,65 +15,75 @@ const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
 
 /** Whether a path is served without a session in every configuration. */
 export function isPublicPath(path: string): boolean {
-  return OPEN.test(path);
+  return PUBLIC_PATH_PATTERN.test(path);
 }
 
 /**
  * Installs the authentication middleware. If a login is required, it denies every path that is not public:
  * pages contain client names, log lines and command output, and a new route is protected by default.
  */
-export function guard(app: Hono, isLoginRequired: boolean, visitors: Visitors): void {
+export function installAuthMiddleware(app: Hono, isLoginRequired: boolean, sessions: SessionStore): void {
   if (!isLoginRequired) return;
   app.use(async (request, next) => {
     const { path, method } = request.req;
     if (isPublicPath(path)) return next();
-    const visitor = KEY_NAME_PATHS.has(path) ? actor(request, visitors) : visitors.of(request);
-    if (visitor !== null) return next();
+    const session = KEY_NAME_PATHS.has(path) ? getOperatorSession(request, sessions) : sessions.find(request);
+    if (session !== null) return next();
     if (method !== "GET" || /^\/(?:api|live)\/|^\/openapi/.test(path))
       return request.text("log in first, at /login\n", 401);
     const { pathname, search } = new URL(request.req.url);
-    return request.redirect(loginFor(pathname + search));
+    return request.redirect(getLoginUrl(pathname + search));
   });
 }
 
 /** Where to log in, and be led back from. */
-export function loginFor(path: string): string {
+export function getLoginUrl(path: string): string {
   return `/login?to=${encodeURIComponent(path)}`;
 }
 
 /** The way in and out. */
-export function entrance(
+export function registerAuthRoutes(
   app: Hono,
   { topology, clock }: Pick<Context, "topology" | "clock">,
-  visitors: Visitors,
+  sessions: SessionStore,
 ): void {
-  const guesses = new Guesses(clock);
-  const asked = (request: Request, to: string, name: string, wrong: boolean) =>
-    request.html(loginPage(topology.name, to, name, wrong), wrong ? 401 : 200);
+  const throttle = new LoginThrottle(clock);
+  const respondWithLoginPage = (
+    request: Request,
+    returnPath: string,
+    name: string,
+    isWrongPassword: boolean,
+  ) =>
+    request.html(
+      renderLoginPage(topology.name, returnPath, name, isWrongPassword),
+      isWrongPassword ? 401 : 200,
+    );
   app.get("/login", (request) => {
-    const to = ownPath(request.req.query("to"));
-    const visitor = visitors.of(request);
-    return visitor?.may === "act" ? request.redirect(to) : asked(request, to, "", false);
+    const returnPath = sanitizeReturnPath(request.req.query("to"));
+    const session = sessions.find(request);
+    return session?.role === "act"
+      ? request.redirect(returnPath)
+      : respondWithLoginPage(request, returnPath, "", false);
   });
   app.post("/login", async (request) => {
     const form = await request.req.parseBody();
-    const [to, name] = [ownPath(form["to"]), nameIn(form["name"])];
-    if (!visitors.isPassword(form["password"])) {
-      await guesses.pause(request.req.raw.signal);
-      return asked(request, to, name, true);
+    const [returnPath, name] = [sanitizeReturnPath(form["to"]), sanitizeUserName(form["name"])];
+    if (!sessions.isPassword(form["password"])) {
+      await throttle.delayFailure(request.req.raw.signal);
+      return respondWithLoginPage(request, returnPath, name, true);
     }
-    guesses.forget();
-    visitors.letIn(request, "act", name || "somebody");
-    return request.redirect(to, 303);
+    throttle.reset();
+    sessions.start(request, "act", name || "somebody");
+    return request.redirect(returnPath, 303);
   });
   app.post("/logout", (request) => {
-    visitors.sendAway(request);
+    sessions.end(request);
     return request.redirect("/", 303);
   });
   app.get("/look/:token", (request) => {
-    if (!visitors.isLink(request.req.param("token")))
+    if (!sessions.isShareToken(request.req.param("token")))
       return request.html(
-        plainPage(
+        renderPlainPage(
           "This link is over",
           html`<p>
             The console has restarted or its password has changed. <code>vedette console</code> prints the
@@ -82,11 +92,11 @@ export function entrance(
         ),
         403,
       );
-    const visitor = visitors.of(request);
-    if (visitor === null || visitor.may === "look") visitors.letIn(request, "look", "");
+    const session = sessions.find(request);
+    if (session === null || session.role === "look") sessions.start(request, "look", "");
     // A browser that comes from elsewhere, as from a chat, shows the cookie only to a page that ours has led to.
     return request.html(
-      plainPage(
+      renderPlainPage(
         topology.name,
         html`<p><a href="/wall">Go on</a></p>`,
         html`<meta http-equiv="refresh" content="0; url=/wall" />`,
@@ -96,25 +106,25 @@ export function entrance(
 }
 
 /** The visitor, if allowed to give orders; null for all others, who are to be led to the login. */
-export function actor(request: Request, visitors: Visitors): Visitor | null {
-  const visitor = visitors.of(request);
-  return visitor?.may === "act" ? visitor : null;
+export function getOperatorSession(request: Request, sessions: SessionStore): ConsoleSession | null {
+  const session = sessions.find(request);
+  return session?.role === "act" ? session : null;
 }
 
 /** A place here, whatever a link says: `//elsewhere` would be another site. */
-function ownPath(to: unknown): string {
-  return typeof to === "string" && /^\/(?![/\\])[\w/.?=&%-]*$/.test(to) ? to : "/";
+function sanitizeReturnPath(returnPath: unknown): string {
+  return typeof returnPath === "string" && /^\/(?![/\\])[\w/.?=&%-]*$/.test(returnPath) ? returnPath : "/";
 }
 
-function nameIn(given: unknown): string {
-  return typeof given === "string" ? typedLine(given, 60) : "";
+function sanitizeUserName(input: unknown): string {
+  return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
 }
 
-function loginPage(cluster: string, to: string, name: string, wrong: boolean) {
-  return plainPage(
+function renderLoginPage(cluster: string, returnPath: string, name: string, isWrongPassword: boolean) {
+  return renderPlainPage(
     `Log in to ${cluster}`,
     html`<form method="post" action="/login">
-      ${wrong ? html`<p class="refused" role="alert">That is not the password.</p>` : null}
+      ${isWrongPassword ? html`<p class="refused" role="alert">That is not the password.</p>` : null}
       <label
         >Your name, for the history
         <input
@@ -134,48 +144,48 @@ function loginPage(cluster: string, to: string, name: string, wrong: boolean) {
           required
           ${name === "" ? "" : "autofocus"}
       /></label>
-      <input type="hidden" name="to" value="${to}" />
+      <input type="hidden" name="to" value="${returnPath}" />
       <button>Log in</button>
       <p>The owner of the cluster has it: <code>vedette console</code> prints it.</p>
     </form>`,
   );
 }
 
-const FIRST_MS = 250;
-const LONGEST_MS = 10_000;
+const INITIAL_LOGIN_DELAY_MS = 250;
+const MAX_LOGIN_DELAY_MS = 10_000;
 /** After so long without a wrong password all is forgotten: ms. */
-const FORGET_MS = 600_000;
+const LOGIN_DELAY_RESET_MS = 600_000;
 /** Beyond these nobody is kept waiting: each holds a connection. */
-const MOST = 50;
+const MAX_DELAYED_LOGINS = 50;
 
 /**
  * Wrong passwords are answered later and later. The right one is looked at at once whatever others do: whoever has it cannot be locked
  * out. That many guesses may be made beside each other is no harm, for the password is made of 144 random bits.
  */
-class Guesses {
-  private wrong = 0;
-  private lastAt = -Infinity;
-  private waiting = 0;
+class LoginThrottle {
+  private failureCount = 0;
+  private lastFailureAt = -Infinity;
+  private delayedCount = 0;
 
   constructor(private readonly clock: Clock) {}
 
   /** Returns when a wrong password may be answered. */
-  async pause(signal: AbortSignal): Promise<void> {
+  async delayFailure(signal: AbortSignal): Promise<void> {
     const now = this.clock.monotonic();
-    if (now - this.lastAt > FORGET_MS) this.wrong = 0;
-    this.lastAt = now;
-    const pauseMs = Math.min(LONGEST_MS, FIRST_MS * 2 ** this.wrong++);
-    if (this.waiting >= MOST) return;
-    this.waiting++;
+    if (now - this.lastFailureAt > LOGIN_DELAY_RESET_MS) this.failureCount = 0;
+    this.lastFailureAt = now;
+    const delayMs = Math.min(MAX_LOGIN_DELAY_MS, INITIAL_LOGIN_DELAY_MS * 2 ** this.failureCount++);
+    if (this.delayedCount >= MAX_DELAYED_LOGINS) return;
+    this.delayedCount++;
     try {
-      await this.clock.sleep(pauseMs, signal);
+      await this.clock.sleep(delayMs, signal);
     } finally {
-      this.waiting--;
+      this.delayedCount--;
     }
   }
 
   /** Somebody had the right one. */
-  forget(): void {
-    this.wrong = 0;
+  reset(): void {
+    this.failureCount = 0;
   }
 }

@@ -1,19 +1,22 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
-import { fullAfterMs } from "../cluster/memory-trend.ts";
+import { estimateMsUntilMemoryFull } from "../cluster/memory-trend.ts";
 import type { Topology } from "../topology/model.ts";
-import { lineChart } from "./line-chart.ts";
-import { number, row, table, type Html } from "./html.ts";
-import type { Seen } from "./watch.ts";
+import { renderLineChart } from "./line-chart.ts";
+import { createNumberCell, renderTableRow, renderHtmlTable, type Html } from "./html.ts";
+import type { ConsoleView } from "./watch.ts";
 import { HOUR_MS } from "../topology/units.ts";
-import type { SlowSum } from "../operations/examine/clients.ts";
+import type { SlowCommandSummary } from "../operations/examine/clients.ts";
 
 /** Of slow commands. */
-const MOST = 10;
+const MAX_SLOW_COMMAND_ROWS = 10;
 
 /** The panels that one looks at first, and what fills the memory. */
-export function figures({ redis }: Topology, { snapshot, figures: read }: Seen): Html {
-  const latest = read();
+export function renderMetricsPage(
+  { redis }: Topology,
+  { snapshot, figures: loadMetrics }: ConsoleView,
+): Html {
+  const latest = loadMetrics();
   const heading = html`<h1 class="title">The last hour in figures</h1>`;
   if (latest === null)
     return html`${heading}
@@ -21,22 +24,22 @@ export function figures({ redis }: Topology, { snapshot, figures: read }: Seen):
   if ("failed" in latest)
     return html`${heading}
       <p class="note">The figures cannot be read: ${latest.failed}.</p>`;
-  const { graphs, why, slow } = latest.value;
+  const { graphs, prometheusError, slowCommands } = latest.value;
   const nodes = redis.nodes.map(({ id }) => id);
   // Drawn up to the last figure, so that nothing moves between two of them.
-  const times = graphs.flatMap(({ lines }) => lines.map(({ points }) => points.at(-1)?.[0] ?? 0));
-  const to = Math.max(...times) || snapshot.observedAt;
-  const shares = graphs.find(({ title }) => title === "Memory of maxmemory")?.lines ?? [];
-  const full = shares.flatMap(({ name, points }) => {
-    const ms = fullAfterMs(points);
+  const lastSampleTimes = graphs.flatMap(({ series }) => series.map(({ points }) => points.at(-1)?.[0] ?? 0));
+  const toMs = Math.max(...lastSampleTimes) || snapshot.observedAt;
+  const memoryUsageSeries = graphs.find(({ title }) => title === "Memory of maxmemory")?.series ?? [];
+  const memoryForecasts = memoryUsageSeries.flatMap(({ name, points }) => {
+    const ms = estimateMsUntilMemoryFull(points);
     return ms === null ? [] : [{ name, ms }];
   });
   return html`${heading}
-    ${why === null ? null : html`<p class="note">${why}. <code>vedette up</code> starts what is missing.</p>`}
-    ${graphs.length === 0 ? null : html`<div class="graphs card">${graphs.map((graph) => lineChart(graph, nodes, to - HOUR_MS, to))}</div>`}
+    ${prometheusError === null ? null : html`<p class="note">${prometheusError}. <code>vedette up</code> starts what is missing.</p>`}
+    ${graphs.length === 0 ? null : html`<div class="graphs card">${graphs.map((graph) => renderLineChart(graph, nodes, toMs - HOUR_MS, toMs))}</div>`}
     <section class="card">
       <h2>What fills the memory, and what holds up</h2>
-      ${full.map(
+      ${memoryForecasts.map(
         ({ name, ms }) =>
           html`<p class="note">
             If it goes on like this, the memory of ${name} is full in
@@ -44,18 +47,18 @@ export function figures({ redis }: Topology, { snapshot, figures: read }: Seen):
             <code>maxmemory-policy</code> says.
           </p>`,
       )}
-      ${full.length === 0 && shares.length > 0 ? html`<p>No node's memory grows towards its limit.</p>` : null}
+      ${memoryForecasts.length === 0 && memoryUsageSeries.length > 0 ? html`<p>No node's memory grows towards its limit.</p>` : null}
       <p>
         <a href="/memory">Which keys take the memory?</a> A sample of some thousand is looked at for that.
       </p>
-      ${slow.length === 0 ? html`<p>No command was slow in the last hour.</p>` : null}
-      ${slow.length === 0 ? null : html`<h3>Slow commands of the last hour</h3>`}
-      ${table(slow.slice(0, MOST).map(slowRow))}
+      ${slowCommands.length === 0 ? html`<p>No command was slow in the last hour.</p>` : null}
+      ${slowCommands.length === 0 ? null : html`<h3>Slow commands of the last hour</h3>`}
+      ${renderHtmlTable(slowCommands.slice(0, MAX_SLOW_COMMAND_ROWS).map(renderSlowCommandRow))}
     </section>`;
 }
 
-function slowRow({ node, command, count, totalMs, longestMs }: SlowSum): Html {
-  const often = count === 1 ? "once" : `${count} times`;
-  const amounts = [often, `${prettyMs(totalMs)} in all`, `${prettyMs(longestMs)} at most`];
-  return row(command, node, ...amounts.map(number));
+function renderSlowCommandRow({ node, command, count, totalMs, longestMs }: SlowCommandSummary): Html {
+  const countText = count === 1 ? "once" : `${count} times`;
+  const amounts = [countText, `${prettyMs(totalMs)} in all`, `${prettyMs(longestMs)} at most`];
+  return renderTableRow(command, node, ...amounts.map(createNumberCell));
 }

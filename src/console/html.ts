@@ -1,48 +1,52 @@
 import { html, raw } from "hono/html";
-import { STYLE } from "./assets.ts";
+import { BASE_CSS } from "./assets.ts";
 
 /** A piece of HTML that is safe to put into a page: only `html` templates make one. */
 export type Html = ReturnType<typeof html>;
 
 /** A figure, and below it what it is. @param style " bad" where it is; `isName`: a long word */
-export function tile(value: string, label: string, style = "", isName = false): Html {
+export function renderTile(value: string, label: string, style = "", isName = false): Html {
   return html`<div class="tile${style}">
     <b class="${isName ? "name" : ""}">${value}</b><span>${label}</span>
   </div>`;
 }
 
 /** The content of a table cell. */
-type Content = string | number | Html;
+type CellContent = string | number | Html;
 
 /** Content with the class of its cell. */
-class Styled {
+class StyledCell {
   constructor(
     readonly style: string,
-    readonly content: Content,
+    readonly content: CellContent,
   ) {}
 }
 
-export const styled = (style: string, content: Content) => new Styled(style, content);
-export const number = (content: Content) => styled("number", content);
+export const createStyledCell = (style: string, content: CellContent) => new StyledCell(style, content);
+export const createNumberCell = (content: CellContent) => createStyledCell("number", content);
 
-export function row(...cells: readonly (Content | Styled)[]): Html {
-  const cell = (each: Content | Styled) =>
-    each instanceof Styled ? html`<td class="${each.style}">${each.content}</td>` : html`<td>${each}</td>`;
+export function renderTableRow(...cells: readonly (CellContent | StyledCell)[]): Html {
+  const renderCell = (cell: CellContent | StyledCell) =>
+    cell instanceof StyledCell
+      ? html`<td class="${cell.style}">${cell.content}</td>`
+      : html`<td>${cell}</td>`;
   return html`<tr>
-    ${cells.map(cell)}
+    ${cells.map(renderCell)}
   </tr>`;
 }
 
-export function headings(...cells: readonly (Content | Styled)[]): Html {
-  const cell = (each: Content | Styled) =>
-    each instanceof Styled ? html`<th class="${each.style}">${each.content}</th>` : html`<th>${each}</th>`;
+export function renderHeaderRow(...cells: readonly (CellContent | StyledCell)[]): Html {
+  const renderCell = (cell: CellContent | StyledCell) =>
+    cell instanceof StyledCell
+      ? html`<th class="${cell.style}">${cell.content}</th>`
+      : html`<th>${cell}</th>`;
   return html`<tr>
-    ${cells.map(cell)}
+    ${cells.map(renderCell)}
   </tr>`;
 }
 
 /** Where it is too wide it is scrolled sideways. */
-export function table(...rows: readonly (Html | Html[])[]): Html {
+export function renderHtmlTable(...rows: readonly (Html | Html[])[]): Html {
   return html`<div class="scroll">
     <table>
       ${rows}
@@ -51,7 +55,7 @@ export function table(...rows: readonly (Html | Html[])[]): Html {
 }
 
 /** One whose rows begin with a time. On a phone their cells are below each other. */
-export function eventTable(rows: readonly Html[]): Html {
+export function renderEventTable(rows: readonly Html[]): Html {
   return html`<div class="scroll">
     <table class="events">
       ${rows}
@@ -60,7 +64,7 @@ export function eventTable(rows: readonly Html[]): Html {
 }
 
 /** A page as one file that needs nothing else, to keep, print or send: no script, no font, no picture from elsewhere. */
-export async function sheet(title: string, body: Html, footer: string): Promise<string> {
+export async function renderStandalonePage(title: string, body: Html, footer: string): Promise<string> {
   const page = html`<!doctype html>
     <html lang="en">
       <head>
@@ -68,7 +72,7 @@ export async function sheet(title: string, body: Html, footer: string): Promise<
         <meta name="viewport" content="width=device-width, initial-scale=1" />
         <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'" />
         <title>${title}</title>
-        ${raw(`<style>${STYLE}</style>`)}
+        ${raw(`<style>${BASE_CSS}</style>`)}
       </head>
       <body>
         <main>
@@ -81,7 +85,7 @@ export async function sheet(title: string, body: Html, footer: string): Promise<
 }
 
 /** A page of the console. @param body with its element; `head`: what this page alone has there */
-export function htmlPage(title: string, body: Html, head: Html | null = null): Html {
+export function renderHtmlDocument(title: string, body: Html, head: Html | null = null): Html {
   return html`<!doctype html>
     <html lang="en">
       <head>
@@ -96,11 +100,11 @@ export function htmlPage(title: string, body: Html, head: Html | null = null): H
 }
 
 /** Has a page follow what it shows: live.js puts news in the place of `now`. */
-export const FOLLOWS: Html = html`<script src="/live.js" defer></script>`;
+export const LIVE_UPDATE_SCRIPT_TAG: Html = html`<script src="/live.js" defer></script>`;
 
 /** A page that asks or tells something, and does not follow the cluster. */
-export function plainPage(title: string, content: Html, head: Html | null = null): Html {
-  return htmlPage(
+export function renderPlainPage(title: string, content: Html, head: Html | null = null): Html {
+  return renderHtmlDocument(
     title,
     html`<body>
       <main class="plain-page">

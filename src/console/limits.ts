@@ -2,7 +2,7 @@ import type { Context as Request, MiddlewareHandler } from "hono";
 import { streamSSE, type SSEMessage } from "hono/streaming";
 
 /** The console's limits. They keep it within its 64 MB heap. */
-export const LIMITS = {
+export const CONSOLE_LIMITS = {
   connections: 256,
   /** Server-sent event streams; each open page has one. */
   streams: 64,
@@ -13,10 +13,10 @@ export const LIMITS = {
 } as const;
 
 /** Returns middleware that responds with 503 while `max` requests are in progress behind it. */
-export function limitConcurrency(max: number, what: string): MiddlewareHandler {
+export function limitConcurrency(max: number, resourceName: string): MiddlewareHandler {
   let running = 0;
   return async (request, next) => {
-    if (running >= max) return refuse(request, max, what);
+    if (running >= max) return respondAtLimit(request, max, resourceName);
     running++;
     try {
       return await next();
@@ -26,14 +26,14 @@ export function limitConcurrency(max: number, what: string): MiddlewareHandler {
   };
 }
 
-function refuse(request: Request, max: number, what: string): Response {
-  const message = `the console is at its limit of ${max} concurrent ${what}: try again later\n`;
+function respondAtLimit(request: Request, max: number, resourceName: string): Response {
+  const message = `the console is at its limit of ${max} concurrent ${resourceName}: try again later\n`;
   return request.text(message, 503, { "retry-after": "1" });
 }
 
 /** Serves a limited number of server-sent event streams. */
-export class Streams {
-  private open = 0;
+export class SseStreamServer {
+  private openCount = 0;
 
   /** @param isAuthorized checked before each message, so that a stream does not outlive its session */
   constructor(private readonly isAuthorized: (request: Request) => boolean) {}
@@ -45,8 +45,9 @@ export class Streams {
   serve(request: Request, produce: (signal: AbortSignal) => AsyncIterable<SSEMessage>): Response {
     if (request.req.method === "HEAD")
       return request.body(null, 200, { "content-type": "text/event-stream" });
-    if (this.open >= LIMITS.streams) return refuse(request, LIMITS.streams, "streams");
-    this.open++;
+    if (this.openCount >= CONSOLE_LIMITS.streams)
+      return respondAtLimit(request, CONSOLE_LIMITS.streams, "streams");
+    this.openCount++;
     return streamSSE(request, async (stream) => {
       const disconnected = new AbortController();
       stream.onAbort(() => disconnected.abort());
@@ -58,7 +59,7 @@ export class Streams {
       } catch {
         // Hono would print the stack trace to the log, once for every reconnect.
       } finally {
-        this.open--;
+        this.openCount--;
       }
     });
   }

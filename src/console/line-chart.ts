@@ -1,7 +1,15 @@
 import { html } from "hono/html";
 import prettyBytes from "pretty-bytes";
-import type { Graph, Line } from "../operations/monitoring/graphs.ts";
-import { byClock, fitting, nice, round, timeGrid, x, type Axis } from "./axis.ts";
+import type { MetricGraph, GraphSeries } from "../operations/monitoring/graphs.ts";
+import {
+  createWallClockAxis,
+  truncateMiddle,
+  roundUpToNiceNumber,
+  roundToTenth,
+  renderTimeGrid,
+  timeToX,
+  type TimeAxis,
+} from "./axis.ts";
 import type { Html } from "./html.ts";
 
 const WIDTH = 440;
@@ -9,53 +17,71 @@ const LEFT = 58;
 const TOP = 10;
 const BOTTOM = 130;
 /** Looks that the stylesheet has: a colour with a pattern of its own, for those to whom colours say little. */
-const LOOKS = 9;
+const LINE_STYLE_COUNT = 9;
 /** Of so many lines those are left out that are 0 all the time. */
-const MANY = 4;
+const HIDE_ZERO_LINES_ABOVE = 4;
 /** Of a line's name: characters. */
-const LONGEST = 26;
+const MAX_LEGEND_LABEL_LENGTH = 26;
 
 /**
  * A panel as lines over time.
  *
  * @param nodes in one order for all charts: a node looks the same in each
  */
-export function lineChart(graph: Graph, nodes: readonly string[], fromMs: number, toMs: number): Html {
+export function renderLineChart(
+  graph: MetricGraph,
+  nodes: readonly string[],
+  fromMs: number,
+  toMs: number,
+): Html {
   const { title, description, unit } = graph;
-  const isSeen = ({ points }: Line) => points.some(([, value]) => value > 0);
-  const lines = graph.lines.length > MANY ? graph.lines.filter(isSeen) : graph.lines;
+  const hasPositiveValue = ({ points }: GraphSeries) => points.some(([, value]) => value > 0);
+  const lines =
+    graph.series.length > HIDE_ZERO_LINES_ABOVE ? graph.series.filter(hasPositiveValue) : graph.series;
   const values = lines.flatMap(({ points }) => points.map(([, value]) => value)).filter(Number.isFinite);
-  const most = graph.max ?? nice(Math.max(unit === "bytes" ? 1_000 : 1, ...values));
-  const axis: Axis = { ...byClock(fromMs, toMs), left: LEFT, width: WIDTH - LEFT - 14, whole: WIDTH };
-  const y = (value: number) => round(BOTTOM - (Math.min(value, most) * (BOTTOM - TOP)) / most);
-  const look = ({ name }: Line, at: number) => {
-    const node = nodes.findIndex((id) => name === id || name.startsWith(`${id} `));
-    return `line${(node === -1 ? at : node) % LOOKS}`;
+  const maxValue = graph.max ?? roundUpToNiceNumber(Math.max(unit === "bytes" ? 1_000 : 1, ...values));
+  const axis: TimeAxis = {
+    ...createWallClockAxis(fromMs, toMs),
+    left: LEFT,
+    width: WIDTH - LEFT - 14,
+    totalWidth: WIDTH,
+  };
+  const valueToY = (value: number) =>
+    roundToTenth(BOTTOM - (Math.min(value, maxValue) * (BOTTOM - TOP)) / maxValue);
+  const getLineClass = ({ name }: GraphSeries, index: number) => {
+    const nodeIndex = nodes.findIndex((id) => name === id || name.startsWith(`${id} `));
+    return `line${(nodeIndex === -1 ? index : nodeIndex) % LINE_STYLE_COUNT}`;
   };
   return html`<figure>
     <figcaption title="${description}">${title}</figcaption>
     ${
       values.length === 0
-        ? html`<p class="soft">${graph.lines.length === 0 ? "No figures yet." : "None."}</p>`
+        ? html`<p class="soft">${graph.series.length === 0 ? "No figures yet." : "None."}</p>`
         : html`<svg class="lines" viewBox="0 0 ${WIDTH} ${BOTTOM + 22}" role="img" aria-label="${title}">
-            ${timeGrid(axis, TOP, BOTTOM)}
-            ${[0, most / 2, most].map(
+            ${renderTimeGrid(axis, TOP, BOTTOM)}
+            ${[0, maxValue / 2, maxValue].map(
               (value) =>
-                html`<line class="grid" x1="${LEFT}" x2="${WIDTH - 14}" y1="${y(value)}" y2="${y(value)}" />
-                  <text class="tick" x="${LEFT - 6}" y="${y(value) + 4}" text-anchor="end">
-                    ${amount(value, unit)}
+                html`<line
+                    class="grid"
+                    x1="${LEFT}"
+                    x2="${WIDTH - 14}"
+                    y1="${valueToY(value)}"
+                    y2="${valueToY(value)}"
+                  />
+                  <text class="tick" x="${LEFT - 6}" y="${valueToY(value) + 4}" text-anchor="end">
+                    ${formatMetricValue(value, unit)}
                   </text>`,
             )}
-            ${lines.map((line, at) => html`<path class="${look(line, at)}" d="${path(line, axis, y)}" />`)}
+            ${lines.map((line, index) => html`<path class="${getLineClass(line, index)}" d="${buildSvgPath(line, axis, valueToY)}" />`)}
           </svg>`
     }
     <ul class="legend">
       ${lines.map(
-        (line, at) =>
+        (line, index) =>
           html`<li>
-            <svg viewBox="0 0 22 8"><path class="${look(line, at)}" d="M0 4H22" /></svg
-            ><span title="${line.name}">${fitting(line.name, LONGEST)}</span>
-            <b>${amount(line.points.at(-1)?.[1] ?? NaN, unit)}</b>
+            <svg viewBox="0 0 22 8"><path class="${getLineClass(line, index)}" d="M0 4H22" /></svg
+            ><span title="${line.name}">${truncateMiddle(line.name, MAX_LEGEND_LABEL_LENGTH)}</span>
+            <b>${formatMetricValue(line.points.at(-1)?.[1] ?? NaN, unit)}</b>
           </li>`,
       )}
     </ul>
@@ -63,13 +89,13 @@ export function lineChart(graph: Graph, nodes: readonly string[], fromMs: number
 }
 
 /** With a hole where there was no value; what stays the same needs no points. */
-function path({ points }: Line, axis: Axis, y: (value: number) => number): string {
-  const seen = points.map(([ms, value]) =>
-    Number.isFinite(value) ? { at: x(axis, ms), y: y(value) } : null,
+function buildSvgPath({ points }: GraphSeries, axis: TimeAxis, valueToY: (value: number) => number): string {
+  const coordinates = points.map(([ms, value]) =>
+    Number.isFinite(value) ? { at: timeToX(axis, ms), y: valueToY(value) } : null,
   );
-  return seen
+  return coordinates
     .map((point, i) => {
-      const [before, after] = [seen[i - 1] ?? null, seen[i + 1] ?? null];
+      const [before, after] = [coordinates[i - 1] ?? null, coordinates[i + 1] ?? null];
       if (point === null || (before?.y === point.y && after?.y === point.y)) return "";
       return `${before === null ? "M" : "L"}${point.at} ${point.y}${before === null && after === null ? "h1" : ""}`;
     })
@@ -77,7 +103,7 @@ function path({ points }: Line, axis: Axis, y: (value: number) => number): strin
 }
 
 /** A value as Grafana's unit has it. */
-function amount(value: number, unit: string): string {
+function formatMetricValue(value: number, unit: string): string {
   if (!Number.isFinite(value)) return "–";
   if (unit === "bytes") return prettyBytes(Math.round(value));
   if (unit === "Bps") return `${prettyBytes(Math.round(value))}/s`;

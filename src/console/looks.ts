@@ -1,109 +1,121 @@
-import { ask, type NodeReply, type Question } from "../cluster/ask.ts";
-import { findings } from "../cluster/findings.ts";
+import { queryNodeBatch, type NodeReply, type BatchCommand } from "../cluster/ask.ts";
+import { evaluateFindings } from "../cluster/findings.ts";
 import type { Finding } from "../cluster/finding.ts";
-import { unsettled } from "../cluster/settled.ts";
+import { listConvergenceIssues } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { ASK_DEADLINE_MS, type Context } from "../operations/context.ts";
-import { look } from "../operations/look.ts";
-import { askWrites, type Writes } from "../operations/inspect/writes.ts";
-import { allNodes, type ClusterNode, type NodeId } from "../topology/model.ts";
+import { QUERY_TIMEOUT_MS, type Context } from "../operations/context.ts";
+import { observeCluster } from "../operations/look.ts";
+import { probeWriteAvailability, type WriteAvailability } from "../operations/inspect/writes.ts";
+import { listAllNodes, type ClusterNode, type NodeId } from "../topology/model.ts";
 
 /** The cluster itself, of one moment. */
-export interface Look {
+export interface ClusterObservation {
   snapshot: Snapshot;
   findings: Finding[];
-  writes: Writes;
+  writes: WriteAvailability;
   /** How long the master mostly takes to answer a write: ms; null where it did not. */
   answerMs: number | null;
 }
 
 /** A node that was up and owes an answer since so many ms. It may hang, or be busy for a moment: nobody knows yet. */
-export interface Late {
+export interface UnresponsiveNode {
   node: NodeId;
   ms: number;
 }
 
-export const noAnswer = ({ ms }: Late): string => `has not answered for ${(ms / 1_000).toFixed(1)} s`;
+export const describeUnresponsiveNode = ({ ms }: UnresponsiveNode): string =>
+  `has not answered for ${(ms / 1_000).toFixed(1)} s`;
 
 /** A node on a busy machine mostly answers sooner: ms. */
-const LATE_MS = 350;
-const READ_MS = 10;
+const UNRESPONSIVE_AFTER_MS = 350;
+const REPLY_READ_GRACE_MS = 10;
 /** How long a look holds while a glance shows nothing new: ms. Only figures are older then. */
-const HOLDS_MS = 15_000;
+const OBSERVATION_MAX_AGE_MS = 15_000;
 /** Answers of the master that are remembered. */
-const ANSWERS = 60;
+const LATENCY_SAMPLE_COUNT = 60;
 
 /**
  * Looks at the cluster again and again. A whole look costs some 15 ms of a processor, a glance one: who watches a cluster in which nothing
  * happens is to cost nothing.
  */
-export class Looks {
-  private last: { at: number; mark: string; isCalm: boolean; look: Look } | null = null;
-  private answers: number[] = [];
-  private readonly owed = new Map<NodeId, { since: number; reply: Promise<NodeReply> }>();
+export class ClusterPoller {
+  private last: {
+    at: number;
+    fingerprint: string;
+    isStable: boolean;
+    observation: ClusterObservation;
+  } | null = null;
+  private writeLatenciesMs: number[] = [];
+  private readonly pendingQueries = new Map<NodeId, { since: number; reply: Promise<NodeReply> }>();
 
   constructor(private readonly ctx: Context) {}
 
   /** The same object as last time where nothing has changed. */
-  async next(): Promise<Look> {
+  async poll(): Promise<ClusterObservation> {
     const { ctx, last } = this;
     const at = ctx.clock.monotonic();
-    const mark = await this.glance();
-    if (last?.isCalm === true && last.mark === mark && at - last.at < HOLDS_MS) {
-      const { ok } = this.noted(await askWrites(ctx, last.look.snapshot));
-      if (ok === true) return last.look;
+    const fingerprint = await this.getFingerprint();
+    if (
+      last?.isStable === true &&
+      last.fingerprint === fingerprint &&
+      at - last.at < OBSERVATION_MAX_AGE_MS
+    ) {
+      const { ok } = this.recordLatency(await probeWriteAvailability(ctx, last.observation.snapshot));
+      if (ok === true) return last.observation;
     }
-    return this.whole(mark);
+    return this.observeFully(fingerprint);
   }
 
   /** With figures that are some seconds old, at most. */
-  async recent(): Promise<Snapshot> {
+  async getRecentSnapshot(): Promise<Snapshot> {
     const { last } = this;
-    const isRecent = last !== null && this.ctx.clock.monotonic() - last.at < HOLDS_MS;
-    return (isRecent ? last.look : await this.whole()).snapshot;
+    const isRecent = last !== null && this.ctx.clock.monotonic() - last.at < OBSERVATION_MAX_AGE_MS;
+    return (isRecent ? last.observation : await this.observeFully()).snapshot;
   }
 
   /** With every figure as it is now. */
-  async whole(mark = this.last?.mark ?? ""): Promise<Look> {
+  async observeFully(fingerprint = this.last?.fingerprint ?? ""): Promise<ClusterObservation> {
     const { ctx } = this;
     const at = ctx.clock.monotonic();
-    const snapshot = await look(ctx);
-    const writes = this.noted(await askWrites(ctx, snapshot));
-    const found = {
+    const snapshot = await observeCluster(ctx);
+    const writes = this.recordLatency(await probeWriteAvailability(ctx, snapshot));
+    const observation = {
       snapshot,
-      findings: findings(ctx.topology, snapshot),
+      findings: evaluateFindings(ctx.topology, snapshot),
       writes,
-      answerMs: this.mostly(writes),
+      answerMs: this.getMedianLatency(writes),
     };
-    const isCalm =
-      writes.ok === true && snapshot.operation === null && unsettled(ctx.topology, snapshot).length === 0;
-    this.last = { at, mark, isCalm, look: found };
-    return found;
+    const isStable =
+      writes.ok === true &&
+      snapshot.operation === null &&
+      listConvergenceIssues(ctx.topology, snapshot).length === 0;
+    this.last = { at, fingerprint, isStable, observation };
+    return observation;
   }
 
   /** Asks each node that was up for a sign of life, and nothing else. */
-  async pulse(): Promise<void> {
-    const up = this.wasUp();
-    const asked = allNodes(this.ctx.topology).filter(({ id }) => up.has(id));
-    await Promise.all(asked.map((node) => this.hear(node, ["PING"])));
+  async pingNodes(): Promise<void> {
+    const up = this.getLastUpNodes();
+    const targets = listAllNodes(this.ctx.topology).filter(({ id }) => up.has(id));
+    await Promise.all(targets.map((node) => this.query(node, ["PING"])));
   }
 
   /** After a moment: who was up and has not answered in it. */
-  async late(): Promise<Late[]> {
+  async findUnresponsiveNodes(): Promise<UnresponsiveNode[]> {
     const { clock } = this.ctx;
-    await clock.sleep(LATE_MS);
+    await clock.sleep(UNRESPONSIVE_AFTER_MS);
     // Should we have been the busy ones, the answers are here and only have to be read.
-    if (this.owed.size > 0) await clock.sleep(READ_MS);
-    if (this.owed.size === 0) return [];
-    const up = this.wasUp();
+    if (this.pendingQueries.size > 0) await clock.sleep(REPLY_READ_GRACE_MS);
+    if (this.pendingQueries.size === 0) return [];
+    const up = this.getLastUpNodes();
     const now = clock.monotonic();
-    return [...this.owed]
+    return [...this.pendingQueries]
       .map(([node, { since }]) => ({ node, ms: now - since }))
-      .filter(({ node, ms }) => up.has(node) && ms >= LATE_MS);
+      .filter(({ node, ms }) => up.has(node) && ms >= UNRESPONSIVE_AFTER_MS);
   }
 
-  private wasUp(): Set<NodeId> {
-    const { nodes = [], sentinels = [] } = this.last?.look.snapshot ?? {};
+  private getLastUpNodes(): Set<NodeId> {
+    const { nodes = [], sentinels = [] } = this.last?.observation.snapshot ?? {};
     const up = [...nodes.filter(({ state }) => state === "up"), ...sentinels.filter((each) => each.up)];
     return new Set(up.map(({ node }) => node));
   }
@@ -112,50 +124,54 @@ export class Looks {
    * Each node's answer to one small question, as a text: who is master, who follows whom and about how closely, whom the Sentinels
    * name; and what is done to the cluster, and by whom it is looked after.
    */
-  private async glance(): Promise<string> {
+  private async getFingerprint(): Promise<string> {
     const { topology, runtime } = this.ctx;
-    const named: Question = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name];
-    const answers = allNodes(topology).map(async (node) => {
-      const heard = await this.hear(node, node.kind === "redis" ? ["ROLE"] : named);
-      return "error" in heard ? heard.error.kind : lasting(heard.replies[0]);
+    const getMasterCommand: BatchCommand = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name];
+    const replies = listAllNodes(topology).map(async (node) => {
+      const reply = await this.query(node, node.kind === "redis" ? ["ROLE"] : getMasterCommand);
+      return "error" in reply ? reply.error.kind : stripOffsets(reply.replies[0]);
     });
-    const beside = [runtime.store.operation(), runtime.steward()];
-    return JSON.stringify([await Promise.all(answers), await Promise.all(beside)]);
+    const runtimeState = [runtime.store.getOperation(), runtime.getSupervisorStatus()];
+    return JSON.stringify([await Promise.all(replies), await Promise.all(runtimeState)]);
   }
 
   /** A node that owes an answer is asked nothing more before it has given that, or its time is over. */
-  private async hear(node: ClusterNode, question: Question): Promise<NodeReply> {
-    const before = await this.owed.get(node.id)?.reply;
-    if (before !== undefined && "error" in before) return before;
+  private async query(node: ClusterNode, command: BatchCommand): Promise<NodeReply> {
+    const previous = await this.pendingQueries.get(node.id)?.reply;
+    if (previous !== undefined && "error" in previous) return previous;
     const { access, clock, pool } = this.ctx;
-    const options = { access, clock, deadlineMs: ASK_DEADLINE_MS, ...(pool && { pool }) };
-    const reply = ask(node, [question], options);
-    this.owed.set(node.id, { since: clock.monotonic(), reply });
-    return reply.finally(() => this.owed.delete(node.id));
+    const options = { access, clock, timeoutMs: QUERY_TIMEOUT_MS, ...(pool && { pool }) };
+    const reply = queryNodeBatch(node, [command], options);
+    this.pendingQueries.set(node.id, { since: clock.monotonic(), reply });
+    return reply.finally(() => this.pendingQueries.delete(node.id));
   }
 
-  private noted(writes: Writes): Writes {
-    if (writes.tookMs !== null) this.answers = [...this.answers.slice(1 - ANSWERS), writes.tookMs];
+  private recordLatency(writes: WriteAvailability): WriteAvailability {
+    if (writes.tookMs !== null)
+      this.writeLatenciesMs = [...this.writeLatenciesMs.slice(1 - LATENCY_SAMPLE_COUNT), writes.tookMs];
     return writes;
   }
 
   /** One answer alone tells more of this machine's other work. */
-  private mostly({ tookMs }: Writes): number | null {
-    const sorted = this.answers.toSorted((a, b) => a - b);
+  private getMedianLatency({ tookMs }: WriteAvailability): number | null {
+    const sorted = this.writeLatenciesMs.toSorted((a, b) => a - b);
     return tookMs === null ? null : (sorted[Math.floor(sorted.length / 2)] ?? null);
   }
 }
 
 /** More than is on its way to a replica at any moment: bytes. */
-const BEHIND = 100_000;
+const LAG_THRESHOLD_BYTES = 100_000;
 
 /** A reply without offsets, which never stand still (roleCommand). */
-function lasting(reply: unknown): unknown {
+function stripOffsets(reply: unknown): unknown {
   if (!Array.isArray(reply)) return reply;
   const [role, offset, replicas]: unknown[] = reply;
   if (role === "slave") return reply.slice(0, 4);
   if (role !== "master" || !Array.isArray(replicas)) return reply;
-  const behind = (reached: unknown) =>
-    Math.ceil(Math.log2(Math.max(1, (Number(offset) - Number(reached)) / BEHIND)));
-  return [role, ...replicas.map(([host, port, reached]: unknown[]) => [host, port, behind(reached)])];
+  const getLagBucket = (replicaOffset: unknown) =>
+    Math.ceil(Math.log2(Math.max(1, (Number(offset) - Number(replicaOffset)) / LAG_THRESHOLD_BYTES)));
+  return [
+    role,
+    ...replicas.map(([host, port, replicaOffset]: unknown[]) => [host, port, getLagBucket(replicaOffset)]),
+  ];
 }

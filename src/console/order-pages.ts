@@ -1,14 +1,21 @@
-import type { OrderSeen } from "../runtimes/order-files.ts";
+import type { JobStatus } from "../runtimes/order-files.ts";
 import { html } from "hono/html";
-import { allNodes, type Topology } from "../topology/model.ts";
-import { kindOf, orderLink, ORDERS, type Given, type OrderName, type Proposed } from "./orders.ts";
-import { FOLLOWS, htmlPage, plainPage, type Html } from "./html.ts";
-import { stamp } from "./times.ts";
+import { listAllNodes, type Topology } from "../topology/model.ts";
+import {
+  getJobDefinition,
+  getJobFormUrl,
+  JOB_DEFINITIONS,
+  type JobInput,
+  type JobName,
+  type JobPreview,
+} from "./orders.ts";
+import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, renderPlainPage, type Html } from "./html.ts";
+import { formatDateAndMinute } from "./times.ts";
 
 /** For the pages that show the cluster: what can be ordered. The browser itself opens and closes it. */
-export const orderMenu: Html = html`<button popovertarget="orders">Orders</button>
+export const JOB_MENU_HTML: Html = html`<button popovertarget="orders">Orders</button>
   <nav class="orders" id="orders" popover aria-label="Orders">
-    ${Object.entries(ORDERS).map(
+    ${Object.entries(JOB_DEFINITIONS).map(
       ([name, { title, about }]) =>
         html`<a href="/order/${name}"><b>${title}</b> <small>${about}</small></a>`,
     )}
@@ -16,50 +23,59 @@ export const orderMenu: Html = html`<button popovertarget="orders">Orders</butto
   </nav>`;
 
 /** For a finding whose command can be ordered here: the way to it. */
-export function orderThis(action: string): Html | null {
-  const link = orderLink(action);
+export function renderJobLink(action: string): Html | null {
+  const link = getJobFormUrl(action);
   return link === null ? null : html`<a class="do" href="${link}">See what it does</a>`;
 }
 
 /** The data that every form has: who sees it, and what was given so far. */
-export interface Asked {
-  name: OrderName;
-  given: Given;
+export interface JobFormState {
+  name: JobName;
+  input: JobInput;
   /** Of this visitor's forms. */
   token: string;
 }
 
-export function orderForm(topology: Topology, asked: Asked, problems: readonly string[] = []): Html {
-  const { title, about, asks } = kindOf(asked.name);
-  const fields = { to: whom, node: which, for: howLong, reason: why };
-  return plainPage(
+export function renderJobForm(
+  topology: Topology,
+  form: JobFormState,
+  problems: readonly string[] = [],
+): Html {
+  const { title, about, asks } = getJobDefinition(form.name);
+  const fieldRenderers = {
+    to: renderTargetField,
+    node: renderNodeField,
+    for: renderDurationField,
+    reason: renderReasonField,
+  };
+  return renderPlainPage(
     `${title}: ${topology.name}`,
     html`<p>${about}</p>
-      ${refused(problems)}
-      <form method="post" action="/order/${asked.name}">
-        <input type="hidden" name="token" value="${asked.token}" />
-        ${asks.map((field) => fields[field](topology, asked))}
+      ${renderErrors(problems)}
+      <form method="post" action="/order/${form.name}">
+        <input type="hidden" name="token" value="${form.token}" />
+        ${asks.map((field) => fieldRenderers[field](topology, form))}
         <button>See what it does</button>
       </form>`,
   );
 }
 
 /** The steps, what they cost, and the button that has it done. `shown` comes back with it. */
-export function proposal(
+export function renderJobPreview(
   topology: Topology,
-  { name, given, token }: Asked,
-  { words, question }: Proposed,
-  shown: string,
+  { name, input, token }: JobFormState,
+  { words, question }: JobPreview,
+  previewId: string,
   problems: readonly string[] = [],
 ): Html {
-  return plainPage(
-    `${kindOf(name).title}: ${topology.name}`,
-    html`${refused(problems)}
+  return renderPlainPage(
+    `${getJobDefinition(name).title}: ${topology.name}`,
+    html`${renderErrors(problems)}
       <pre tabindex="0">${words.trim()}</pre>
       <form method="post" action="/order/${name}">
         <input type="hidden" name="token" value="${token}" />
-        <input type="hidden" name="shown" value="${shown}" />
-        ${Object.entries(given).map(([field, value]) => html`<input type="hidden" name="${field}" value="${value}" />`)}
+        <input type="hidden" name="shown" value="${previewId}" />
+        ${Object.entries(input).map(([field, value]) => html`<input type="hidden" name="${field}" value="${value}" />`)}
         ${question === null ? null : html`<p class="question">${question.text}</p>`}
         ${
           question !== null && question.answer !== "yes"
@@ -74,7 +90,7 @@ export function proposal(
   );
 }
 
-const STATES = {
+const JOB_STATE_LABELS = {
   running: ["plain", "Under way"],
   done: ["good", "Done"],
   failed: ["bad", "Failed"],
@@ -82,11 +98,11 @@ const STATES = {
 } as const;
 
 /** The part of an order's page that changes while it is carried out. */
-export function progress({ state, words, by, reason, at, said }: OrderSeen): Html {
-  const [tone, title] = STATES[state];
-  return html`<h1 class="${tone}">${title}<small>${typed(words)}</small></h1>
-    <p>${stamp(at)}, for ${by}${because(reason)}</p>
-    <pre tabindex="0">${said.replaceAll(/^ {2}/gm, "").trim() || "It has not said anything yet."}</pre>
+export function renderJobProgress({ state, words, by, reason, at, output }: JobStatus): Html {
+  const [tone, title] = JOB_STATE_LABELS[state];
+  return html`<h1 class="${tone}">${title}<small>${formatJobCommand(words)}</small></h1>
+    <p>${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</p>
+    <pre tabindex="0">${output.replaceAll(/^ {2}/gm, "").trim() || "It has not said anything yet."}</pre>
     ${
       state === "cut"
         ? html`<p>
@@ -97,35 +113,35 @@ export function progress({ state, words, by, reason, at, said }: OrderSeen): Htm
     }`;
 }
 
-export function orderPage(order: OrderSeen): Html {
-  return htmlPage(
-    typed(order.words),
+export function renderJobPage(job: JobStatus): Html {
+  return renderHtmlDocument(
+    formatJobCommand(job.words),
     html`<body>
-      <main id="now" class="plain-page" data-from="/live/order/${order.id}">${progress(order)}</main>
+      <main id="now" class="plain-page" data-from="/live/order/${job.id}">${renderJobProgress(job)}</main>
       <nav class="plain-page" aria-label="Elsewhere">
         <a href="/">Back to the cluster</a> · <a href="/orders">What was ordered</a>
       </nav>
       <p id="lost" hidden>This page gets no news any more. The order goes on without it.</p>
     </body>`,
-    html`${FOLLOWS}<noscript
-        >${order.state === "running" ? html`<meta http-equiv="refresh" content="2" />` : null}</noscript
+    html`${LIVE_UPDATE_SCRIPT_TAG}<noscript
+        >${job.state === "running" ? html`<meta http-equiv="refresh" content="2" />` : null}</noscript
       >`,
   );
 }
 
-export function orderList({ name }: Topology, orders: readonly OrderSeen[]): Html {
-  const row = ({ id, words, by, reason, at, state }: OrderSeen) =>
+export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): Html {
+  const renderItem = ({ id, words, by, reason, at, state }: JobStatus) =>
     html`<li>
-      <a href="/orders/${id}">${typed(words)}</a>: ${STATES[state][1].toLowerCase()}<br />
-      <span class="code">${stamp(at)}, for ${by}${because(reason)}</span>
+      <a href="/orders/${id}">${formatJobCommand(words)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
+      <span class="code">${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</span>
     </li>`;
-  return plainPage(
+  return renderPlainPage(
     `Orders: ${name}`,
     html`${
-        orders.length === 0
+        jobs.length === 0
           ? html`<p>Nothing yet.</p>`
           : html`<ul>
-              ${orders.map(row)}
+              ${jobs.map(renderItem)}
             </ul>`
       }
       <form method="post" action="/logout"><button>Log out</button></form>`,
@@ -133,47 +149,53 @@ export function orderList({ name }: Topology, orders: readonly OrderSeen[]): Htm
 }
 
 /** As one types it, but for the reason, which stands beside it. */
-const typed = (words: readonly string[]) =>
-  `vedette ${words.filter((word) => !word.startsWith("--reason=")).join(" ")}`;
+const formatJobCommand = (args: readonly string[]) =>
+  `vedette ${args.filter((arg) => !arg.startsWith("--reason=")).join(" ")}`;
 
-const because = (reason: string) => (reason === "" ? "" : `: ${reason}`);
+const formatReasonSuffix = (reason: string) => (reason === "" ? "" : `: ${reason}`);
 
-function refused(problems: readonly string[]): Html | null {
+function renderErrors(problems: readonly string[]): Html | null {
   return problems.length === 0 ? null : html`<p class="refused" role="alert">${problems.join("\n")}</p>`;
 }
 
-function choice(label: string, name: string, first: string, options: readonly string[], given = ""): Html {
+function renderSelect(
+  label: string,
+  name: string,
+  placeholder: string,
+  options: readonly string[],
+  selected = "",
+): Html {
   return html`<label>
     ${label}
     <select name="${name}">
-      <option value="">${first}</option>
-      ${options.map((each) => html`<option ${each === given ? "selected" : ""}>${each}</option>`)}
+      <option value="">${placeholder}</option>
+      ${options.map((option) => html`<option ${option === selected ? "selected" : ""}>${option}</option>`)}
     </select>
   </label>`;
 }
 
-function whom({ redis }: Topology, { given }: Asked): Html {
+function renderTargetField({ redis }: Topology, { input }: JobFormState): Html {
   const nodes = redis.nodes.map(({ id }) => id);
-  return choice("Who takes over", "to", "the best replica", nodes, given.to);
+  return renderSelect("Who takes over", "to", "the best replica", nodes, input.to);
 }
 
-function which(topology: Topology, { name, given }: Asked): Html {
-  const nodes = allNodes(topology).map(({ id }) => id);
-  return choice(
+function renderNodeField(topology: Topology, { name, input }: JobFormState): Html {
+  const nodes = listAllNodes(topology).map(({ id }) => id);
+  return renderSelect(
     "Which node",
     "node",
     name === "restart" ? "all, one after the other" : "choose",
     nodes,
-    given.node,
+    input.node,
   );
 }
 
-function howLong(_: Topology, { given }: Asked): Html {
-  return html`<label>For how long <input name="for" value="${given.for ?? "30m"}" required /></label>`;
+function renderDurationField(_: Topology, { input }: JobFormState): Html {
+  return html`<label>For how long <input name="for" value="${input.for ?? "30m"}" required /></label>`;
 }
 
-function why(_: Topology, { given }: Asked): Html {
+function renderReasonField(_: Topology, { input }: JobFormState): Html {
   return html`<label
-    >Why, for the history <input name="reason" value="${given.reason ?? ""}" maxlength="200"
+    >Why, for the history <input name="reason" value="${input.reason ?? ""}" maxlength="200"
   /></label>`;
 }

@@ -1,16 +1,16 @@
 import { findNode, type Topology } from "../topology/model.ts";
 import { parseDuration } from "../topology/units.ts";
-import type { OrderSeen } from "../runtimes/order-files.ts";
-import type { Question } from "../operations/verb.ts";
+import type { JobStatus } from "../runtimes/order-files.ts";
+import type { ConfirmationPrompt } from "../operations/verb.ts";
 
 /** The fields that a page asks for an order. */
-export const FIELDS = ["to", "node", "for", "reason"] as const;
-type Field = (typeof FIELDS)[number];
+export const JOB_FIELDS = ["to", "node", "for", "reason"] as const;
+type JobField = (typeof JOB_FIELDS)[number];
 
-interface OrderKind {
+interface JobDefinition {
   title: string;
   about: string;
-  asks: readonly Field[];
+  asks: readonly JobField[];
   /** The command takes `--reason` itself; the history has it of the others, too. */
   takesReason?: true;
   /** A description of what the order does, where the command has no `--dry-run` that tells it. */
@@ -18,7 +18,7 @@ interface OrderKind {
 }
 
 /** All that can be ordered from a page. Each is a command of `vedette`, which decides what it costs and whether it may. */
-export const ORDERS = {
+export const JOB_DEFINITIONS = {
   switchover: {
     title: "Move the master",
     about: "Another node takes over, and no write is lost.",
@@ -54,32 +54,32 @@ export const ORDERS = {
     about: "Nobody brings it back until it is started again.",
     asks: ["node", "reason"],
   },
-} as const satisfies Record<string, OrderKind>;
+} as const satisfies Record<string, JobDefinition>;
 
-export type OrderName = keyof typeof ORDERS;
+export type JobName = keyof typeof JOB_DEFINITIONS;
 
-export const kindOf = (name: OrderName): OrderKind => ORDERS[name];
+export const getJobDefinition = (name: JobName): JobDefinition => JOB_DEFINITIONS[name];
 
-export function isOrder(name: string): name is OrderName {
-  return Object.hasOwn(ORDERS, name);
+export function isJobName(name: string): name is JobName {
+  return Object.hasOwn(JOB_DEFINITIONS, name);
 }
 
 /** The values in a form, or in the query of a link: by field. */
-export type Given = Partial<Record<Field, string>>;
+export type JobInput = Partial<Record<JobField, string>>;
 
-export interface Order {
+export interface JobRequest {
   /** The arguments to type for it behind `vedette`. */
-  words: string[];
+  args: string[];
   /** Empty where none was given. It may stand in the words, too. */
   reason: string;
 }
 
 /** The order that a form has, or all that is wrong with it, a sentence each. */
-export function orderOf(topology: Topology, name: OrderName, given: Given): Order | string[] {
-  const { asks, takesReason } = kindOf(name);
-  const [node, to, duration] = [given.node ?? "", given.to ?? "", given.for ?? ""];
+export function parseJobRequest(topology: Topology, name: JobName, input: JobInput): JobRequest | string[] {
+  const { asks, takesReason } = getJobDefinition(name);
+  const [node, to, duration] = [input.node ?? "", input.to ?? "", input.for ?? ""];
   const isNode = (id: string) => findNode(topology, id) !== null;
-  const reason = typedLine(given.reason ?? "", 200);
+  const reason = sanitizeInputLine(input.reason ?? "", 200);
   const problems = [
     ...(asks.includes("node") && (node === "" ? name !== "restart" : !isNode(node))
       ? [node === "" ? "Choose a node." : `There is no node ${node}.`]
@@ -92,51 +92,51 @@ export function orderOf(topology: Topology, name: OrderName, given: Given): Orde
       : []),
   ];
   if (problems.length > 0) return problems;
-  const words = [
+  const args = [
     name,
     ...(asks.includes("node") && node !== "" ? [node] : []),
     ...(asks.includes("to") && to !== "" ? ["--to", to] : []),
     ...(asks.includes("for") ? ["--for", duration] : []),
     ...(takesReason === true && reason !== "" ? [`--reason=${reason}`] : []),
   ];
-  return { words, reason };
+  return { args, reason };
 }
 
 /** Typed text as the history takes it: one line of so many characters at most. */
-export function typedLine(text: string, most: number): string {
+export function sanitizeInputLine(text: string, maxLength: number): string {
   const line = text.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
-  return line.slice(0, most);
+  return line.slice(0, maxLength);
 }
 
 /** The page where the command of a finding can be ordered; null where it is none of these. */
-export function orderLink(action: string): string | null {
-  const found = /^vedette ([a-z]+)(?: (--to )?([a-z][\w-]*))?(?=$|[;,:.])/.exec(action);
-  const [, name = "", to, node] = found ?? [];
-  if (!isOrder(name)) return null;
+export function getJobFormUrl(action: string): string | null {
+  const match = /^vedette ([a-z]+)(?: (--to )?([a-z][\w-]*))?(?=$|[;,:.])/.exec(action);
+  const [, name = "", to, node] = match ?? [];
+  if (!isJobName(name)) return null;
   if (node === undefined) return `/order/${name}`;
   const field = to === undefined ? "node" : "to";
-  return kindOf(name).asks.includes(field) ? `/order/${name}?${field}=${node}` : null;
+  return getJobDefinition(name).asks.includes(field) ? `/order/${name}?${field}=${node}` : null;
 }
 
 /** A preview of what an order would do now. */
-export interface Proposed {
+export interface JobPreview {
   /** As a terminal has it. */
   words: string;
   /** Null where nobody loses anything by it. */
-  question: Question | null;
+  question: ConfirmationPrompt | null;
 }
 
 /** Has orders carried out by commands of their own, which go on whatever becomes of the console. */
-export interface Desk {
+export interface JobRunner {
   /** Reads only. Throws with the command's own words where it is not allowed now. */
-  propose(order: Order): Promise<Proposed>;
+  preview(job: JobRequest): Promise<JobPreview>;
   /**
    * Returns the id of the order once its command runs.
    *
    * @param isSure what the command asks was answered; otherwise it refuses should it have to ask by now
    */
-  begin(order: Order, by: string, isSure: boolean): string;
-  find(id: string): OrderSeen | null;
+  start(job: JobRequest, userName: string, isConfirmed: boolean): string;
+  find(id: string): JobStatus | null;
   /** The newest first. */
-  last(): OrderSeen[];
+  listRecent(): JobStatus[];
 }

@@ -1,5 +1,5 @@
 /** Of the console's pages alone, behind STYLE. Reports are sent, and do without. */
-export const PAGE_STYLE = `
+export const CONSOLE_PAGE_CSS = `
 :root { --poor: light-dark(#8a5300, #f0b95c); --poor-bg: light-dark(#fdf0d8, #3f3015); }
 .console main { max-width: 1240px; padding-top: 0; }
 .bar { gap: 8px 24px; align-items: center; justify-content: flex-start; max-width: 1240px; margin: 0 auto; padding: 14px 20px; }

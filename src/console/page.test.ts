@@ -1,32 +1,32 @@
 import { readFileSync } from "node:fs";
 import { raw } from "hono/html";
 import { expect, it } from "vitest";
-import { cluster, NOW, seedCluster } from "../../test/kit/cluster.ts";
+import { createClusterBuilder, FIXTURE_NOW, buildDefaultCluster } from "../../test/kit/cluster.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
-import { findings } from "../cluster/findings.ts";
-import type { Failover } from "../operations/history/failovers.ts";
-import { judgeMonth, monthOf, monthSpan } from "../operations/history/month.ts";
-import { GRAPHS, graphOf } from "../operations/monitoring/graphs.ts";
+import { evaluateFindings } from "../cluster/findings.ts";
+import type { FailoverRecord } from "../operations/history/failovers.ts";
+import { buildMonthlyReport, formatMonth, parseMonthSpan } from "../operations/history/month.ts";
+import { GRAPH_TITLES, createMetricGraph } from "../operations/monitoring/graphs.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
-import type { BesideSeen } from "./beside.ts";
-import { outlook } from "../cluster/outlook.ts";
-import { findingPage } from "./still-pages.ts";
-import { monthReport } from "./month-report.ts";
-import { page, pageOf } from "./page.ts";
-import type { Seen } from "./watch.ts";
+import type { BackgroundData } from "./beside.ts";
+import { describeFailoverForecast } from "../cluster/outlook.ts";
+import { renderFindingHelpPage } from "./still-pages.ts";
+import { renderMonthlyReport } from "./month-report.ts";
+import { renderConsolePage, getPageRenderer } from "./page.ts";
+import type { ConsoleView } from "./watch.ts";
 
-const NOTHING: BesideSeen = {
+const NO_BACKGROUND_DATA: BackgroundData = {
   failovers: null,
   clients: null,
   backups: null,
   figures: () => null,
   readings: 0,
 };
-const WELL = { ok: true, reason: null, since: null, tookMs: 0.4 };
+const WRITES_OK = { ok: true, reason: null, since: null, tookMs: 0.4 };
 
-const FAILOVER: Failover = {
+const FAILOVER: FailoverRecord = {
   kind: "failover",
-  time: NOW - 30 * 60_000,
+  time: FIXTURE_NOW - 30 * 60_000,
   countedFrom: "fault",
   from: "redis-slave-1",
   to: "redis-master",
@@ -51,56 +51,61 @@ const FAILOVER: Failover = {
   sources: ["steward"],
 };
 
-function seen(built = seedCluster(), change: Partial<Seen> = {}): Seen {
-  const { topology, snapshot } = built;
+function createView(fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}): ConsoleView {
+  const { topology, snapshot } = fixture;
   return {
     snapshot,
-    findings: findings(topology, snapshot),
-    writes: WELL,
+    findings: evaluateFindings(topology, snapshot),
+    writes: WRITES_OK,
     answerMs: 0.4,
     history: [],
     late: [],
-    ...NOTHING,
-    ...change,
+    ...NO_BACKGROUND_DATA,
+    ...overrides,
   };
 }
 
-const drawn = async (built = seedCluster(), change: Partial<Seen> = {}) =>
-  String(await pageOf("all")(built.topology, seen(built, change)));
+const renderOverview = async (fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}) =>
+  String(await getPageRenderer("all")(fixture.topology, createView(fixture, overrides)));
 
 it("begins with whether clients can write, and who is master since when", async () => {
-  const moved = {
-    time: NOW - 60_000,
+  const failoverEvent = {
+    time: FIXTURE_NOW - 60_000,
     kind: "failover",
     from: "redis-slave-1",
     to: "redis-master",
     by: "x",
   } as const;
-  const clock = new Date(moved.time).toTimeString().slice(0, 5);
-  expect(await drawn(seedCluster(), { history: [moved] })).toMatch(
+  const clock = new Date(failoverEvent.time).toTimeString().slice(0, 5);
+  expect(await renderOverview(buildDefaultCluster(), { history: [failoverEvent] })).toMatch(
     new RegExp(`class="good">\\s*Writes OK<small>master redis-master since ${clock}`),
   );
-  const writes = { ok: false, reason: "the master redis-master is down", since: NOW - 14_000, tookMs: null };
-  expect(await drawn(seedCluster(), { writes })).toMatch(
+  const writes = {
+    ok: false,
+    reason: "the master redis-master is down",
+    since: FIXTURE_NOW - 14_000,
+    tookMs: null,
+  };
+  expect(await renderOverview(buildDefaultCluster(), { writes })).toMatch(
     /class="bad">\s*NO WRITES for 14s<small>the master redis-master is down/,
   );
 });
 
 it("tells what happened, when nobody took writes, why that replica, and who did what", async () => {
-  const event = (ago: number, rest: Partial<HistoryEvent>): HistoryEvent => ({
-    time: NOW - ago * 60_000,
+  const createEvent = (minutesAgo: number, fields: Partial<HistoryEvent>): HistoryEvent => ({
+    time: FIXTURE_NOW - minutesAgo * 60_000,
     kind: "node-down",
     by: "steward",
-    ...rest,
+    ...fields,
   });
   const history = [
-    event(50, { kind: "steward" }),
-    event(30, { node: "redis-slave-1" }),
-    event(29.9, { kind: "failover", from: "redis-slave-1", to: "redis-master" }),
-    event(20, { kind: "node-up", node: "redis-slave-1" }),
-    event(10, { kind: "config", cause: "maxmemory 1gb", by: "vedette up" }),
+    createEvent(50, { kind: "steward" }),
+    createEvent(30, { node: "redis-slave-1" }),
+    createEvent(29.9, { kind: "failover", from: "redis-slave-1", to: "redis-master" }),
+    createEvent(20, { kind: "node-up", node: "redis-slave-1" }),
+    createEvent(10, { kind: "config", cause: "maxmemory 1gb", by: "vedette up" }),
   ];
-  const text = await drawn(seedCluster(), { history, failovers: { value: [FAILOVER] } });
+  const text = await renderOverview(buildDefaultCluster(), { history, failovers: { value: [FAILOVER] } });
   expect(text).toContain("The history begins at");
   expect(text).toMatch(/could not write for 250ms: failover from redis-slave-1 to redis-master/);
   expect(text).toMatch(/<title>redis-slave-1: down, \d\d:\d\d to \d\d:\d\d/);
@@ -110,84 +115,101 @@ it("tells what happened, when nobody took writes, why that replica, and who did 
 });
 
 it("says so when the clock was set back, and tells nothing of what lies ahead of it", async () => {
-  const at = (minutes: number) =>
-    ({ time: NOW + minutes * 60_000, kind: "config", cause: `change ${minutes}`, by: "x" }) as const;
-  const some = await drawn(seedCluster(), { history: [at(-5), at(50)] });
-  expect(some).toMatch(/clock was set back, and one entry.*change -5/s);
-  expect(some).not.toContain("change 50");
-  expect(await drawn(seedCluster(), { history: [at(50), at(51)] })).toMatch(
-    /clock was set back, and 2 entries/,
+  const createEventAt = (minutes: number) =>
+    ({ time: FIXTURE_NOW + minutes * 60_000, kind: "config", cause: `change ${minutes}`, by: "x" }) as const;
+  const text = await renderOverview(buildDefaultCluster(), {
+    history: [createEventAt(-5), createEventAt(50)],
+  });
+  expect(text).toMatch(/clock was set back, and one entry.*change -5/s);
+  expect(text).not.toContain("change 50");
+  expect(
+    await renderOverview(buildDefaultCluster(), { history: [createEventAt(50), createEventAt(51)] }),
+  ).toMatch(/clock was set back, and 2 entries/);
+  expect(await renderOverview(buildDefaultCluster(), { history: [createEventAt(-5)] })).not.toContain(
+    "set back",
   );
-  expect(await drawn(seedCluster(), { history: [at(-5)] })).not.toContain("set back");
 });
 
 it("says of a cluster that is gone what brings it back", async () => {
-  const gone = cluster().down("redis-master").down("redis-slave-1").sentinelDown("redis-sentinel-1");
+  const stopped = createClusterBuilder()
+    .down("redis-master")
+    .down("redis-slave-1")
+    .sentinelDown("redis-sentinel-1");
   const writes = { ok: false, reason: "no Sentinel names a master", since: null, tookMs: null };
-  expect(await drawn(gone, { writes })).toMatch(/NO WRITES<small>nothing runs.*<code>vedette up<\/code>/s);
+  expect(await renderOverview(stopped, { writes })).toMatch(
+    /NO WRITES<small>nothing runs.*<code>vedette up<\/code>/s,
+  );
 });
 
 it("shows what clients meet, and who writes to a replica", async () => {
-  const text = await drawn(seedCluster(), {
+  const text = await renderOverview(buildDefaultCluster(), {
     clients: {
       value: {
-        refused: [{ node: "redis-slave-1", why: "READONLY", count: 42 }],
-        astray: [{ node: "redis-slave-1", client: "10.0.0.5:4000 (worker)", command: "SET" }],
+        rejections: [{ node: "redis-slave-1", reason: "READONLY", count: 42 }],
+        misdirected: [{ node: "redis-slave-1", client: "10.0.0.5:4000 (worker)", command: "SET" }],
       },
     },
   });
   expect(text).toMatch(/>under 5 ms</);
   expect(text).toMatch(/tile bad">\s*<b[^>]*>42<.*most with READONLY at redis-slave-1/s);
   expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) writes \(SET\) to redis-slave-1/);
-  expect(await drawn()).toMatch(/<b class="">0<.*commands refused in the last hour/s);
+  expect(await renderOverview()).toMatch(/<b class="">0<.*commands refused in the last hour/s);
 });
 
 it("says how safe the data is, and in a sentence why nobody can tell", async () => {
-  const kept = {
+  const backupSummary = {
     count: 2,
-    newestGood: NOW - 3_600_000,
-    oldestGood: NOW - 9e8,
-    anyMoment: null,
+    newestVerified: FIXTURE_NOW - 3_600_000,
+    oldestVerified: FIXTURE_NOW - 9e8,
+    recoveryWindow: null,
     unreadable: 0,
   };
-  const text = await drawn(seedCluster(), { backups: { value: kept } });
+  const text = await renderOverview(buildDefaultCluster(), { backups: { value: backupSummary } });
   expect(text).toMatch(/>1 hour ago<.*last backup that was loaded and whole/s);
   expect(text).toMatch(/>never<.*restore that was practised/s);
-  const none = await drawn(seedCluster(), {
-    backups: { value: { ...kept, newestGood: null, oldestGood: null } },
+  const none = await renderOverview(buildDefaultCluster(), {
+    backups: { value: { ...backupSummary, newestVerified: null, oldestVerified: null } },
   });
   expect(none).toMatch(/tile bad.*<code>vedette backup<\/code> makes a backup/s);
-  const failed = await drawn(seedCluster(), { backups: { failed: "asking the bucket: no such host" } });
+  const failed = await renderOverview(buildDefaultCluster(), {
+    backups: { failed: "asking the bucket: no such host" },
+  });
   expect(failed).toContain("cannot be read: asking the bucket: no such host.");
-  expect(await drawn()).toContain("is being read");
+  expect(await renderOverview()).toContain("is being read");
 });
 
 it("counts dropped writes whose record cannot be read, and names the command for them", async () => {
-  const { snapshot } = seedCluster();
+  const { snapshot } = buildDefaultCluster();
   const lostWritesUnread = [{ id: "20260101-000000-redis-master", node: "redis-master", why: "damaged" }];
-  const text = await drawn(seedCluster(), { snapshot: { ...snapshot, lostWritesUnread } });
+  const text = await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, lostWritesUnread } });
   expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes dropped by a failover/s);
   expect(text).toContain("cannot be read: <code>vedette lost-writes 20260101-000000-redis-master</code>");
 });
 
 it("draws the panels of the dashboards, and says when memory will be full", async () => {
-  const { topology } = seedCluster();
-  const line = (name: string, of: (minute: number) => number) => ({
+  const { topology } = buildDefaultCluster();
+  const createLine = (name: string, valueAt: (minute: number) => number) => ({
     name,
-    points: Array.from({ length: 61 }, (_, i): [number, number] => [NOW - (60 - i) * 60_000, of(i)]),
+    points: Array.from({ length: 61 }, (_, i): [number, number] => [
+      FIXTURE_NOW - (60 - i) * 60_000,
+      valueAt(i),
+    ]),
   });
-  const graphs = GRAPHS.map((title) =>
-    graphOf(title, title === "Memory of maxmemory" ? [line("redis-slave-2", (i) => 0.4 + i / 1_000)] : []),
+  const graphs = GRAPH_TITLES.map((title) =>
+    createMetricGraph(
+      title,
+      title === "Memory of maxmemory" ? [createLine("redis-slave-2", (i) => 0.4 + i / 1_000)] : [],
+    ),
   );
-  const hole = line("redis-master", (i) => (i === 30 ? NaN : i));
-  graphs[0]?.lines.push(hole);
+  const lineWithGap = createLine("redis-master", (i) => (i === 30 ? NaN : i));
+  graphs[0]?.series.push(lineWithGap);
   const slow = [{ node: "redis-master", command: "KEYS", count: 3, totalMs: 90, longestMs: 50 }];
-  const drawing = pageOf("figures")(topology, {
-    ...seen(),
-    figures: () => ({ value: { graphs, why: "asking Prometheus: refused", slow } }),
+  const rendered = getPageRenderer("figures")(topology, {
+    ...createView(),
+    figures: () => ({ value: { graphs, prometheusError: "asking Prometheus: refused", slowCommands: slow } }),
   });
-  const text = String(await drawing);
-  expect(text.match(/<figure>/g)).toHaveLength(GRAPHS.length);
+  const text = String(await rendered);
+  expect(text.match(/<figure>/g)).toHaveLength(GRAPH_TITLES.length);
   expect(text).toMatch(/class="line0" d="M[^"M]+M[^"M]+"/); // with a hole in it
   expect(text).toMatch(/memory of redis-slave-2 is full in\s+9 hours/);
   expect(text).toContain("asking Prometheus: refused");
@@ -195,29 +217,31 @@ it("draws the panels of the dashboards, and says when memory will be full", asyn
 });
 
 it("makes a month a page to send, with nothing from elsewhere, and says when nothing is known", async () => {
-  const { snapshot } = seedCluster();
-  const span = monthSpan(monthOf(NOW)) ?? { fromMs: 0, toMs: 0 };
-  const failed = { time: NOW - 60_000, kind: "drill", cause: "<b>kill: FAILED", by: "x" } as const;
-  const history = [{ time: NOW - 3_600_000, kind: "steward", by: "steward" } as const, failed];
-  const report = await monthReport(judgeMonth(snapshot, history, [FAILOVER], span));
+  const { snapshot } = buildDefaultCluster();
+  const span = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
+  const failed = { time: FIXTURE_NOW - 60_000, kind: "drill", cause: "<b>kill: FAILED", by: "x" } as const;
+  const history = [{ time: FIXTURE_NOW - 3_600_000, kind: "steward", by: "steward" } as const, failed];
+  const report = await renderMonthlyReport(buildMonthlyReport(snapshot, history, [FAILOVER], span));
   expect(report).toMatch(/99\.993 % available/);
   expect(report).toMatch(/badge bad">failed<.*&lt;b&gt;kill: FAILED/s);
   expect(report).toMatch(/no writes for 250ms/);
   expect(report).not.toMatch(/https?:|src=|@import|url\(|<script|<link|<img/i);
-  expect(await monthReport(judgeMonth(snapshot, [], [], span))).toContain(
+  expect(await renderMonthlyReport(buildMonthlyReport(snapshot, [], [], span))).toContain(
     "Nothing is known of the cluster in this month",
   );
 });
 
 it("says who takes over next, and why nobody does", () => {
-  const { topology, snapshot } = seedCluster();
-  expect(outlook(topology, snapshot)).toMatch(
+  const { topology, snapshot } = buildDefaultCluster();
+  expect(describeFailoverForecast(topology, snapshot)).toMatch(
     /^If redis-master dies now, redis-slave-\d takes over at once; it is 0 B behind/,
   );
-  const dead = cluster().down("redis-master").replica("redis-slave-1").sentinels(3);
-  expect(outlook(dead.topology, dead.snapshot)).toMatch(/^redis-master is down and redis-slave-1 takes over/);
-  const alone = cluster().master("redis-master").sentinels(3);
-  expect(outlook(alone.topology, alone.snapshot)).toContain("nobody takes over: no replica");
+  const dead = createClusterBuilder().down("redis-master").replica("redis-slave-1").sentinels(3);
+  expect(describeFailoverForecast(dead.topology, dead.snapshot)).toMatch(
+    /^redis-master is down and redis-slave-1 takes over/,
+  );
+  const alone = createClusterBuilder().master("redis-master").sentinels(3);
+  expect(describeFailoverForecast(alone.topology, alone.snapshot)).toContain("nobody takes over: no replica");
 });
 
 it("shows what others have put into names and messages as text", async () => {
@@ -228,24 +252,29 @@ it("shows what others have put into names and messages as text", async () => {
     message: "<script>x</script>",
     action: "a",
   } as const;
-  const text = await drawn(seedCluster(), { findings: [finding] });
+  const text = await renderOverview(buildDefaultCluster(), { findings: [finding] });
   expect(text).toContain("&lt;script&gt;");
   expect(text).not.toContain("<script>");
   // The policy of the page forbids both; the drawings would lose their looks.
-  expect(String(await page("t", "all", raw(await drawn())))).not.toMatch(/ style=| on[a-z]+=/);
+  expect(String(await renderConsolePage("t", "all", raw(await renderOverview())))).not.toMatch(
+    / style=| on[a-z]+=/,
+  );
 });
 
 it("names the machines where there are several", async () => {
-  const built = seedCluster();
-  expect(await drawn(built)).not.toContain("<span>127.0.0.1</span>");
-  const [first, ...others] = built.snapshot.nodes;
+  const fixture = buildDefaultCluster();
+  expect(await renderOverview(fixture)).not.toContain("<span>127.0.0.1</span>");
+  const [first, ...others] = fixture.snapshot.nodes;
   const nodes = first === undefined ? [] : [{ ...first, host: "10.0.0.5" }, ...others];
-  expect(await drawn(built, { snapshot: { ...built.snapshot, nodes } })).toContain("<span>127.0.0.1</span>");
+  expect(await renderOverview(fixture, { snapshot: { ...fixture.snapshot, nodes } })).toContain(
+    "<span>127.0.0.1</span>",
+  );
 });
 
 it("has for each finding what it means and what to do", async () => {
-  const all = readFileSync("docs/findings.md", "utf8");
-  const pages = await Promise.all(FINDING_CODES.map(async (code) => findingPage(all, code)));
+  const markdown = readFileSync("docs/findings.md", "utf8");
+  const pages = await Promise.all(FINDING_CODES.map(async (code) => renderFindingHelpPage(markdown, code)));
   for (const page of pages) expect(String(page)).toContain("What to do: ");
-  for (const none of ["NOTHING", "../x", "The"]) expect(findingPage(all, none)).toBeNull();
+  for (const unknownCode of ["NOTHING", "../x", "The"])
+    expect(renderFindingHelpPage(markdown, unknownCode)).toBeNull();
 });

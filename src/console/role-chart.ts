@@ -1,20 +1,20 @@
 import { html } from "hono/html";
-import type { Stretch } from "../operations/history/lanes.ts";
+import type { StatePeriod } from "../operations/history/lanes.ts";
 import type { ObservedRole } from "../operations/drill/record.ts";
-import { fitting, round, timeGrid, x, type Axis } from "./axis.ts";
+import { truncateMiddle, roundToTenth, renderTimeGrid, timeToX, type TimeAxis } from "./axis.ts";
 import type { Html } from "./html.ts";
-import type { Gap } from "../operations/history/gaps.ts";
+import type { WriteGap } from "../operations/history/gaps.ts";
 
 const TOP = 8;
-const LANE = 26;
-const BAR = 16;
+const ROW_HEIGHT = 26;
+const BAR_HEIGHT = 16;
 /** Of a lane's name. */
-const LETTER = 7.5;
+const LABEL_CHAR_WIDTH = 7.5;
 
 /** The states that a bar may stand for: a node's role, or what the whole cluster went through. */
-type State = ObservedRole | "gap" | "event";
+type BarState = ObservedRole | "gap" | "event";
 
-const NAMES: Record<State, string> = {
+const STATE_LABELS: Record<BarState, string> = {
   master: "master",
   refusing: "master, refuses writes",
   replica: "replica",
@@ -28,15 +28,15 @@ const NAMES: Record<State, string> = {
   event: "something was done",
 };
 
-export interface Lane {
+export interface RoleSeries {
   node: string;
   /** `told`: what it was, where the state alone does not say it. */
-  stretches: readonly (Stretch<State> & { told?: string })[];
+  stretches: readonly (StatePeriod<BarState> & { tooltip?: string })[];
 }
 
 /** When clients could not write, and why. */
-export function clientsLane(gaps: readonly Gap[]): Lane {
-  return { node: "clients", stretches: gaps.map((gap) => ({ ...gap, state: "gap", told: gap.why })) };
+export function createWriteOutageSeries(gaps: readonly WriteGap[]): RoleSeries {
+  return { node: "clients", stretches: gaps.map((gap) => ({ ...gap, state: "gap", tooltip: gap.reason })) };
 }
 
 /**
@@ -44,45 +44,62 @@ export function clientsLane(gaps: readonly Gap[]): Lane {
  *
  * @param moves moments at which a line goes through all lanes
  */
-export function roleChart(lanes: readonly Lane[], axis: Axis, moves: readonly number[]): Html {
-  const bottom = TOP + lanes.length * LANE;
-  const lines = moves.map((ms) => x(axis, ms));
+export function renderRoleChart(
+  seriesList: readonly RoleSeries[],
+  axis: TimeAxis,
+  markerTimes: readonly number[],
+): Html {
+  const bottom = TOP + seriesList.length * ROW_HEIGHT;
+  const markerXs = markerTimes.map((ms) => timeToX(axis, ms));
   return html`<svg
       class="chart"
-      viewBox="0 0 ${axis.whole} ${bottom + 24}"
+      viewBox="0 0 ${axis.totalWidth} ${bottom + 24}"
       role="img"
       aria-label="Roles over time"
     >
-      ${timeGrid(axis, TOP, bottom)} ${lanes.map((lane, at) => laneOf(lane, axis, TOP + at * LANE))}
-      ${lines.map((at) => html`<line class="fault" x1="${at}" x2="${at}" y1="${TOP}" y2="${bottom}" />`)}
+      ${renderTimeGrid(axis, TOP, bottom)}
+      ${seriesList.map((series, index) => renderSeriesRow(series, axis, TOP + index * ROW_HEIGHT))}
+      ${markerXs.map((markerX) => html`<line class="fault" x1="${markerX}" x2="${markerX}" y1="${TOP}" y2="${bottom}" />`)}
     </svg>
-    ${legend(lanes)}`;
+    ${renderRoleLegend(seriesList)}`;
 }
 
-function laneOf({ node, stretches }: Lane, axis: Axis, y: number): Html {
+function renderSeriesRow({ node, stretches }: RoleSeries, axis: TimeAxis, y: number): Html {
   const bars = stretches
     .filter(({ toMs, fromMs }) => toMs >= axis.fromMs && fromMs <= axis.toMs)
-    .map(({ fromMs, toMs, state, told = NAMES[state] }) => {
-      const from = x(axis, fromMs);
-      const width = Math.max(state === "gap" || state === "event" ? 3 : 1, round(x(axis, toMs) - from));
-      const when = fromMs === toMs ? axis.say(fromMs) : `${axis.say(fromMs)} to ${axis.say(toMs)}`;
-      return html`<rect class="lane ${state}" x="${from}" y="${y + 4}" width="${width}" height="${BAR}" rx="2"
-        ><title>${node}: ${told}, ${when}</title></rect
+    .map(({ fromMs, toMs, state, tooltip = STATE_LABELS[state] }) => {
+      const from = timeToX(axis, fromMs);
+      const width = Math.max(
+        state === "gap" || state === "event" ? 3 : 1,
+        roundToTenth(timeToX(axis, toMs) - from),
+      );
+      const when =
+        fromMs === toMs ? axis.formatTime(fromMs) : `${axis.formatTime(fromMs)} to ${axis.formatTime(toMs)}`;
+      return html`<rect
+        class="lane ${state}"
+        x="${from}"
+        y="${y + 4}"
+        width="${width}"
+        height="${BAR_HEIGHT}"
+        rx="2"
+        ><title>${node}: ${tooltip}, ${when}</title></rect
       >`;
     });
   return html`<text class="label" x="0" y="${y + 17}"
-      ><title>${node}</title>${fitting(node, Math.floor(axis.left / LETTER))}</text
+      ><title>${node}</title>${truncateMiddle(node, Math.floor(axis.left / LABEL_CHAR_WIDTH))}</text
     >${bars}`;
 }
 
-function legend(lanes: readonly Lane[]): Html {
-  const used = new Set<string>(lanes.flatMap((lane) => lane.stretches.map((each) => each.state)));
-  const entries = Object.entries(NAMES).filter(([state]) => used.has(state));
-  return legendOf(entries.map(([state, name]) => [`lane ${state}`, name]));
+function renderRoleLegend(seriesList: readonly RoleSeries[]): Html {
+  const used = new Set<string>(
+    seriesList.flatMap((series) => series.stretches.map((interval) => interval.state)),
+  );
+  const entries = Object.entries(STATE_LABELS).filter(([state]) => used.has(state));
+  return renderChartLegend(entries.map(([state, name]) => [`lane ${state}`, name]));
 }
 
 /** The legend of a chart's colours, each by its class. */
-export function legendOf(entries: readonly (readonly [style: string, name: string])[]): Html {
+export function renderChartLegend(entries: readonly (readonly [style: string, name: string])[]): Html {
   const items = entries.map(
     ([style, name]) =>
       html`<li>

@@ -2,17 +2,17 @@ import { createServer, type Server } from "node:http";
 import { createServer as createTlsServer, Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { getRequestListener } from "@hono/node-server";
-import { errorCode, VedetteError } from "../errors.ts";
+import { getErrorCode, VedetteError } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits } from "../operations/http-limits.ts";
-import { consoleUrl } from "../topology/console.ts";
-import { isWildcard } from "../topology/names.ts";
-import { consoleApp, type House } from "./app.ts";
-import { LIMITS } from "./limits.ts";
-import { Watch } from "./watch.ts";
+import { getConsoleUrl } from "../topology/console.ts";
+import { isWildcardAddress } from "../topology/names.ts";
+import { createConsoleApp, type ConsoleDependencies } from "./app.ts";
+import { CONSOLE_LIMITS } from "./limits.ts";
+import { ClusterWatcher } from "./watch.ts";
 
 /** A certificate is renewed weeks before its end: ms. */
-const RENEWED_MS = 3_600_000;
+const CERT_RELOAD_INTERVAL_MS = 3_600_000;
 
 /**
  * Serves the console until `signal` aborts.
@@ -22,46 +22,50 @@ const RENEWED_MS = 3_600_000;
  */
 export async function serveConsole(
   ctx: Context,
-  house: House,
+  deps: ConsoleDependencies,
   signal: AbortSignal,
-  ready: (url: string) => void,
+  onListening: (url: string) => void,
 ): Promise<void> {
-  const { place, tls } = house;
-  const watch = new Watch(ctx, house.ask);
+  const { settings: listenAddress, tls } = deps;
+  const watcher = new ClusterWatcher(ctx, deps.runCli);
   // Without one Node.js listens on all addresses of IPv6 as well, which a firewall may not know of.
-  const hostname = isWildcard(place.bind) ? (place.bind.includes(":") ? "::" : "0.0.0.0") : place.bind;
+  const hostname = isWildcardAddress(listenAddress.bind)
+    ? listenAddress.bind.includes(":")
+      ? "::"
+      : "0.0.0.0"
+    : listenAddress.bind;
   const server =
     tls === null ? createServer(HTTP_SERVER_OPTIONS) : createTlsServer({ ...HTTP_SERVER_OPTIONS, ...tls() });
   serveWithLimits(
     server,
-    LIMITS.connections,
-    getRequestListener(consoleApp(ctx, house, watch).fetch, { hostname }),
+    CONSOLE_LIMITS.connections,
+    getRequestListener(createConsoleApp(ctx, deps, watcher).fetch, { hostname }),
   );
-  server.listen(place.port, hostname, () => {
+  server.listen(listenAddress.port, hostname, () => {
     const { port } = server.address() as AddressInfo;
-    ready(consoleUrl({ ...place, port }));
+    onListening(getConsoleUrl({ ...listenAddress, port }));
   });
-  const renewing = setInterval(() => renew(server, tls), RENEWED_MS);
+  const reloadTimer = setInterval(() => reloadCertificate(server, tls), CERT_RELOAD_INTERVAL_MS);
   try {
     await new Promise<void>((resolve, reject) => {
       server.once("error", reject);
       signal.addEventListener("abort", () => resolve(), { once: true });
     });
   } catch (cause) {
-    const isTaken = errorCode(cause) === "EADDRINUSE";
-    throw new VedetteError(`serving the console at ${place.bind}:${place.port}`, {
+    const isPortInUse = getErrorCode(cause) === "EADDRINUSE";
+    throw new VedetteError(`serving the console at ${listenAddress.bind}:${listenAddress.port}`, {
       cause,
-      ...(isTaken && { next: "another port: vedette console --port 6501" }),
+      ...(isPortInUse && { next: "another port: vedette console --port 6501" }),
     });
   } finally {
-    clearInterval(renewing);
+    clearInterval(reloadTimer);
     server.close();
     server.closeAllConnections();
-    watch.close();
+    watcher.close();
   }
 }
 
-function renew(server: Server, tls: House["tls"]): void {
+function reloadCertificate(server: Server, tls: ConsoleDependencies["tls"]): void {
   if (tls === null || !(server instanceof TlsServer)) return;
   try {
     server.setSecureContext(tls());

@@ -1,62 +1,77 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
-import { isMove } from "../operations/history/failover-sources.ts";
-import { factsOf, stepsOf, type Failover } from "../operations/history/failovers.ts";
-import { gapsInWords, writeGaps, outages } from "../operations/history/gaps.ts";
-import { happenings, inWords, worthReading, type Happening } from "../operations/history/happenings.ts";
-import { lanes, stops } from "../operations/history/lanes.ts";
+import { isMasterChange } from "../operations/history/failover-sources.ts";
+import {
+  describeFailoverDetails,
+  buildFailoverTimeline,
+  type FailoverRecord,
+} from "../operations/history/failovers.ts";
+import { describeWriteGaps, computeWriteGaps, findObservedOutages } from "../operations/history/gaps.ts";
+import {
+  mergeHistoryEntries,
+  formatHistoryRow,
+  filterNotableEvents,
+  type HistoryEntry,
+} from "../operations/history/happenings.ts";
+import { buildRoleTimelines, findShutdownPeriods } from "../operations/history/lanes.ts";
 import type { Topology } from "../topology/model.ts";
-import { byClock, ON_PHONE } from "./axis.ts";
-import { valueOf } from "./beside.ts";
-import { clientsLane, roleChart, type Lane } from "./role-chart.ts";
-import { eventTable, row, styled, type Html } from "./html.ts";
-import { clock, day } from "./times.ts";
-import type { Seen } from "./watch.ts";
+import { createWallClockAxis, PHONE_CHART_SIZE } from "./axis.ts";
+import { getLoadedValue } from "./beside.ts";
+import { createWriteOutageSeries, renderRoleChart, type RoleSeries } from "./role-chart.ts";
+import { renderEventTable, renderTableRow, createStyledCell, type Html } from "./html.ts";
+import { formatHourMinute, formatDayMonth } from "./times.ts";
+import type { ConsoleView } from "./watch.ts";
 
 /** Of the drawing, from left to right. */
-const STEPS = 360;
+const TIME_STEP_COUNT = 360;
 /** Clocks are put right by less all the time: ms. */
-const CLOCK_MS = 60_000;
+const CLOCK_SKEW_TOLERANCE_MS = 60_000;
 
 /**
  * The cluster's story since a moment (wall clock ms): what each node was, when nobody took writes, and who did what.
  *
  * @param most so many lines, the newest ones
  */
-export function story(topology: Topology, seen: Seen, since: number, most: number): Html {
-  const { snapshot, history } = seen;
+export function renderTimeline(topology: Topology, view: ConsoleView, since: number, maxRows: number): Html {
+  const { snapshot, history } = view;
   const now = snapshot.observedAt;
   // Drawn to the end of a step that nobody sees: otherwise all would move each second, and be sent to all who watch.
-  const step = (now - since) / STEPS;
+  const step = (now - since) / TIME_STEP_COUNT;
   const [from, to] = [since, now].map((time) => Math.ceil(time / step) * step) as [number, number];
-  const begins = Math.min(...history.map(({ time }) => time));
+  const historyStart = Math.min(...history.map(({ time }) => time));
   if (history.length === 0) return html`<p class="soft">Nothing has happened yet.</p>`;
-  const setBack = clockNote(history.filter(({ time }) => time > now + CLOCK_MS).length);
-  if (begins > now) return html`${setBack}`;
-  const failovers = valueOf(seen.failovers) ?? [];
-  const { roles, gaps } = rolesSince(seen, since);
-  const told = worthReading(topology, history).filter((event) => !isMove(event));
-  const shown = happenings(failovers, told, since).filter(({ time }) => time <= now);
-  const all: Lane[] = [
-    ...(gaps.length === 0 ? [] : [clientsLane(gaps)]),
+  const clockWarning = renderClockWarning(
+    history.filter(({ time }) => time > now + CLOCK_SKEW_TOLERANCE_MS).length,
+  );
+  if (historyStart > now) return html`${clockWarning}`;
+  const failovers = getLoadedValue(view.failovers) ?? [];
+  const { roles, gaps } = getRolesAndOutages(view, since);
+  const notableEvents = filterNotableEvents(topology, history).filter((event) => !isMasterChange(event));
+  const entries = mergeHistoryEntries(failovers, notableEvents, since).filter(({ time }) => time <= now);
+  const seriesList: RoleSeries[] = [
+    ...(gaps.length === 0 ? [] : [createWriteOutageSeries(gaps)]),
     ...[...roles].map(([node, stretches]) => ({
       node,
-      stretches: stretches.map((each) => (each.toMs === now ? { ...each, toMs: to } : each)),
+      stretches: stretches.map((interval) => (interval.toMs === now ? { ...interval, toMs: to } : interval)),
     })),
-    { node: "done", stretches: shown.flatMap(mark) },
+    { node: "done", stretches: entries.flatMap(toActionMarkers) },
   ];
-  const moves = failovers.filter(({ time }) => time >= since).map(({ time }) => time);
-  return html`${setBack}
+  const failoverTimes = failovers.filter(({ time }) => time >= since).map(({ time }) => time);
+  return html`${clockWarning}
     <p>
-      ${begins > since ? `The history begins at ${day(begins)} ${clock(begins)}. ` : ""}${gapsInWords(gaps)}
+      ${historyStart > since ? `The history begins at ${formatDayMonth(historyStart)} ${formatHourMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
     </p>
-    <div class="scroll roomy">${roleChart(all, byClock(from, to), moves)}</div>
-    <div class="phone">${roleChart(all, byClock(from, to, ON_PHONE), moves)}</div>
-    ${happened(shown.toReversed(), most, now)}`;
+    <div class="scroll roomy">
+      ${renderRoleChart(seriesList, createWallClockAxis(from, to), failoverTimes)}
+    </div>
+    <div class="phone">
+      ${renderRoleChart(seriesList, createWallClockAxis(from, to, PHONE_CHART_SIZE), failoverTimes)}
+    </div>
+    ${renderHistoryTable(entries.toReversed(), maxRows, now)}`;
 }
 
 /** @param count entries that lie ahead of the clock */
-function clockNote(count: number): Html | null {
+function renderClockWarning(count: number): Html | null {
   if (count === 0) return null;
   return html`<p class="note">
     This machine's clock was set back, and ${count === 1 ? "one entry" : `${count} entries`} of the history
@@ -66,44 +81,51 @@ function clockNote(count: number): Html | null {
 }
 
 /** The role of each node since a moment (wall clock ms), and when clients could not write. */
-export function rolesSince({ snapshot, history, failovers }: Seen, since: number) {
+export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView, since: number) {
   const { observedAt: now, steward } = snapshot;
-  const roles = lanes(snapshot, history, since);
-  const seen = outages(history, steward.running ? now : null);
-  return { roles, gaps: writeGaps(roles, valueOf(failovers) ?? [], stops(history, now), seen) };
+  const roles = buildRoleTimelines(snapshot, history, since);
+  const observedOutages = findObservedOutages(history, steward.running ? now : null);
+  return {
+    roles,
+    gaps: computeWriteGaps(
+      roles,
+      getLoadedValue(failovers) ?? [],
+      findShutdownPeriods(history, now),
+      observedOutages,
+    ),
+  };
 }
 
 /** The mark for somebody's action; what nodes did can be seen in their lanes. */
-function mark(happening: Happening): Lane["stretches"] {
-  const { time } = happening;
-  if ("failover" in happening || ["node-down", "node-up", "steward"].includes(happening.event.kind))
-    return [];
-  const { what, where, why } = inWords(happening);
-  const told = [what, where, why].filter((each) => each !== "").join(" ");
-  return [{ fromMs: time, toMs: time, state: "event", told }];
+function toActionMarkers(entry: HistoryEntry): RoleSeries["stretches"] {
+  const { time } = entry;
+  if ("failover" in entry || ["node-down", "node-up", "steward"].includes(entry.event.kind)) return [];
+  const { kind, nodes, details } = formatHistoryRow(entry);
+  const tooltip = [kind, nodes, details].filter((part) => part !== "").join(" ");
+  return [{ fromMs: time, toMs: time, state: "event", tooltip }];
 }
 
-function happened(shown: readonly Happening[], most: number, now: number): Html {
-  if (shown.length === 0) return html`<p class="soft">Nothing happened in this time.</p>`;
+function renderHistoryTable(entries: readonly HistoryEntry[], maxRows: number, now: number): Html {
+  if (entries.length === 0) return html`<p class="soft">Nothing happened in this time.</p>`;
   const isToday = (time: number) => new Date(time).toDateString() === new Date(now).toDateString();
-  const rows = shown.slice(0, most).map((happening) => {
-    const { time } = happening;
-    const { what, where, why } = inWords(happening);
-    return row(
-      styled("when", `${isToday(time) ? "" : `${day(time)} `}${clock(time)}`),
-      styled("who", html`${what}<small>${where}</small>`),
-      "failover" in happening ? stepByStep(happening.failover) : why,
+  const rows = entries.slice(0, maxRows).map((entry) => {
+    const { time } = entry;
+    const { kind, nodes, details } = formatHistoryRow(entry);
+    return renderTableRow(
+      createStyledCell("when", `${isToday(time) ? "" : `${formatDayMonth(time)} `}${formatHourMinute(time)}`),
+      createStyledCell("who", html`${kind}<small>${nodes}</small>`),
+      "failover" in entry ? renderFailoverDetails(entry.failover) : details,
     );
   });
-  const left = shown.length - rows.length;
-  return html`${eventTable(rows)}
-  ${left > 0 ? html`<p class="soft">${left} more: <code>vedette history</code></p>` : null}`;
+  const omittedCount = entries.length - rows.length;
+  return html`${renderEventTable(rows)}
+  ${omittedCount > 0 ? html`<p class="soft">${omittedCount} more: <code>vedette history</code></p>` : null}`;
 }
 
 /** Why, why that replica, and when what happened. */
-function stepByStep(failover: Failover): Html {
-  const steps = stepsOf(failover).map(({ ms, text }) => `${prettyMs(Math.max(0, ms))} ${text}`);
-  return html`${factsOf(failover).map(([what, text], at) =>
-      at === 0 ? text : html`<small>${what}: ${text}</small>`,
+function renderFailoverDetails(failover: FailoverRecord): Html {
+  const steps = buildFailoverTimeline(failover).map(({ ms, text }) => `${prettyMs(Math.max(0, ms))} ${text}`);
+  return html`${describeFailoverDetails(failover).map(([label, text], index) =>
+      index === 0 ? text : html`<small>${label}: ${text}</small>`,
     )}<small>${steps.join(" → ")}</small>`;
 }

@@ -4,19 +4,19 @@ import { deleteCookie, getCookie, setCookie } from "hono/cookie";
 import { HOUR_MS } from "../topology/units.ts";
 
 /** A visitor who has shown that he may be here. */
-export interface Visitor {
+export interface ConsoleSession {
   /** `act`: with the password; `look`: by the link. */
-  may: "look" | "act";
+  role: "look" | "act";
   /** As the history is to call him. */
   name: string;
   /** Wall clock ms. */
-  until: number;
+  expiresAt: number;
   /** The CSRF token in this session's forms. */
-  formToken: string;
+  csrfToken: string;
 }
 
 /** A working day; and for a screen on a wall, which nobody logs in again, a month from each start of its browser. */
-const LASTS_MS = { act: 12 * HOUR_MS, look: 31 * 24 * HOUR_MS };
+const SESSION_TTL_MS = { act: 12 * HOUR_MS, look: 31 * 24 * HOUR_MS };
 
 /** Counted per role, so that users of the share link cannot evict operators. */
 export const MAX_SESSIONS = 1_000;
@@ -26,10 +26,10 @@ export const MAX_SESSIONS = 1_000;
  * password changes, and when the process exits. While the console is down, any local user can bind its port and
  * receive the cookies of open tabs, so no cookie may be valid in the next process.
  */
-export class Visitors {
-  private readonly cookie: string;
+export class SessionStore {
+  private readonly cookieName: string;
   /** By session ID, oldest first. */
-  private readonly sessions = new Map<string, Visitor & { password: string }>();
+  private readonly sessions = new Map<string, ConsoleSession & { password: string }>();
 
   /**
    * @param cluster its name
@@ -46,54 +46,54 @@ export class Visitors {
     private readonly now: () => number,
   ) {
     // A browser's cookies know no ports, and consoles of several clusters may be at localhost, of one name, too.
-    const own = createHash("sha256").update(`cookie ${port} ${password()}`).digest("hex").slice(0, 8);
-    this.cookie = `vedette-${cluster}-${own}`;
+    const suffix = createHash("sha256").update(`cookie ${port} ${password()}`).digest("hex").slice(0, 8);
+    this.cookieName = `vedette-${cluster}-${suffix}`;
   }
 
   /** Returns the request's session, or null if it has none or the session has ended. */
-  of(request: Request): Visitor | null {
+  find(request: Request): ConsoleSession | null {
     const session = this.sessions.get(this.readSessionId(request));
     if (session === undefined) return null;
-    return session.until > this.now() && session.password === this.password() ? session : null;
+    return session.expiresAt > this.now() && session.password === this.password() ? session : null;
   }
 
   /** Starts a session, which replaces the request's previous one, and sets its cookie. */
-  letIn(request: Request, may: Visitor["may"], name: string): void {
+  start(request: Request, role: ConsoleSession["role"], name: string): void {
     this.sessions.delete(this.readSessionId(request));
-    const sameRole = [...this.sessions].filter(([, session]) => session.may === may);
+    const sameRole = [...this.sessions].filter(([, session]) => session.role === role);
     for (const [oldId] of sameRole.slice(0, 1 - MAX_SESSIONS)) this.sessions.delete(oldId);
     const id = generateToken();
-    const until = this.now() + LASTS_MS[may];
-    this.sessions.set(id, { may, name, until, formToken: generateToken(), password: this.password() });
-    setCookie(request, this.cookie, id, {
+    const expiresAt = this.now() + SESSION_TTL_MS[role];
+    this.sessions.set(id, { role, name, expiresAt, csrfToken: generateToken(), password: this.password() });
+    setCookie(request, this.cookieName, id, {
       httpOnly: true,
       sameSite: "Strict",
       secure: new URL(request.req.url).protocol === "https:",
-      maxAge: LASTS_MS[may] / 1_000,
+      maxAge: SESSION_TTL_MS[role] / 1_000,
     });
   }
 
   /** Ends the request's session and deletes its cookie. */
-  sendAway(request: Request): void {
+  end(request: Request): void {
     this.sessions.delete(this.readSessionId(request));
-    deleteCookie(request, this.cookie);
+    deleteCookie(request, this.cookieName);
   }
 
-  isPassword(given: unknown): boolean {
-    return typeof given === "string" && isSame(given, this.password());
+  isPassword(candidate: unknown): boolean {
+    return typeof candidate === "string" && isSameSecret(candidate, this.password());
   }
 
   /** The end of the link with which one may look. */
-  isLink(given: string): boolean {
-    return isSame(given, this.linkToken());
+  isShareToken(candidate: string): boolean {
+    return isSameSecret(candidate, this.linkToken());
   }
 
-  isFormToken(visitor: Visitor, given: unknown): boolean {
-    return typeof given === "string" && isSame(given, visitor.formToken);
+  isCsrfToken(session: ConsoleSession, candidate: unknown): boolean {
+    return typeof candidate === "string" && isSameSecret(candidate, session.csrfToken);
   }
 
   private readSessionId(request: Request): string {
-    return getCookie(request, this.cookie) ?? "";
+    return getCookie(request, this.cookieName) ?? "";
   }
 }
 
@@ -102,7 +102,7 @@ function generateToken(): string {
 }
 
 /** In the same time wherever they differ. A slow hash would protect nothing: the file has the password itself, to be printed. */
-function isSame(one: string, other: string): boolean {
+function isSameSecret(one: string, other: string): boolean {
   const digest = (text: string) => createHash("sha256").update(text).digest();
   return timingSafeEqual(digest(one), digest(other));
 }

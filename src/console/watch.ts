@@ -1,54 +1,64 @@
 import type { Context } from "../operations/context.ts";
-import { eventJson } from "../operations/events/cluster-event.ts";
+import { formatEventJson } from "../operations/events/cluster-event.ts";
 import { EventStream } from "../operations/events/event-stream.ts";
-import { keyPrefixes, type Prefixes } from "../operations/examine/key-sample.ts";
-import { judgeMonth, monthOf, monthSpan, type Month } from "../operations/history/month.ts";
+import { analyzeKeyPrefixes, type KeyPrefixReport } from "../operations/examine/key-sample.ts";
+import {
+  buildMonthlyReport,
+  formatMonth,
+  parseMonthSpan,
+  type MonthlyReport,
+} from "../operations/history/month.ts";
 import { readFailovers } from "../operations/history/read-failovers.ts";
 import { ConnectionPool } from "../redis/pool.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { Topology } from "../topology/model.ts";
-import { Beside, type Ask, type BesideSeen } from "./beside.ts";
+import { BackgroundDataLoader, type CliRunner, type BackgroundData } from "./beside.ts";
 import { EventFeed } from "./event-feed.ts";
-import { Looks, noAnswer, type Late, type Look } from "./looks.ts";
+import {
+  ClusterPoller,
+  describeUnresponsiveNode,
+  type UnresponsiveNode,
+  type ClusterObservation,
+} from "./looks.ts";
 
 /** All that the pages are made of, of one moment. */
-export interface Seen extends Look, BesideSeen {
+export interface ConsoleView extends ClusterObservation, BackgroundData {
   history: HistoryEvent[];
   /** Empty where all is as it was looked at. */
-  late: readonly Late[];
+  late: readonly UnresponsiveNode[];
 }
 
 /** Between two looks: ms. */
-const LOOK_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 /** Between two signs of life of a node, so that a page tells within a second of one that hangs: ms. */
-const BEAT_MS = 500;
-const NOBODY: readonly Late[] = [];
-const SAMPLE_MS = 60_000;
+const HEARTBEAT_INTERVAL_MS = 500;
+const NO_UNRESPONSIVE_NODES: readonly UnresponsiveNode[] = [];
+const KEY_SAMPLE_MAX_AGE_MS = 60_000;
 
 /** One look for all who watch, however many there are, and none while nobody does. */
-export class Watch {
+export class ClusterWatcher {
   private readonly pool = new ConnectionPool();
-  private readonly looks: Looks;
-  private readonly drawings = new WeakMap<Seen, Map<unknown, unknown>>();
-  private told: { mark: string; events: HistoryEvent[] } = { mark: "", events: [] };
-  private last: { at: number; isExact: boolean; seen: Promise<Seen> } | null = null;
-  private seen: Seen | null = null;
-  private coming: Promise<Seen> | null = null;
-  private sample: { at: number; found: Promise<Prefixes> } | null = null;
-  private readonly beside: Beside;
+  private readonly poller: ClusterPoller;
+  private readonly renderCache = new WeakMap<ConsoleView, Map<unknown, unknown>>();
+  private historyCache: { fingerprint: string; events: HistoryEvent[] } = { fingerprint: "", events: [] };
+  private lastPoll: { at: number; hasFreshMetrics: boolean; view: Promise<ConsoleView> } | null = null;
+  private view: ConsoleView | null = null;
+  private pendingView: Promise<ConsoleView> | null = null;
+  private keySample: { at: number; prefixes: Promise<KeyPrefixReport> } | null = null;
+  private readonly backgroundData: BackgroundDataLoader;
   private readonly feed = new EventFeed(async (signal, publish) => {
     const stream = new EventStream(this.ctx);
-    await stream.last(0, () => false); // skips past events
-    await stream.follow(signal, (event) => publish(eventJson(event)));
+    await stream.readRecent(0, () => false); // skips past events
+    await stream.follow(signal, (event) => publish(formatEventJson(event)));
   });
 
   constructor(
     private readonly ctx: Context,
-    ask: Ask,
+    runCli: CliRunner,
   ) {
     const pooled = { ...ctx, pool: this.pool };
-    this.looks = new Looks(pooled);
-    this.beside = new Beside(pooled, ask, () => this.looks.recent());
+    this.poller = new ClusterPoller(pooled);
+    this.backgroundData = new BackgroundDataLoader(pooled, runCli, () => this.poller.getRecentSnapshot());
   }
 
   /**
@@ -56,41 +66,53 @@ export class Watch {
    *
    * @param isExact with figures that are no older, either
    */
-  now(isExact = false): Promise<Seen> {
+  getView(needsFreshMetrics = false): Promise<ConsoleView> {
     const now = this.ctx.clock.monotonic();
-    const isGood = this.last !== null && now - this.last.at < LOOK_MS && (this.last.isExact || !isExact);
-    if (this.last === null || !isGood) this.last = { at: now, isExact, seen: this.look(isExact) };
-    return this.last.seen;
+    const isReusable =
+      this.lastPoll !== null &&
+      now - this.lastPoll.at < POLL_INTERVAL_MS &&
+      (this.lastPoll.hasFreshMetrics || !needsFreshMetrics);
+    if (this.lastPoll === null || !isReusable)
+      this.lastPoll = {
+        at: now,
+        hasFreshMetrics: needsFreshMetrics,
+        view: this.buildView(needsFreshMetrics),
+      };
+    return this.lastPoll.view;
   }
 
   /** The key prefixes that take the memory, as they were a minute ago at most: whoever asks has nodes searched. */
-  prefixes(): Promise<Prefixes> {
+  getKeyPrefixes(): Promise<KeyPrefixReport> {
     const now = this.ctx.clock.monotonic();
-    if (this.sample === null || now - this.sample.at >= SAMPLE_MS)
-      this.sample = { at: now, found: keyPrefixes(this.ctx) };
-    return this.sample.found;
+    if (this.keySample === null || now - this.keySample.at >= KEY_SAMPLE_MAX_AGE_MS)
+      this.keySample = { at: now, prefixes: analyzeKeyPrefixes(this.ctx) };
+    return this.keySample.prefixes;
   }
 
   /** Null for what is no month; this one where none is named. */
-  async month(named: string | undefined): Promise<Month | null> {
-    const { snapshot, history } = await this.now();
-    const span = monthSpan(named ?? monthOf(snapshot.observedAt));
+  async getMonthReport(month: string | undefined): Promise<MonthlyReport | null> {
+    const { snapshot, history } = await this.getView();
+    const span = parseMonthSpan(month ?? formatMonth(snapshot.observedAt));
     if (span === null) return null;
-    return judgeMonth(snapshot, history, await readFailovers(this.ctx, history, span.fromMs), span);
+    return buildMonthlyReport(snapshot, history, await readFailovers(this.ctx, history, span.fromMs), span);
   }
 
   /** As it changes, for all who watch at the same moment, until `signal` aborts. */
-  async *follow(signal: AbortSignal): AsyncGenerator<Seen> {
-    yield await this.now();
-    while (!signal.aborted) yield await (this.coming ??= this.beat().finally(() => (this.coming = null)));
+  async *follow(signal: AbortSignal): AsyncGenerator<ConsoleView> {
+    yield await this.getView();
+    while (!signal.aborted)
+      yield await (this.pendingView ??= this.waitForNextView().finally(() => (this.pendingView = null)));
   }
 
   /** Drawn once for all who watch the same page. */
-  async drawn(draw: (topology: Topology, seen: Seen) => unknown, seen: Seen): Promise<string> {
-    const known = this.drawings.get(seen) ?? new Map<unknown, unknown>();
-    this.drawings.set(seen, known);
-    if (!known.has(draw)) known.set(draw, draw(this.ctx.topology, seen));
-    return String(await known.get(draw));
+  async renderCached(
+    render: (topology: Topology, view: ConsoleView) => unknown,
+    view: ConsoleView,
+  ): Promise<string> {
+    const renderedPages = this.renderCache.get(view) ?? new Map<unknown, unknown>();
+    this.renderCache.set(view, renderedPages);
+    if (!renderedPages.has(render)) renderedPages.set(render, render(this.ctx.topology, view));
+    return String(await renderedPages.get(render));
   }
 
   /** Yields the cluster's new events as JSON until `signal` aborts. All callers share one subscription per Sentinel. */
@@ -99,45 +121,57 @@ export class Watch {
   }
 
   close(): void {
-    this.beside.close();
+    this.backgroundData.close();
     this.pool.close();
   }
 
   /** The next moment; with who is late, where a look would take longer to say what that means. */
-  private async beat(): Promise<Seen> {
-    await this.ctx.clock.sleep(BEAT_MS);
-    const before = this.last;
-    const next = this.now();
-    const answered = this.last === before ? this.looks.pulse() : next;
-    const late = await Promise.race([answered.then(() => NOBODY), this.looks.late()]);
-    return late.length === 0 || this.seen === null ? next : withLate(this.seen, late);
+  private async waitForNextView(): Promise<ConsoleView> {
+    await this.ctx.clock.sleep(HEARTBEAT_INTERVAL_MS);
+    const previousPoll = this.lastPoll;
+    const next = this.getView();
+    const answered = this.lastPoll === previousPoll ? this.poller.pingNodes() : next;
+    const unresponsive = await Promise.race([
+      answered.then(() => NO_UNRESPONSIVE_NODES),
+      this.poller.findUnresponsiveNodes(),
+    ]);
+    return unresponsive.length === 0 || this.view === null
+      ? next
+      : withUnresponsiveNodes(this.view, unresponsive);
   }
 
   /** It may be long, and is read again only when something was added to it. */
-  private async history(): Promise<HistoryEvent[]> {
+  private async loadHistory(): Promise<HistoryEvent[]> {
     const { store } = this.ctx.runtime;
-    const mark = JSON.stringify(await store.followHistory().tail(1));
-    if (this.told.mark !== mark) this.told = { mark, events: await store.history() };
-    return this.told.events;
+    const fingerprint = JSON.stringify(await store.followHistory().tail(1));
+    if (this.historyCache.fingerprint !== fingerprint)
+      this.historyCache = { fingerprint, events: await store.readHistory() };
+    return this.historyCache.events;
   }
 
-  private async look(isExact: boolean): Promise<Seen> {
-    const [look, history] = await Promise.all([
-      isExact ? this.looks.whole() : this.looks.next(),
-      this.history(),
+  private async buildView(needsFreshMetrics: boolean): Promise<ConsoleView> {
+    const [observation, history] = await Promise.all([
+      needsFreshMetrics ? this.poller.observeFully() : this.poller.poll(),
+      this.loadHistory(),
     ]);
-    const seen = { ...look, history, late: NOBODY, ...this.beside.latest(look.snapshot, history) };
-    const { seen: before } = this;
+    const view = {
+      ...observation,
+      history,
+      late: NO_UNRESPONSIVE_NODES,
+      ...this.backgroundData.getLatest(observation.snapshot, history),
+    };
+    const { view: previous } = this;
     const isNew =
-      before === null || Object.entries(seen).some(([name, value]) => before[name as keyof Seen] !== value);
-    return isNew ? (this.seen = seen) : before;
+      previous === null ||
+      Object.entries(view).some(([name, value]) => previous[name as keyof ConsoleView] !== value);
+    return isNew ? (this.view = view) : previous;
   }
 }
 
 /** Of a master that is late nobody can say whether it takes writes. */
-function withLate(seen: Seen, late: readonly Late[]): Seen {
-  const master = late.find(({ node }) => node === seen.snapshot.master?.node);
-  if (master === undefined) return { ...seen, late };
-  const reason = `the master ${master.node} ${noAnswer(master)}`;
-  return { ...seen, late, writes: { ok: null, reason, since: null, tookMs: null } };
+function withUnresponsiveNodes(view: ConsoleView, unresponsive: readonly UnresponsiveNode[]): ConsoleView {
+  const master = unresponsive.find(({ node }) => node === view.snapshot.master?.node);
+  if (master === undefined) return { ...view, late: unresponsive };
+  const reason = `the master ${master.node} ${describeUnresponsiveNode(master)}`;
+  return { ...view, late: unresponsive, writes: { ok: null, reason, since: null, tookMs: null } };
 }

@@ -25,12 +25,12 @@ export interface Cluster {
    * Waits until the cluster would survive the loss of its master: all nodes up and in sync, all Sentinels agreed.
    * Throws VedetteError with what is missing after `deadlineMs` (60 s).
    */
-  settled(deadlineMs?: number): Promise<StatusJson>;
+  settled(timeoutMs?: number): Promise<StatusJson>;
   /**
    * Waits until a majority of the Sentinels names another node than `from`, and that node takes writes.
    * Throws VedetteError after `deadlineMs` (60 s).
    */
-  failedOver(from: NodeId, deadlineMs?: number): Promise<Master>;
+  failedOver(from: NodeId, timeoutMs?: number): Promise<Master>;
 }
 
 /** A cluster that `startCluster` started. Use `await using`, or call `stop` in a `finally`. */

@@ -3,7 +3,7 @@ import type { Runtime } from "../runtimes/runtime.ts";
 import { Redis } from "ioredis";
 import { expect, it } from "vitest";
 import { FakeRedis } from "../../test/kit/fake-redis.ts";
-import { context } from "../operations/context.ts";
+import { createContext } from "../operations/context.ts";
 import { parseTopology } from "../topology/load.ts";
 import { ObservedCluster } from "./observed-cluster.ts";
 
@@ -12,8 +12,8 @@ it("gives options that reach a container where it is published, as its own addre
     command === "ROLE" ? ["master", 0, []] : command === "INFO" ? "role:master\r\n" : "here",
   );
   const { port } = node.address;
-  const sentinel = await FakeRedis.start((_, [what]) =>
-    what === "REPLICAS" ? [] : ["172.29.255.10", `${port}`],
+  const sentinel = await FakeRedis.start((_, [subcommand]) =>
+    subcommand === "REPLICAS" ? [] : ["172.29.255.10", `${port}`],
   );
   const { topology } = parseTopology(
     `runtime: docker
@@ -24,7 +24,7 @@ sentinel: { port: ${sentinel.address.port}, count: 1 }
     "/srv/vedette.yaml",
     "vedette.yaml",
   );
-  const cluster = new ObservedCluster(context(topology, {} as Runtime, NO_SECRETS));
+  const cluster = new ObservedCluster(createContext(topology, {} as Runtime, NO_SECRETS));
   const redis = new Redis({ ...cluster.clientOptions(), protocol: 2 });
   try {
     expect(await redis.get("k")).toBe("here");

@@ -1,19 +1,19 @@
-import { until } from "../clock.ts";
-import { findings } from "../cluster/findings.ts";
-import { unsettled } from "../cluster/settled.ts";
+import { pollUntil } from "../clock.ts";
+import { evaluateFindings } from "../cluster/findings.ts";
+import { listConvergenceIssues } from "../cluster/settled.ts";
 import type { Address, Snapshot } from "../cluster/snapshot.ts";
-import { statusJson, type StatusJson } from "../cluster/status-json.ts";
-import { takesWrites } from "../cluster/view.ts";
+import { toStatusJson, type StatusJson } from "../cluster/status-json.ts";
+import { isWritableMaster } from "../cluster/view.ts";
 import { VedetteError } from "../errors.ts";
 import { requireNode, type Context } from "../operations/context.ts";
-import { look, requireMaster } from "../operations/look.ts";
-import { clientOptions, type ClientOptions } from "../redis/connector/sentinel-connector.ts";
-import { allNodes, natMapOf, type NodeId } from "../topology/model.ts";
+import { observeCluster, requireMaster } from "../operations/look.ts";
+import { createClientOptions, type ClientOptions } from "../redis/connector/sentinel-connector.ts";
+import { listAllNodes, createNatMap, type NodeId } from "../topology/model.ts";
 import type { Cluster, Master } from "./cluster.ts";
 
 /** How long `settled` and `failedOver` wait unless told: ms. */
-const PATIENCE_MS = 60_000;
-const POLL_MS = 50;
+const DEFAULT_WAIT_TIMEOUT_MS = 60_000;
+const POLL_INTERVAL_MS = 50;
 
 /** Reads only, through the Sentinels and nodes themselves. */
 export class ObservedCluster implements Cluster {
@@ -28,14 +28,14 @@ export class ObservedCluster implements Cluster {
   }
 
   get nodes(): readonly NodeId[] {
-    return allNodes(this.ctx.topology).map((node) => node.id);
+    return listAllNodes(this.ctx.topology).map((node) => node.id);
   }
 
   clientOptions(): ClientOptions {
     const { name, sentinels } = this;
     // Sentinels tell a container's own address, to which a Mac or a rootless engine has no way.
-    const natMap = natMapOf(this.ctx.topology);
-    return clientOptions({ name, sentinels, natMap }, this.ctx.accessOf("application"));
+    const natMap = createNatMap(this.ctx.topology);
+    return createClientOptions({ name, sentinels, natMap }, this.ctx.getAccess("application"));
   }
 
   async master(): Promise<Master> {
@@ -44,45 +44,51 @@ export class ObservedCluster implements Cluster {
   }
 
   async status(): Promise<StatusJson> {
-    return this.statusOf(await look(this.ctx));
+    return this.toStatusJson(await observeCluster(this.ctx));
   }
 
-  async settled(deadlineMs = PATIENCE_MS): Promise<StatusJson> {
+  async settled(timeoutMs = DEFAULT_WAIT_TIMEOUT_MS): Promise<StatusJson> {
     let missing: string[] = [];
-    const snapshot = await this.eventually(deadlineMs, (seen) => {
-      missing = unsettled(this.ctx.topology, seen);
+    const snapshot = await this.waitForSnapshot(timeoutMs, (observed) => {
+      missing = listConvergenceIssues(this.ctx.topology, observed);
       return missing.length === 0;
     });
-    if (snapshot !== null) return this.statusOf(snapshot);
+    if (snapshot !== null) return this.toStatusJson(snapshot);
     throw new VedetteError(
-      `waiting until ${this.name} is settled: after ${deadlineMs} ms\n${missing.map((line) => `  ${line}`).join("\n")}`,
+      `waiting until ${this.name} is settled: after ${timeoutMs} ms\n${missing.map((line) => `  ${line}`).join("\n")}`,
     );
   }
 
-  async failedOver(from: NodeId, deadlineMs = PATIENCE_MS): Promise<Master> {
+  async failedOver(from: NodeId, timeoutMs = DEFAULT_WAIT_TIMEOUT_MS): Promise<Master> {
     requireNode(this.ctx.topology, from);
-    const taken = (seen: Snapshot) =>
-      seen.nodes.some((each) => each.node === seen.master?.node && takesWrites(each));
-    const snapshot = await this.eventually(deadlineMs, (seen) => seen.master?.node !== from && taken(seen));
+    const isMasterWritable = (observed: Snapshot) =>
+      observed.nodes.some((status) => status.node === observed.master?.node && isWritableMaster(status));
+    const snapshot = await this.waitForSnapshot(
+      timeoutMs,
+      (observed) => observed.master?.node !== from && isMasterWritable(observed),
+    );
     const master = snapshot?.master;
     if (master?.node) return { node: master.node, host: master.host, port: master.port };
     throw new VedetteError(
-      `waiting for a failover of ${this.name} from ${from}: none after ${deadlineMs} ms`,
+      `waiting for a failover of ${this.name} from ${from}: none after ${timeoutMs} ms`,
       {
         next: "see the findings of status() for what keeps the Sentinels from it",
       },
     );
   }
 
-  private statusOf(snapshot: Snapshot): StatusJson {
-    return statusJson(this.ctx.topology, snapshot, findings(this.ctx.topology, snapshot));
+  private toStatusJson(snapshot: Snapshot): StatusJson {
+    return toStatusJson(this.ctx.topology, snapshot, evaluateFindings(this.ctx.topology, snapshot));
   }
 
-  private eventually(deadlineMs: number, condition: (seen: Snapshot) => boolean): Promise<Snapshot | null> {
-    const ask = async () => {
-      const snapshot = await look(this.ctx);
+  private waitForSnapshot(
+    timeoutMs: number,
+    condition: (observed: Snapshot) => boolean,
+  ): Promise<Snapshot | null> {
+    const check = async () => {
+      const snapshot = await observeCluster(this.ctx);
       return condition(snapshot) ? snapshot : null;
     };
-    return until(ask, { deadlineMs, everyMs: POLL_MS, clock: this.ctx.clock });
+    return pollUntil(check, { timeoutMs, intervalMs: POLL_INTERVAL_MS, clock: this.ctx.clock });
   }
 }

@@ -2,15 +2,15 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../clock.ts";
-import { context, requireNode, type Context } from "../operations/context.ts";
-import { up } from "../operations/up.ts";
-import { claimPorts, type PortBlock } from "../runtimes/local/free-ports.ts";
+import { createContext, requireNode, type Context } from "../operations/context.ts";
+import { bringClusterUp } from "../operations/up.ts";
+import { reservePorts, type PortBlock } from "../runtimes/local/free-ports.ts";
 import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { TemporaryCluster } from "../runtimes/local/temporary-cluster.ts";
 import { removeTree } from "../runtimes/state/files.ts";
-import { makeSecrets, readSecrets } from "../runtimes/state/secrets.ts";
+import { ensureSecrets, readSecrets } from "../runtimes/state/secrets.ts";
 import { loadTopology, parseTopology } from "../topology/load.ts";
-import { fillKeys, setKeys } from "../topology/edit-file.ts";
+import { addMissingConfigKeys, setConfigKeys } from "../topology/edit-file.ts";
 import type { RunningCluster } from "./cluster.ts";
 import { startNode, stopNode } from "../operations/one-node.ts";
 import type { NodeId } from "../topology/model.ts";
@@ -52,18 +52,18 @@ export async function startCluster(options: StartOptions = {}): Promise<RunningC
   const dir = mkdtempSync(join(options.dir ?? tmpdir(), "vedette-cluster-"));
   let ports: PortBlock | null = null;
   try {
-    const { text, nodes } = topologyText(options, dir);
-    ports = await claimPorts(nodes.redis + nodes.sentinels, systemClock.now());
+    const { text, nodes } = buildConfigText(options, dir);
+    ports = await reservePorts(nodes.redis + nodes.sentinels, systemClock.now());
     const file = join(dir, "vedette.yaml");
     const firstPorts = { "redis.port": ports.first, "sentinel.port": ports.first + nodes.redis };
-    writeFileSync(file, fillKeys(text, firstPorts));
+    writeFileSync(file, addMissingConfigKeys(text, firstPorts));
     const { topology } = loadTopology(file, dir);
-    await makeSecrets(topology, Date.now());
+    await ensureSecrets(topology, Date.now());
     const secrets = readSecrets(topology);
     const runtime = new LocalRuntime(topology, secrets);
-    const ctx = context(topology, runtime, secrets, options.report);
-    const place = await TemporaryCluster.guard(dir, ports, runtime);
-    return await started(new OwnCluster(ctx, dir, place), options.steward === true);
+    const ctx = createContext(topology, runtime, secrets, options.report);
+    const temporaryCluster = await TemporaryCluster.createWithReaper(dir, ports, runtime);
+    return await bringUpOrCleanUp(new OwnedCluster(ctx, dir, temporaryCluster), options.steward === true);
   } catch (error) {
     ports?.release();
     await removeTree(dir);
@@ -71,9 +71,9 @@ export async function startCluster(options: StartOptions = {}): Promise<RunningC
   }
 }
 
-async function started(cluster: OwnCluster, steward: boolean): Promise<RunningCluster> {
+async function bringUpOrCleanUp(cluster: OwnedCluster, withSupervisor: boolean): Promise<RunningCluster> {
   try {
-    await up(cluster.ctx, { force: null, steward });
+    await bringClusterUp(cluster.ctx, { force: null, steward: withSupervisor });
     return cluster;
   } catch (error) {
     await cluster.stop();
@@ -82,14 +82,14 @@ async function started(cluster: OwnCluster, steward: boolean): Promise<RunningCl
 }
 
 /** The topology before its ports are known. What is wrong in the user's own text is told with its own lines. */
-function topologyText(
+function buildConfigText(
   options: StartOptions,
   dir: string,
 ): { text: string; nodes: { redis: number; sentinels: number } } {
-  const place = join(dir, "vedette.yaml");
-  const own = options.topology ?? "";
-  parseTopology(own, place, "topology");
-  const text = setKeys(fillKeys(own, TEST_DEFAULTS), {
+  const configPath = join(dir, "vedette.yaml");
+  const userText = options.topology ?? "";
+  parseTopology(userText, configPath, "topology");
+  const text = setConfigKeys(addMissingConfigKeys(userText, TEST_DEFAULTS), {
     name: options.name,
     runtime: "local", // a cluster for a test is one of processes, whatever the topology is for
     monitoring: "off",
@@ -98,26 +98,26 @@ function topologyText(
     "sentinel.count": options.sentinels,
     "sentinel.downAfter": options.downAfter,
   });
-  const { topology } = parseTopology(text, place, "topology");
+  const { topology } = parseTopology(text, configPath, "topology");
   return { text, nodes: { redis: topology.redis.nodes.length, sentinels: topology.sentinel.nodes.length } };
 }
 
-const KILL_DEADLINE_MS = 10_000;
+const KILL_TIMEOUT_MS = 10_000;
 
 /** A cluster of this process's own, which ends with it. */
-class OwnCluster extends ObservedCluster implements RunningCluster {
+class OwnedCluster extends ObservedCluster implements RunningCluster {
   private stopping: Promise<void> | null = null;
 
   constructor(
     ctx: Context,
     readonly dir: string,
-    private readonly place: TemporaryCluster,
+    private readonly temporaryCluster: TemporaryCluster,
   ) {
     super(ctx);
   }
 
   async killNode(node: NodeId): Promise<void> {
-    await this.ctx.runtime.stop(requireNode(this.ctx.topology, node).id, "kill", KILL_DEADLINE_MS);
+    await this.ctx.runtime.stop(requireNode(this.ctx.topology, node).id, "kill", KILL_TIMEOUT_MS);
   }
 
   async stopNode(node: NodeId): Promise<void> {
@@ -129,7 +129,7 @@ class OwnCluster extends ObservedCluster implements RunningCluster {
   }
 
   stop(): Promise<void> {
-    this.stopping ??= this.place.end();
+    this.stopping ??= this.temporaryCluster.destroy();
     return this.stopping;
   }
 

@@ -1,14 +1,14 @@
 import { NO_SECRETS } from "../runtimes/secrets.ts";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { cluster } from "../../test/kit/cluster.ts";
-import { leaseOf } from "../../test/kit/lease.ts";
+import { createClusterBuilder } from "../../test/kit/cluster.ts";
+import { createFakeLease } from "../../test/kit/lease.ts";
 import { FakeRedis } from "../../test/kit/fake-redis.ts";
 import type { NodeProcess } from "../cluster/snapshot.ts";
-import { NO_COMPANIONS } from "../runtimes/companion-host.ts";
+import { NO_AUX_SERVICES } from "../runtimes/companion-host.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
-import { context, underLease } from "./context.ts";
-import { look } from "./look.ts";
-import { memoryStore } from "../../test/kit/memory-store.ts";
+import { createContext, withLease } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { createMemoryStore } from "../../test/kit/memory-store.ts";
 
 /** Answers on the only node's port, as process 7. */
 let server: FakeRedis;
@@ -18,10 +18,10 @@ beforeEach(async () => {
 afterEach(() => server.stop());
 
 /** Looks while the runtime tells these processes of the node, one after the other. */
-async function lookWhile(...serves: (number | null)[]) {
-  const { topology } = cluster().master("redis-master").sentinels(1);
+async function observeWithPids(...pids: (number | null)[]) {
+  const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
   for (const node of topology.redis.nodes) Object.assign(node, server.address, { reach: server.address });
-  const process = (pid: number | null): NodeProcess => ({
+  const createNodeProcess = (pid: number | null): NodeProcess => ({
     node: "redis-master",
     state: pid === null ? "stopped" : "running",
     pid,
@@ -32,24 +32,24 @@ async function lookWhile(...serves: (number | null)[]) {
     serves: pid,
   });
   const runtime: Partial<Runtime> = {
-    inspect: async () => [process(serves.shift() ?? null)],
-    companions: NO_COMPANIONS,
-    steward: async () => ({ running: false, pid: null, startedAt: null }),
-    store: memoryStore(),
-    addressDrift: async () => null,
-    portOwner: async () => "somebody",
+    inspect: async () => [createNodeProcess(pids.shift() ?? null)],
+    companions: NO_AUX_SERVICES,
+    getSupervisorStatus: async () => ({ running: false, pid: null, startedAt: null }),
+    store: createMemoryStore(),
+    describeAddressDrift: async () => null,
+    describePortOwner: async () => "somebody",
   };
-  return (await look(context(topology, runtime as Runtime, NO_SECRETS))).nodes[0];
+  return (await observeCluster(createContext(topology, runtime as Runtime, NO_SECRETS))).nodes[0];
 }
 
 it("a node that was started while we looked is no stranger", async () => {
-  expect(await lookWhile(null, 7)).toMatchObject({ state: "up", foreign: null });
+  expect(await observeWithPids(null, 7)).toMatchObject({ state: "up", foreign: null });
 });
 
 it("whoever answers in a node's place is named, and nothing else is told of it", async () => {
   const { host, port } = server.address;
   const reason = `${host}:${port} is answered by somebody`;
-  expect(await lookWhile(null, null)).toMatchObject({
+  expect(await observeWithPids(null, null)).toMatchObject({
     state: "down",
     foreign: "somebody",
     reason,
@@ -60,13 +60,13 @@ it("whoever answers in a node's place is named, and nothing else is told of it",
 it("whoever waits for the lease is told for what", async () => {
   const lines: string[] = [];
   const runtime: Partial<Runtime> = {
-    lease: async (name, _, wait) => {
+    acquireLease: async (name, _, wait) => {
       wait?.onWait?.("the steward, which is at work: restart of redis-slave-2");
-      return leaseOf();
+      return createFakeLease();
     },
   };
-  const { topology } = cluster().master("redis-master").sentinels(1);
-  const ctx = context(topology, runtime as Runtime, NO_SECRETS, (line) => lines.push(line));
-  expect(await underLease(ctx, "up", "change", async ({ token }) => token)).toBe(1);
+  const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
+  const ctx = createContext(topology, runtime as Runtime, NO_SECRETS, (line) => lines.push(line));
+  expect(await withLease(ctx, "up", "change", async ({ token }) => token)).toBe(1);
   expect(lines).toEqual(["waiting for the steward, which is at work: restart of redis-slave-2 ..."]);
 });

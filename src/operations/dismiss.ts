@@ -1,14 +1,14 @@
 import { DOCTOR_CODES } from "../cluster/doctor/diagnosis.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
-import type { Dismissed } from "../cluster/upkeep-seen.ts";
-import { findings } from "../cluster/findings.ts";
+import type { FindingDismissal } from "../cluster/upkeep-seen.ts";
+import { evaluateFindings } from "../cluster/findings.ts";
 import { UsageError, VedetteError } from "../errors.ts";
-import { DISMISSED } from "../runtimes/notes.ts";
+import { DISMISSED_FINDINGS_RECORD } from "../runtimes/notes.ts";
 import type { Context } from "./context.ts";
-import { look } from "./look.ts";
-import type { Verb } from "./verb.ts";
+import { observeCluster } from "./look.ts";
+import type { Operation } from "./verb.ts";
 
-const CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_CODES];
+const KNOWN_FINDING_CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_CODES];
 
 export interface DismissRequest {
   code: string;
@@ -18,42 +18,47 @@ export interface DismissRequest {
 }
 
 /** The notes that nobody is told of any more, by their codes. */
-export interface DismissedNotes {
-  dismissed: Record<string, Dismissed>;
+export interface DismissResult {
+  dismissed: Record<string, FindingDismissal>;
 }
 
 /** Leaves a note out of what `status` and `doctor` tell, for it is known and meant so. What becomes a warning is told all the same. */
-export const dismissVerb: Verb<DismissRequest, object, DismissedNotes> = {
+export const dismissOperation: Operation<DismissRequest, object, DismissResult> = {
   propose: async (ctx, { code, reason }) => {
-    const doing = `dismissing ${code}`;
-    if (!CODES.includes(code))
-      throw new UsageError(`${doing}: there is no note of that name`, {
+    const activity = `dismissing ${code}`;
+    if (!KNOWN_FINDING_CODES.includes(code))
+      throw new UsageError(`${activity}: there is no note of that name`, {
         next: "vedette doctor has the names, in capitals",
       });
     if (reason === "")
-      throw new UsageError(`${doing}: --reason is missing, which whoever comes after you will want to know`, {
-        next: `vedette dismiss ${code} --reason "..."`,
-      });
-    const now = reason === null ? [] : findings(ctx.topology, await look(ctx));
-    const grave = now.find((each) => each.code === code && each.severity !== "info");
-    if (grave !== undefined)
-      throw new VedetteError(
-        `${doing}: it is no advice but of the kind "${grave.severity}", and goes when it is fixed`,
+      throw new UsageError(
+        `${activity}: --reason is missing, which whoever comes after you will want to know`,
         {
-          next: grave.action,
+          next: `vedette dismiss ${code} --reason "..."`,
+        },
+      );
+    const currentFindings = reason === null ? [] : evaluateFindings(ctx.topology, await observeCluster(ctx));
+    const severeFinding = currentFindings.find(
+      (finding) => finding.code === code && finding.severity !== "info",
+    );
+    if (severeFinding !== undefined)
+      throw new VedetteError(
+        `${activity}: it is no advice but of the kind "${severeFinding.severity}", and goes when it is fixed`,
+        {
+          next: severeFinding.action,
         },
       );
     return { plan: {}, question: null };
   },
   run: async (ctx, { code, reason, by }) => {
-    await ctx.runtime.store.change(DISMISSED, (before) => {
+    await ctx.runtime.store.update(DISMISSED_FINDINGS_RECORD, (before) => {
       const { [code]: _, ...others } = before ?? {};
       return reason === null ? others : { ...others, [code]: { reason, by, at: ctx.clock.now() } };
     });
-    return { dismissed: await dismissedNotes(ctx) };
+    return { dismissed: await readDismissedFindings(ctx) };
   },
 };
 
-export async function dismissedNotes({ runtime }: Context): Promise<Record<string, Dismissed>> {
-  return (await runtime.store.read(DISMISSED)) ?? {};
+export async function readDismissedFindings({ runtime }: Context): Promise<Record<string, FindingDismissal>> {
+  return (await runtime.store.read(DISMISSED_FINDINGS_RECORD)) ?? {};
 }

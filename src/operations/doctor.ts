@@ -1,54 +1,57 @@
-import { diagnose } from "../cluster/doctor/diagnose.ts";
-import type { Diagnosis, Remedy } from "../cluster/doctor/diagnosis.ts";
+import { diagnoseCluster } from "../cluster/doctor/diagnose.ts";
+import type { Diagnosis, DoctorFix } from "../cluster/doctor/diagnosis.ts";
 import { isHealthy } from "../cluster/finding.ts";
-import type { Dismissed } from "../cluster/upkeep-seen.ts";
-import { ASK_DEADLINE_MS, underLease, type Context } from "./context.ts";
-import { dismissedNotes } from "./dismiss.ts";
-import { examine, type ExamineOptions } from "./examine/examine.ts";
-import { assertOurs } from "./preconditions.ts";
-import { run } from "./run/runner.ts";
-import { sentence } from "./steps.ts";
-import type { Verb } from "./verb.ts";
-import { readUntil } from "../clock.ts";
+import type { FindingDismissal } from "../cluster/upkeep-seen.ts";
+import { QUERY_TIMEOUT_MS, withLease, type Context } from "./context.ts";
+import { readDismissedFindings } from "./dismiss.ts";
+import { collectDiagnostics, type DiagnosticsOptions } from "./examine/examine.ts";
+import { assertManagedCluster } from "./preconditions.ts";
+import { runSteps } from "./run/runner.ts";
+import { describeStep } from "./steps.ts";
+import type { Operation } from "./verb.ts";
+import { pollLastValue } from "../clock.ts";
 
 /** All that is wrong, looked at closely. Changes nothing. */
-export async function diagnosesOf(ctx: Context, options: Partial<ExamineOptions> = {}): Promise<Diagnosis[]> {
-  const { snapshot, examination } = await examine(ctx, options);
-  return diagnose(ctx.topology, snapshot, examination);
+export async function collectDiagnoses(
+  ctx: Context,
+  options: Partial<DiagnosticsOptions> = {},
+): Promise<Diagnosis[]> {
+  const { snapshot, examination } = await collectDiagnostics(ctx, options);
+  return diagnoseCluster(ctx.topology, snapshot, examination);
 }
 
 /** The doctor's report. */
-export interface Examined {
+export interface DoctorReport {
   cluster: string;
   diagnoses: readonly Diagnosis[];
   /** The remedies that `--fix` has applied before. */
-  fixed: readonly Remedy[];
-  dismissed: Record<string, Dismissed>;
+  fixed: readonly DoctorFix[];
+  dismissed: Record<string, FindingDismissal>;
 }
 
-export async function examined(ctx: Context): Promise<Examined> {
-  const [diagnoses, dismissed] = [await diagnosesOf(ctx), await dismissedNotes(ctx)];
+export async function createDoctorReport(ctx: Context): Promise<DoctorReport> {
+  const [diagnoses, dismissed] = [await collectDiagnoses(ctx), await readDismissedFindings(ctx)];
   return { cluster: ctx.topology.name, diagnoses, fixed: [], dismissed };
 }
 
 /** Does what needs no person. */
-export const mendVerb: Verb<null, Examined & { remedies: Remedy[] }, Examined> = {
+export const doctorFixOperation: Operation<null, DoctorReport & { remedies: DoctorFix[] }, DoctorReport> = {
   propose: async (ctx) => {
-    const found = await examined(ctx);
-    const remedies = remediesOf(found.diagnoses);
+    const report = await createDoctorReport(ctx);
+    const remedies = listRemedies(report.diagnoses);
     const question = remedies.length === 0 ? null : ({ text: "Do this now?", answer: "yes" } as const);
-    return { plan: { ...found, remedies }, question };
+    return { plan: { ...report, remedies }, question };
   },
-  run: async (ctx, _, { remedies, ...found }) => {
-    if (remedies.length === 0) return found;
+  run: async (ctx, _, { remedies, ...report }) => {
+    if (remedies.length === 0) return report;
     await applyRemedies(ctx, remedies);
-    return { ...found, diagnoses: await afterMending(ctx, remedies), fixed: remedies };
+    return { ...report, diagnoses: await waitForRemedies(ctx, remedies), fixed: remedies };
   },
-  answer: diagnosesJson,
+  toJson: toDoctorJson,
 };
 
 /** The doctor's report as JSON for programs. */
-export function diagnosesJson({ cluster, diagnoses, fixed, dismissed }: Examined) {
+export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorReport) {
   return {
     schema: 1,
     cluster,
@@ -61,32 +64,36 @@ export function diagnosesJson({ cluster, diagnoses, fixed, dismissed }: Examined
       action,
       risk,
       evidence,
-      fix: remedy === null ? null : sentence(remedy),
+      fix: remedy === null ? null : describeStep(remedy),
     })),
-    fixed: fixed.map(sentence),
+    fixed: fixed.map(describeStep),
     dismissed,
   };
 }
 
 /** The remedies for these diagnoses that need no person, each once. */
-export function remediesOf(diagnoses: readonly Diagnosis[]): Remedy[] {
-  const all = diagnoses.flatMap(({ remedy }) =>
-    remedy === null ? [] : [[sentence(remedy), remedy] as const],
+export function listRemedies(diagnoses: readonly Diagnosis[]): DoctorFix[] {
+  const entries = diagnoses.flatMap(({ remedy }) =>
+    remedy === null ? [] : [[describeStep(remedy), remedy] as const],
   );
-  return [...new Map(all).values()];
+  return [...new Map(entries).values()];
 }
 
 /** Carries remedies out while nobody else works on the cluster. */
-export async function applyRemedies(ctx: Context, remedies: readonly Remedy[]): Promise<void> {
-  await underLease(ctx, "doctor --fix", "change", async (lease) => {
-    await assertOurs(ctx, `fixing cluster ${ctx.topology.name}`);
-    await run(ctx, "doctor --fix", lease, [...remedies]);
+export async function applyRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<void> {
+  await withLease(ctx, "doctor --fix", "change", async (lease) => {
+    await assertManagedCluster(ctx, `fixing cluster ${ctx.topology.name}`);
+    await runSteps(ctx, "doctor --fix", lease, [...remedies]);
   });
 }
 
 /** Looks until what was mended is gone, since a replica takes a second or two to be let in; what is left then. */
-export async function afterMending(ctx: Context, remedies: readonly Remedy[]): Promise<Diagnosis[]> {
-  const done = new Set(remedies.map(sentence));
-  const isGone = (found: Diagnosis[]) => !remediesOf(found).some((remedy) => done.has(sentence(remedy)));
-  return readUntil(() => diagnosesOf(ctx), isGone, { deadlineMs: 10 * ASK_DEADLINE_MS, clock: ctx.clock });
+export async function waitForRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<Diagnosis[]> {
+  const applied = new Set(remedies.map(describeStep));
+  const isResolved = (diagnoses: Diagnosis[]) =>
+    !listRemedies(diagnoses).some((remedy) => applied.has(describeStep(remedy)));
+  return pollLastValue(() => collectDiagnoses(ctx), isResolved, {
+    timeoutMs: 10 * QUERY_TIMEOUT_MS,
+    clock: ctx.clock,
+  });
 }

@@ -2,214 +2,226 @@ import { readFileSync } from "node:fs";
 import { connect as connectPlain, createServer, type Server, type Socket } from "node:net";
 import { Transform, type TransformCallback } from "node:stream";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
-import type { OldDoor } from "../cluster/upkeep-seen.ts";
-import { explain } from "../errors.ts";
-import { withContext } from "../redis/socket-connector.ts";
-import { translates } from "../runtimes/old-way.ts";
+import type { LegacyEndpoint } from "../cluster/upkeep-seen.ts";
+import { describeError } from "../errors.ts";
+import { withCachedSecureContext } from "../redis/socket-connector.ts";
+import { needsTlsTranslation } from "../runtimes/old-way.ts";
 import { findNode, type Topology } from "../topology/model.ts";
-import { tlsFilesOf } from "../topology/security.ts";
+import { getTlsFiles } from "../topology/security.ts";
 import type { Context } from "./context.ts";
-import { fileLimit } from "./examine/host.ts";
+import { readOpenFileLimit } from "./examine/host.ts";
 
 /** An old address that cannot be had is tried again so often: ms. */
-const AGAIN_MS = 10_000;
+const LISTEN_RETRY_INTERVAL_MS = 10_000;
 /** A forwarded client takes 6 KB of the supervisor's 48 MB heap, or 10 KB with TLS. */
-const MOST_LED = 2_000;
+const MAX_FORWARDED_CLIENTS = 2_000;
 /** The number of recent client addresses that are kept for the status report. */
 const MAX_RECENT_CLIENTS = 100;
 /** Longer strings are not addresses or Sentinel events, and are forwarded without buffering: bytes. */
 const MAX_TRANSLATED_BYTES = 4_096;
 /** The number of files that a process may open at least, where the kernel does not tell. */
-const FEWEST_FILES = 256;
+const FALLBACK_FILE_LIMIT = 256;
 /** A client that is silent for so long only takes the place of another: ms. */
-const HANDSHAKE_MS = 5_000;
+const HANDSHAKE_TIMEOUT_MS = 5_000;
 
-interface Door {
+interface PortForwarder {
   server: Server;
   /** With what is told of each. */
   clients: Map<Socket, string>;
 }
 
 /** Leads clients on from addresses at which nodes listened before, as long as this process lives. */
-export class Doors {
-  private readonly doors = new Map<string, Door>();
-  private readonly failed = new Map<string, number>();
+export class PortForwarders {
+  private readonly forwarders = new Map<string, PortForwarder>();
+  private readonly lastFailureAt = new Map<string, number>();
   /** The clients that have come since somebody asked, and may have gone again. */
-  private readonly came = new Set<string>();
+  private readonly recentClients = new Set<string>();
   private isFull = false;
 
   /** @param most clients at once; more are turned away */
   constructor(
     private readonly ctx: Context,
-    private most: number | null = null,
+    private maxClients: number | null = null,
   ) {}
 
   /** Opens these, and shuts all others. */
-  async keep(ways: readonly OldDoor[]): Promise<void> {
-    const wanted = new Map(ways.map((way) => [`${way.host}:${way.port}`, way]));
-    for (const [address, door] of this.doors) if (!wanted.has(address)) this.shut(address, door);
-    if (wanted.size === 0) return;
-    this.most ??= await mostClients();
-    if (this.count() < this.most / 2) this.isFull = false;
-    for (const [address, way] of wanted) if (!this.doors.has(address)) this.open(address, way, ways);
+  async reconcile(routes: readonly LegacyEndpoint[]): Promise<void> {
+    const desired = new Map(routes.map((route) => [`${route.host}:${route.port}`, route]));
+    for (const [address, forwarder] of this.forwarders)
+      if (!desired.has(address)) this.closeForwarder(address, forwarder);
+    if (desired.size === 0) return;
+    this.maxClients ??= await getMaxClients();
+    if (this.countClients() < this.maxClients / 2) this.isFull = false;
+    for (const [address, route] of desired)
+      if (!this.forwarders.has(address)) this.open(address, route, routes);
   }
 
   close(): void {
-    for (const [address, door] of this.doors) this.shut(address, door);
+    for (const [address, forwarder] of this.forwarders) this.closeForwarder(address, forwarder);
   }
 
   /** The clients that are led on, and those that were since this was last asked. */
-  clients(): string[] {
-    const led = [...this.doors.values()].flatMap((door) => [...door.clients.values()]);
-    const all = [...led, ...this.came];
-    this.came.clear();
+  collectClients(): string[] {
+    const connected = [...this.forwarders.values()].flatMap((forwarder) => [...forwarder.clients.values()]);
+    const all = [...connected, ...this.recentClients];
+    this.recentClients.clear();
     return all;
   }
 
-  private open(address: string, way: OldDoor, all: readonly OldDoor[]): void {
-    const { node, host, port } = way;
+  private open(address: string, route: LegacyEndpoint, routes: readonly LegacyEndpoint[]): void {
+    const { node, host, port } = route;
     const { clock, report } = this.ctx;
-    if (clock.monotonic() - (this.failed.get(address) ?? -Infinity) < AGAIN_MS) return;
+    if (clock.monotonic() - (this.lastFailureAt.get(address) ?? -Infinity) < LISTEN_RETRY_INTERVAL_MS) return;
     const clients = new Map<Socket, string>();
-    let greet: (client: Socket) => void;
+    let accept: (client: Socket) => void;
     const server = createServer((client) => {
       const name = `${client.remoteAddress ?? "somebody"} at ${node}`;
-      if (this.came.size < MAX_RECENT_CLIENTS) this.came.add(name);
-      if (this.isTooMuch()) return void client.destroy();
+      if (this.recentClients.size < MAX_RECENT_CLIENTS) this.recentClients.add(name);
+      if (this.isAtCapacity()) return void client.destroy();
       clients.set(client, name);
       client.once("close", () => clients.delete(client));
-      greet(client);
+      accept(client);
     });
-    const door = { server, clients };
-    this.doors.set(address, door);
+    const forwarder = { server, clients };
+    this.forwarders.set(address, forwarder);
     const fail = (error: unknown) => {
-      if (!this.failed.has(address)) report(`cannot lead clients on from ${address}: ${explain(error)}`);
-      this.failed.set(address, clock.monotonic());
-      this.shut(address, door);
+      if (!this.lastFailureAt.has(address))
+        report(`cannot lead clients on from ${address}: ${describeError(error)}`);
+      this.lastFailureAt.set(address, clock.monotonic());
+      this.closeForwarder(address, forwarder);
     };
     try {
-      greet = greeting(way, (client) => this.lead(client, way, all));
-      server.on("error", fail).listen({ host, port }, () => this.failed.delete(address));
+      accept = createConnectionHandler(route, (client) => this.forward(client, route, routes));
+      server.on("error", fail).listen({ host, port }, () => this.lastFailureAt.delete(address));
     } catch (error) {
       fail(error);
     }
   }
 
-  private count(): number {
-    return [...this.doors.values()].reduce((sum, { clients }) => sum + clients.size, 0);
+  private countClients(): number {
+    return [...this.forwarders.values()].reduce((sum, { clients }) => sum + clients.size, 0);
   }
 
-  private isTooMuch(): boolean {
-    const { most } = this;
-    if (most === null || this.count() < most) return false;
-    if (!this.isFull) this.ctx.report(`leads ${most} clients on from old addresses, and turns others away`);
+  private isAtCapacity(): boolean {
+    const { maxClients } = this;
+    if (maxClients === null || this.countClients() < maxClients) return false;
+    if (!this.isFull)
+      this.ctx.report(`leads ${maxClients} clients on from old addresses, and turns others away`);
     this.isFull = true;
     return true;
   }
 
   /** As the client's own connection: what one end does the other one sees. */
-  private lead(client: Socket, way: OldDoor, all: readonly OldDoor[]): void {
+  private forward(client: Socket, route: LegacyEndpoint, routes: readonly LegacyEndpoint[]): void {
     const { topology, access } = this.ctx;
-    const node = findNode(topology, way.node);
+    const node = findNode(topology, route.node);
     if (node === null) return void client.destroy();
     const { host, port } = node.reach;
-    const there = way.plain
-      ? connectTls({ host, port, ...withContext(access.tls ?? {}) })
+    const upstream = route.plain
+      ? connectTls({ host, port, ...withCachedSecureContext(access.tls ?? {}) })
       : connectPlain({ host, port });
     for (const [one, other] of [
-      [client, there],
-      [there, client],
+      [client, upstream],
+      [upstream, client],
     ] as const)
       one.on("error", () => other.destroy()).once("close", () => other.destroy());
-    client.setNoDelay(true).pipe(there.setNoDelay(true));
+    client.setNoDelay(true).pipe(upstream.setNoDelay(true));
     // A Sentinel tells of addresses at which these clients are not understood.
-    if (translates(way) && node.kind === "sentinel") there.pipe(new OldAddresses(topology, all)).pipe(client);
-    else there.pipe(client);
+    if (needsTlsTranslation(route) && node.kind === "sentinel")
+      upstream.pipe(new LegacyAddressRewriter(topology, routes)).pipe(client);
+    else upstream.pipe(client);
   }
 
-  private shut(address: string, { server, clients }: Door): void {
-    this.doors.delete(address);
+  private closeForwarder(address: string, { server, clients }: PortForwarder): void {
+    this.forwarders.delete(address);
     server.close();
     for (const client of clients.keys()) client.destroy();
   }
 }
 
 /** Hands a client on, where it speaks TLS that the node does not any more after the handshake that the node would have had with it. */
-function greeting({ node, tls }: OldDoor, lead: (client: Socket) => void): (client: Socket) => void {
-  if (tls === undefined) return lead;
-  const { ca, cert, key } = tlsFilesOf(tls, node);
+function createConnectionHandler(
+  { node, tls }: LegacyEndpoint,
+  forward: (client: Socket) => void,
+): (client: Socket) => void {
+  if (tls === undefined) return forward;
+  const { ca, cert, key } = getTlsFiles(tls, node);
   const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
-  const asks = { requestCert: tls.clients === "required", handshakeTimeout: HANDSHAKE_MS };
-  const server = createTlsServer({ ...files, ...asks }, lead).on("tlsClientError", (_, client) =>
-    client.destroy(),
+  const handshakeOptions = {
+    requestCert: tls.clients === "required",
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+  };
+  const server = createTlsServer({ ...files, ...handshakeOptions }, forward).on(
+    "tlsClientError",
+    (_, client) => client.destroy(),
   );
   return (client) => void server.emit("connection", client);
 }
 
 /** Two sockets each: half of the files stay for what the steward is there for. */
-async function mostClients(): Promise<number> {
-  const files = (await fileLimit(process.pid, "/")) ?? FEWEST_FILES;
-  return Math.min(MOST_LED, Math.floor(files / 4));
+async function getMaxClients(): Promise<number> {
+  const files = (await readOpenFileLimit(process.pid, "/")) ?? FALLBACK_FILE_LIMIT;
+  return Math.min(MAX_FORWARDED_CLIENTS, Math.floor(files / 4));
 }
 
-const END = Buffer.from("\r\n");
+const CRLF = Buffer.from("\r\n");
 
 /** A Sentinel's replies, with the addresses of doors in place of those of nodes. */
-export class OldAddresses extends Transform {
-  private rest = Buffer.alloc(0);
+export class LegacyAddressRewriter extends Transform {
+  private buffered = Buffer.alloc(0);
   /** The bytes of a long string that have not been forwarded yet. */
   private passThroughBytes = 0;
-  private before = "";
-  private readonly ports = new Map<string, string>();
+  private previousText = "";
+  private readonly legacyPorts = new Map<string, string>();
 
-  constructor(topology: Topology, doors: readonly OldDoor[]) {
+  constructor(topology: Topology, routes: readonly LegacyEndpoint[]) {
     super();
-    for (const { node, port } of doors.filter(translates)) {
-      const now = findNode(topology, node);
-      if (now === null) continue;
-      this.ports.set(`${now.host} ${now.port}`, String(port));
+    for (const { node, port } of routes.filter(needsTlsTranslation)) {
+      const current = findNode(topology, node);
+      if (current === null) continue;
+      this.legacyPorts.set(`${current.host} ${current.port}`, String(port));
     }
   }
 
   /** In RESP all but strings with a length are lines, so that no reply has to be understood. */
   override _transform(chunk: Buffer, _: BufferEncoding, done: TransformCallback): void {
-    this.rest = Buffer.concat([this.rest, chunk]);
+    this.buffered = Buffer.concat([this.buffered, chunk]);
     for (;;) {
-      const passed = Math.min(this.passThroughBytes, this.rest.length);
-      if (passed > 0) this.push(this.rest.subarray(0, passed));
+      const passed = Math.min(this.passThroughBytes, this.buffered.length);
+      if (passed > 0) this.push(this.buffered.subarray(0, passed));
       this.passThroughBytes -= passed;
-      this.rest = this.rest.subarray(passed);
-      const end = this.rest.indexOf(END);
+      this.buffered = this.buffered.subarray(passed);
+      const end = this.buffered.indexOf(CRLF);
       if (end === -1) break;
-      const line = this.rest.toString("latin1", 0, end);
+      const line = this.buffered.toString("latin1", 0, end);
       const length = /^\$\d+$/.test(line) ? Number(line.slice(1)) : null;
-      const next = end + END.length + (length === null ? 0 : length + END.length);
+      const next = end + CRLF.length + (length === null ? 0 : length + CRLF.length);
       if (length !== null && length > MAX_TRANSLATED_BYTES) {
         this.passThroughBytes = next;
         continue;
       }
-      if (this.rest.length < next) break;
-      if (length === null) this.push(this.rest.subarray(0, next));
-      else this.pushText(this.rest.toString("latin1", end + END.length, next - END.length));
-      this.rest = this.rest.subarray(next);
+      if (this.buffered.length < next) break;
+      if (length === null) this.push(this.buffered.subarray(0, next));
+      else this.pushText(this.buffered.toString("latin1", end + CRLF.length, next - CRLF.length));
+      this.buffered = this.buffered.subarray(next);
     }
     done();
   }
 
   private pushText(text: string): void {
     // A port has a string of its own behind that of its host, or stands in a message: `+switch-master NAME HOST PORT HOST PORT`.
-    const told =
-      this.ports.get(`${this.before} ${text}`) ??
+    const rewritten =
+      this.legacyPorts.get(`${this.previousText} ${text}`) ??
       // Without the lookbehind, matching takes quadratic time on a long word, which a client can send with PING.
       text.replaceAll(
         /(?<!\S)(\S+)([ :])(\d+)(?!\S)/g,
-        (all, host: string, between: string, port: string) => {
-          const old = this.ports.get(`${host} ${port}`);
-          return old === undefined ? all : `${host}${between}${old}`;
+        (match, host: string, separator: string, port: string) => {
+          const legacyPort = this.legacyPorts.get(`${host} ${port}`);
+          return legacyPort === undefined ? match : `${host}${separator}${legacyPort}`;
         },
       );
     // Between them, in the table of an instance, is the word `port`.
-    if (text !== "port") this.before = text;
-    this.push(Buffer.from(`$${told.length}\r\n${told}\r\n`, "latin1"));
+    if (text !== "port") this.previousText = text;
+    this.push(Buffer.from(`$${rewritten.length}\r\n${rewritten}\r\n`, "latin1"));
   }
 }

@@ -1,29 +1,29 @@
 import type { OwnedResource } from "../runtimes/runtime.ts";
-import { assertKept, assertOursToStop, lookToStop } from "./preconditions.ts";
-import { underLease, type Context } from "./context.ts";
-import { look } from "./look.ts";
-import { keptBy, planDown, refuseLoss } from "./plans/plan-down.ts";
-import { run } from "./run/runner.ts";
+import { assertStopKeepsData, assertManagedForStop, observeBeforeStop } from "./preconditions.ts";
+import { withLease, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { describeRetainedData, planDown, assertDataFilesExist } from "./plans/plan-down.ts";
+import { runSteps } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
-import type { Verb } from "./verb.ts";
+import type { Operation } from "./verb.ts";
 import type { Lease } from "../runtimes/cluster-store.ts";
 
 /** `force`: kills instead of stopping cleanly. */
-export const downVerb: Verb<
+export const downOperation: Operation<
   { force: boolean },
   { steps: Step[] },
   { state: "down"; seconds: number; kept: string }
 > = {
   // Its steps are worked out when it takes them: nobody is asked, and a look costs half a second.
   propose: async (ctx, { force }, isShown) => ({
-    plan: { steps: isShown ? await stepsDown(ctx, force) : [] },
+    plan: { steps: isShown ? await getDownSteps(ctx, force) : [] },
     question: null,
   }),
   run: async (ctx, { force }) => {
-    const begun = ctx.clock.monotonic();
-    const steps = await down(ctx, force);
-    const seconds = (ctx.clock.monotonic() - begun) / 1000;
-    return { state: "down", seconds, kept: keptBy(ctx.topology, steps) };
+    const startedAt = ctx.clock.monotonic();
+    const steps = await bringClusterDown(ctx, force);
+    const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
+    return { state: "down", seconds, kept: describeRetainedData(ctx.topology, steps) };
   },
 };
 
@@ -33,47 +33,52 @@ export interface CleanPlan {
 }
 
 /** `wasStarted`: a cluster was, from this state directory. */
-export const cleanVerb: Verb<{ wasStarted: boolean }, CleanPlan, { deleted: OwnedResource[] }> = {
+export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { deleted: OwnedResource[] }> = {
   propose: async (ctx, { wasStarted }) => {
     // A user who has started nothing here means the cluster that answers.
-    if (!wasStarted) assertOursToStop(ctx, await look(ctx));
-    const things = await ctx.runtime.ownedResources();
-    if (things.length === 0) return { plan: { things, steps: [] }, question: null };
+    if (!wasStarted) assertManagedForStop(ctx, await observeCluster(ctx));
+    const resources = await ctx.runtime.listOwnedResources();
+    if (resources.length === 0) return { plan: { things: resources, steps: [] }, question: null };
     return {
-      plan: { things, steps: await stepsClean(ctx, things) },
+      plan: { things: resources, steps: await getCleanSteps(ctx, resources) },
       question: { text: "This deletes all data of the cluster, on every node.", answer: "name" },
     };
   },
   run: async (ctx, _, { things }) => {
-    const clean = async (lease: Lease) => run(ctx, "clean", lease, await stepsClean(ctx, things));
-    if (things.length > 0) await underLease(ctx, "clean", "stop", clean);
+    const clean = async (lease: Lease) => runSteps(ctx, "clean", lease, await getCleanSteps(ctx, things));
+    if (things.length > 0) await withLease(ctx, "clean", "stop", clean);
     return { deleted: things };
   },
 };
 
 /** The steps that `down` would take now. Throws when nothing of ours runs and another cluster answers in its place. */
-export async function stepsDown(ctx: Context, force: boolean): Promise<Step[]> {
-  const snapshot = await lookToStop(ctx);
-  assertOursToStop(ctx, snapshot);
+export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]> {
+  const snapshot = await observeBeforeStop(ctx);
+  assertManagedForStop(ctx, snapshot);
   if (!force) {
-    if (ctx.runtime.runsHere) refuseLoss(ctx.topology, snapshot, await ctx.runtime.records());
+    if (ctx.runtime.runsHere) assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
     const stopping = ctx.topology.redis.nodes.map(({ id }) => id);
-    await assertKept(ctx, snapshot, stopping);
+    await assertStopKeepsData(ctx, snapshot, stopping);
   }
-  return planDown(ctx.topology, snapshot, await ctx.runtime.droppedNodes(), force);
+  return planDown(ctx.topology, snapshot, await ctx.runtime.listOrphanedNodes(), force);
 }
 
 /** Stops everything in an order that keeps all data. Returns what was done. */
-export async function down(ctx: Context, force: boolean): Promise<Step[]> {
-  return underLease(ctx, "down", "stop", async (lease) => {
-    const steps = await stepsDown(ctx, force);
-    await run(ctx, "down", lease, steps);
+export async function bringClusterDown(ctx: Context, force: boolean): Promise<Step[]> {
+  return withLease(ctx, "down", "stop", async (lease) => {
+    const steps = await getDownSteps(ctx, force);
+    await runSteps(ctx, "down", lease, steps);
     return steps;
   });
 }
 
 /** The steps that `clean` would take now: it deletes `things`, which are ours whoever answers at our addresses. */
-async function stepsClean(ctx: Context, things: readonly OwnedResource[]): Promise<Step[]> {
-  const stops = planDown(ctx.topology, await look(ctx), await ctx.runtime.droppedNodes(), true);
-  return [...stops, ...things.map((what): Step => ({ do: "delete", what }))];
+async function getCleanSteps(ctx: Context, resources: readonly OwnedResource[]): Promise<Step[]> {
+  const stops = planDown(
+    ctx.topology,
+    await observeCluster(ctx),
+    await ctx.runtime.listOrphanedNodes(),
+    true,
+  );
+  return [...stops, ...resources.map((resource): Step => ({ do: "delete", what: resource }))];
 }

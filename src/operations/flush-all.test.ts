@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
-import { cluster } from "../../test/kit/cluster.ts";
-import { keysOnMaster, planFlush } from "./flush-all.ts";
+import { createClusterBuilder } from "../../test/kit/cluster.ts";
+import { getMasterKeyCounts, planFlush } from "./flush-all.ts";
 
 describe("flush", () => {
-  const { snapshot } = cluster()
+  const { snapshot } = createClusterBuilder()
     .replica("redis-master", { keys: { db0: 9 } })
     .master("redis-slave-1", { keys: { db0: 7, db3: 2 } })
     .sentinels(1);
 
   it("counts on the node that the Sentinels name, whatever its name", () => {
-    expect(keysOnMaster(snapshot)).toEqual({ db0: 7, db3: 2 });
-    expect(keysOnMaster({ ...snapshot, master: null })).toEqual({});
+    expect(getMasterKeyCounts(snapshot)).toEqual({ db0: 7, db3: 2 });
+    expect(getMasterKeyCounts({ ...snapshot, master: null })).toEqual({});
   });
 
   it("is nothing to do where there are no keys", () => {

@@ -1,23 +1,23 @@
-import { nothingKept } from "../cluster/key-fall.ts";
+import { createEmptyKeyBaseline } from "../cluster/key-fall.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { VedetteError } from "../errors.ts";
 import type { NodeId } from "../topology/model.ts";
-import { assertCan, withoutOwnOperation, namedMaster } from "./preconditions.ts";
-import { underLease, tellHistory, type Context } from "./context.ts";
-import { look } from "./look.ts";
-import { run } from "./run/runner.ts";
-import type { Verb } from "./verb.ts";
-import { KEYS } from "../runtimes/notes.ts";
+import { assertOperationAllowed, withoutOwnOperation, requireSnapshotMaster } from "./preconditions.ts";
+import { withLease, appendHistory, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { runSteps } from "./run/runner.ts";
+import type { Operation } from "./verb.ts";
+import { KEY_COUNTS_RECORD } from "../runtimes/notes.ts";
 import type { Step } from "./steps.ts";
-import { readUntil } from "../clock.ts";
+import { pollLastValue } from "../clock.ts";
 
-export interface FlushSight {
+export interface FlushPreview {
   master: NodeId;
   /** Keys per database. */
   keys: Record<string, number>;
 }
 
-export interface Flush {
+export interface FlushResult {
   cluster: string;
   master: NodeId;
   /** Keys per database that were there right before. Empty: nothing was done. */
@@ -28,16 +28,16 @@ export interface Flush {
 }
 
 /** A FLUSHALL reaches replicas as one command; a replica that is slow to free memory may still take a while: ms. */
-const FOLLOW_DEADLINE_MS = 30_000;
+const REPLICA_FLUSH_TIMEOUT_MS = 30_000;
 
 /** The data that would be deleted. Throws when flushing is not allowed now. */
-export async function beforeFlush(ctx: Context): Promise<FlushSight> {
-  return sight(ctx, await look(ctx));
+export async function previewFlush(ctx: Context): Promise<FlushPreview> {
+  return checkAndPreviewFlush(ctx, await observeCluster(ctx));
 }
 
-export const flushVerb: Verb<null, FlushSight, Flush> = {
+export const flushOperation: Operation<null, FlushPreview, FlushResult> = {
   propose: async (ctx) => {
-    const plan = await beforeFlush(ctx);
+    const plan = await previewFlush(ctx);
     const isEmpty = Object.keys(plan.keys).length === 0;
     return {
       plan,
@@ -51,22 +51,22 @@ export const flushVerb: Verb<null, FlushSight, Flush> = {
 };
 
 /** Deletes all keys through the master, if it is still the one the user was shown, and waits for the replicas. */
-export async function flushAll(ctx: Context, expected: NodeId): Promise<Flush> {
-  return underLease(ctx, "flush-all", "change", async (lease) => {
-    const begun = ctx.clock.monotonic();
-    const before = withoutOwnOperation(await look(ctx));
-    const { master, keys } = sight(ctx, before);
-    if (master !== expected) {
+export async function flushAll(ctx: Context, expectedMaster: NodeId): Promise<FlushResult> {
+  return withLease(ctx, "flush-all", "change", async (lease) => {
+    const startedAt = ctx.clock.monotonic();
+    const before = withoutOwnOperation(await observeCluster(ctx));
+    const { master, keys } = checkAndPreviewFlush(ctx, before);
+    if (master !== expectedMaster) {
       throw new VedetteError(
-        `flushing ${ctx.topology.name}: the master was ${expected} and is now ${master}; nothing was deleted`,
+        `flushing ${ctx.topology.name}: the master was ${expectedMaster} and is now ${master}; nothing was deleted`,
       );
     }
-    await run(ctx, "flush-all", lease, planFlush(master, keys));
-    await ctx.runtime.store.write(KEYS, nothingKept(ctx.clock.now()));
-    const replicas = await followed(ctx, before);
-    const ms = Math.round(ctx.clock.monotonic() - begun);
+    await runSteps(ctx, "flush-all", lease, planFlush(master, keys));
+    await ctx.runtime.store.write(KEY_COUNTS_RECORD, createEmptyKeyBaseline(ctx.clock.now()));
+    const replicas = await waitForReplicaFlush(ctx, before);
+    const ms = Math.round(ctx.clock.monotonic() - startedAt);
     const total = Object.values(keys).reduce((sum, count) => sum + count, 0);
-    await tellHistory(ctx, {
+    await appendHistory(ctx, {
       kind: "flush",
       node: master,
       epoch: before.epoch,
@@ -78,14 +78,14 @@ export async function flushAll(ctx: Context, expected: NodeId): Promise<Flush> {
   });
 }
 
-function sight(ctx: Context, snapshot: Snapshot): FlushSight {
-  const doing = `flushing ${ctx.topology.name}`;
-  assertCan(ctx, snapshot, { operation: "flushAll" }, doing);
-  return { master: namedMaster(ctx, snapshot, doing).id, keys: keysOnMaster(snapshot) };
+function checkAndPreviewFlush(ctx: Context, snapshot: Snapshot): FlushPreview {
+  const activity = `flushing ${ctx.topology.name}`;
+  assertOperationAllowed(ctx, snapshot, { operation: "flushAll" }, activity);
+  return { master: requireSnapshotMaster(ctx, snapshot, activity).id, keys: getMasterKeyCounts(snapshot) };
 }
 
 /** Keys per database on the master, for the user to see before anything is asked. */
-export function keysOnMaster(snapshot: Snapshot): Record<string, number> {
+export function getMasterKeyCounts(snapshot: Snapshot): Record<string, number> {
   return snapshot.nodes.find((each) => each.node === snapshot.master?.node)?.keys ?? {};
 }
 
@@ -98,22 +98,23 @@ export function planFlush(master: NodeId, keys: Record<string, number>): Step[] 
  * Waits until the replicas that were linked have followed: they hold no keys, or, since clients may go on writing,
  * are past the master's offset of right after the deletion.
  */
-async function followed(ctx: Context, before: Snapshot): Promise<Flush["replicas"]> {
+async function waitForReplicaFlush(ctx: Context, before: Snapshot): Promise<FlushResult["replicas"]> {
   const linked = before.nodes
     .filter((node) => node.role === "replica" && node.link === "up")
     .map((node) => node.node);
-  const after = await look(ctx);
-  const mark = after.nodes.find((node) => node.node === after.master?.node)?.offset ?? Infinity;
+  const after = await observeCluster(ctx);
+  const targetOffset = after.nodes.find((node) => node.node === after.master?.node)?.offset ?? Infinity;
   const done = new Set<NodeId>();
-  const note = (snapshot: Snapshot) => {
+  const recordProgress = (snapshot: Snapshot) => {
     for (const { node, state, keys, offset } of snapshot.nodes) {
       if (state !== "up") continue;
-      if (Object.keys(keys ?? { unknown: 0 }).length === 0 || (offset ?? -1) >= mark) done.add(node);
+      if (Object.keys(keys ?? { unknown: 0 }).length === 0 || (offset ?? -1) >= targetOffset) done.add(node);
     }
   };
-  note(after);
+  recordProgress(after);
   const isDone = () => linked.every((node) => done.has(node));
-  const patience = { deadlineMs: FOLLOW_DEADLINE_MS, everyMs: 50, clock: ctx.clock };
-  if (!isDone()) await readUntil(async () => note(await look(ctx)), isDone, patience);
+  const pollOptions = { timeoutMs: REPLICA_FLUSH_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock };
+  if (!isDone())
+    await pollLastValue(async () => recordProgress(await observeCluster(ctx)), isDone, pollOptions);
   return linked.map((node) => ({ node, empty: done.has(node) }));
 }

@@ -2,7 +2,13 @@ import { once } from "node:events";
 import { createServer, IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, it } from "vitest";
-import { closeAll, connectMany, connectRaw, countOpen, formatGet } from "../../test/kit/http-flood.ts";
+import {
+  closeRawClients,
+  connectRawClients,
+  connectRawClient,
+  countOpenClients,
+  formatGetRequest,
+} from "../../test/kit/http-flood.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits } from "./http-limits.ts";
 
 let server: Server;
@@ -27,37 +33,37 @@ async function startServer(maxConnections: number) {
 }
 
 it.each([
-  ["ordinary requests", formatGet("/slow")],
+  ["ordinary requests", formatGetRequest("/slow")],
   ["requests without a Host header", "GET /slow HTTP/1.1\r\n\r\n"],
   ["requests with an unknown expectation", "GET /slow HTTP/1.1\r\nHost: a\r\nExpect: b\r\n\r\n"],
 ])("closes a connection that pipelines %s, and parses no more of them", async (_, request) => {
   const { port, counts } = await startServer(4);
-  const client = await connectRaw(port);
+  const client = await connectRawClient(port);
   client.socket.write(request.repeat(1_400));
-  await expect.poll(() => countOpen([client])).toBe(0);
+  await expect.poll(() => countOpenClients([client])).toBe(0);
   expect(counts.handled).toBe(1);
   expect(counts.parsed).toBeLessThanOrEqual(4);
 });
 
 it("runs a request that arrives early after the previous response, and keeps the connection open", async () => {
   const { port, counts, release } = await startServer(4);
-  const client = await connectRaw(port);
-  client.socket.write(formatGet("/slow") + formatGet("/second"));
+  const client = await connectRawClient(port);
+  client.socket.write(formatGetRequest("/slow") + formatGetRequest("/second"));
   await expect.poll(() => counts).toEqual({ parsed: 2, handled: 1 });
   release();
   await expect.poll(() => client.received).toMatch(/done \/slow.*done \/second$/s);
-  client.socket.write(formatGet("/third") + formatGet("/fourth"));
+  client.socket.write(formatGetRequest("/third") + formatGetRequest("/fourth"));
   await expect.poll(() => client.received).toMatch(/done \/third.*done \/fourth$/s);
 });
 
 it("at the connection limit, evicts idle clients and unfinished uploads but not a client that awaits a response", async () => {
   const { port, counts, release } = await startServer(3);
-  const [waiting, uploading] = [await connectRaw(port), await connectRaw(port)];
-  waiting.socket.write(formatGet("/slow"));
+  const [waiting, uploading] = [await connectRawClient(port), await connectRawClient(port)];
+  waiting.socket.write(formatGetRequest("/slow"));
   uploading.socket.write("POST /slow HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n");
   await expect.poll(() => counts.handled).toBe(2);
-  const idle = await connectMany(port, 20);
-  await expect.poll(() => [countOpen([uploading]), countOpen(idle)]).toEqual([0, 2]);
+  const idle = await connectRawClients(port, 20);
+  await expect.poll(() => [countOpenClients([uploading]), countOpenClients(idle)]).toEqual([0, 2]);
   expect(await (await fetch(`http://127.0.0.1:${port}/probe`)).text()).toBe("done /probe");
   release();
   await expect.poll(() => waiting.received).toContain("done /slow");
@@ -68,10 +74,10 @@ it("counts the unfinished requests of disconnected clients, and responds with 50
   const countConnections = () =>
     new Promise((resolve) => server.getConnections((_, count) => resolve(count)));
   for (let sent = 1; sent <= 4; sent++) {
-    const client = await connectRaw(port);
-    client.socket.write(formatGet("/slow"));
+    const client = await connectRawClient(port);
+    client.socket.write(formatGetRequest("/slow"));
     await expect.poll(() => counts.handled).toBe(sent);
-    closeAll([client]);
+    closeRawClients([client]);
     await expect.poll(countConnections).toBe(0);
   }
   expect((await fetch(`http://127.0.0.1:${port}/`)).status).toBe(503);

@@ -2,9 +2,9 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { renderService } from "../render/systemd-unit.ts";
+import { renderSystemdUnit } from "../render/systemd-unit.ts";
 import { parseTopology } from "../topology/load.ts";
-import { serviceCommands, writeService } from "./install-service.ts";
+import { getEnableServiceCommands, writeServiceUnit } from "./install-service.ts";
 
 let directory: string;
 beforeEach(() => {
@@ -12,11 +12,16 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-const topologyAt = (file: string) => parseTopology("name: shop\n", file, "vedette.yaml").topology;
-const unitOf = (file: string, node: string) =>
-  renderService(topologyAt(file), { node, vedette: "/v/vedette.js", path: [], user: "app" });
+const createTopology = (file: string) => parseTopology("name: shop\n", file, "vedette.yaml").topology;
+const renderUnit = (file: string, node: string) =>
+  renderSystemdUnit(createTopology(file), { node, vedette: "/v/vedette.js", path: [], user: "app" });
 const write = (file: string, node: string) =>
-  writeService(topologyAt(file), { directory, user: false }, "vedette-shop.service", unitOf(file, node));
+  writeServiceUnit(
+    createTopology(file),
+    { directory, user: false },
+    "vedette-shop.service",
+    renderUnit(file, node),
+  );
 
 describe("installing the unit", () => {
   it("replaces its own, and refuses to replace another cluster's of the same name", () => {
@@ -28,10 +33,10 @@ describe("installing the unit", () => {
   });
 
   it("tells the systemd that reads the unit, and starts nothing", () => {
-    expect(serviceCommands({ directory, user: false }, "u.service")).toEqual([
+    expect(getEnableServiceCommands({ directory, user: false }, "u.service")).toEqual([
       ["systemctl", "daemon-reload"],
       ["systemctl", "enable", "u.service"],
     ]);
-    expect(serviceCommands({ directory, user: true }, "u.service").flat()).toContain("--user");
+    expect(getEnableServiceCommands({ directory, user: true }, "u.service").flat()).toContain("--user");
   });
 });

@@ -2,22 +2,22 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { explain, UsageError, VedetteError } from "../errors.ts";
-import { serviceMark } from "../render/systemd-unit.ts";
+import { describeError, UsageError, VedetteError } from "../errors.ts";
+import { formatUnitOwnerComment } from "../render/systemd-unit.ts";
 import type { Topology } from "../topology/model.ts";
-import { textOf, writeWhole } from "./write-files.ts";
+import { readTextIfExists, writePublicFileAtomic } from "./write-files.ts";
 
-const SYSTEMCTL_DEADLINE_MS = 30_000;
+const SYSTEMCTL_TIMEOUT_MS = 30_000;
 
 /** Where a unit goes, and which systemd reads it. */
-export interface ServicePlace {
+export interface UnitLocation {
   directory: string;
   /** A user's own systemd instead of the system's. */
   user: boolean;
 }
 
 /** The commands that make systemd take the unit up: exactly what `enableService` runs. */
-export function serviceCommands({ user }: ServicePlace, unit: string): string[][] {
+export function getEnableServiceCommands({ user }: UnitLocation, unit: string): string[][] {
   const systemctl = user ? ["systemctl", "--user"] : ["systemctl"];
   return [
     [...systemctl, "daemon-reload"],
@@ -31,38 +31,38 @@ export function hasSystemd(): boolean {
 }
 
 /** Writes the unit. Refuses to replace one of the same name that belongs to another topology file. */
-export function writeService(
+export function writeServiceUnit(
   topology: Topology,
-  { directory }: ServicePlace,
+  { directory }: UnitLocation,
   unit: string,
   text: string,
 ): string {
   const file = join(directory, unit);
-  const before = textOf(file);
-  if (before !== null && before.split("\n", 1)[0] !== serviceMark(topology)) {
+  const existing = readTextIfExists(file);
+  if (existing !== null && existing.split("\n", 1)[0] !== formatUnitOwnerComment(topology)) {
     throw new UsageError(`writing ${file}: it is there, and belongs to another cluster's file`, {
       next: "give this cluster another `name`, or remove that unit first",
     });
   }
-  writeWhole(file, text);
+  writePublicFileAtomic(file, text);
   return file;
 }
 
-export async function enableService(place: ServicePlace, unit: string): Promise<void> {
-  for (const [program = "", ...args] of serviceCommands(place, unit)) {
+export async function enableService(location: UnitLocation, unit: string): Promise<void> {
+  for (const [binary = "", ...args] of getEnableServiceCommands(location, unit)) {
     try {
-      await promisify(execFile)(program, args, { timeout: SYSTEMCTL_DEADLINE_MS });
+      await promisify(execFile)(binary, args, { timeout: SYSTEMCTL_TIMEOUT_MS });
     } catch (cause) {
-      throw new VedetteError(`running ${[program, ...args].join(" ")}: ${reason(cause)}`, {
+      throw new VedetteError(`running ${[binary, ...args].join(" ")}: ${describeExecError(cause)}`, {
         cause,
-        next: `the unit is written to ${join(place.directory, unit)}; run the command again once it can work`,
+        next: `the unit is written to ${join(location.directory, unit)}; run the command again once it can work`,
       });
     }
   }
 }
 
-function reason(cause: unknown): string {
-  const said =
+function describeExecError(cause: unknown): string {
+  const stderr =
     typeof cause === "object" && cause !== null && "stderr" in cause ? String(cause.stderr).trim() : "";
-  return said === "" ? explain(cause) : said;
+  return stderr === "" ? describeError(cause) : stderr;
 }

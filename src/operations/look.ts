@@ -1,30 +1,36 @@
-import { foreignNodes } from "../cluster/foreign.ts";
-import { observe } from "../cluster/observe.ts";
-import { pauseInForce } from "../cluster/pause.ts";
-import { READS } from "../cluster/redis-seen.ts";
-import type { PauseSeen, RedisSeen, RuntimeFacts, SentinelSeen, Snapshot } from "../cluster/snapshot.ts";
-import type { RestoreSeen, RotationSeen } from "../cluster/upkeep-seen.ts";
-import { whyNoMaster } from "../cluster/view.ts";
-import { explain, VedetteError } from "../errors.ts";
+import { listDisplacedNodes } from "../cluster/foreign.ts";
+import { collectSnapshot } from "../cluster/observe.ts";
+import { getActivePause } from "../cluster/pause.ts";
+import { LOADING_STATE } from "../cluster/redis-seen.ts";
+import type {
+  PauseStatus,
+  RedisStatus,
+  RuntimeStatus,
+  SentinelStatus,
+  Snapshot,
+} from "../cluster/snapshot.ts";
+import type { RestoreStatus, PasswordRotationStatus } from "../cluster/upkeep-seen.ts";
+import { describeMissingMaster } from "../cluster/view.ts";
+import { describeError, VedetteError } from "../errors.ts";
 import type { ConnectionPool } from "../redis/pool.ts";
-import { surveyLostWrites } from "../runtimes/lost-writes.ts";
+import { scanLostWrites } from "../runtimes/lost-writes.ts";
 import {
-  APPLICATION_OVERLOAD,
-  ARCHIVE,
-  DISMISSED,
-  GUEST,
-  KEYS,
-  PAUSE,
-  scheduled,
-  SCRIPTS_REFUSED,
-  UNDELIVERED,
+  APPLICATION_OVERLOAD_RECORD,
+  ARCHIVE_RECORD,
+  DISMISSED_FINDINGS_RECORD,
+  EXTERNAL_MASTER_RECORD,
+  KEY_COUNTS_RECORD,
+  PAUSE_RECORD,
+  getScheduledRunRecord,
+  SCRIPTS_DISABLED_RECORD,
+  FAILED_DELIVERIES_RECORD,
 } from "../runtimes/notes.ts";
-import { readOldWay } from "../runtimes/old-way.ts";
-import { RESTORE } from "../runtimes/restore-record.ts";
-import { ROTATION } from "../runtimes/rotation-record.ts";
+import { readLegacyAccessStatus } from "../runtimes/old-way.ts";
+import { RESTORE_RECORD } from "../runtimes/restore-record.ts";
+import { ROTATION_RECORD } from "../runtimes/rotation-record.ts";
 import type { ClusterNode } from "../topology/model.ts";
-import { askWithinMs, PATIENT_MS, requireNode, type Context } from "./context.ts";
-import { withComplaints } from "./reasons.ts";
+import { getQueryTimeoutMs, SLOW_QUERY_TIMEOUT_MS, requireNode, type Context } from "./context.ts";
+import { addLogErrors } from "./reasons.ts";
 
 /**
  * Looks at the whole cluster once. Never throws for what is dead. Of a process that answers in a node's place, and is not
@@ -32,34 +38,44 @@ import { withComplaints } from "./reasons.ts";
  *
  * @param pool keeps connections for the next look: opening them is half of what one costs
  */
-export async function look(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
-  return withComplaints(ctx.runtime, await glance(ctx, pool));
+export async function observeCluster(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
+  return addLogErrors(ctx.runtime, await observeWithoutLogs(ctx, pool));
 }
 
 /** As `look`, without what nodes have written in their logs, which may be far away: for what clients wait for. */
-export async function glance(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
-  const first = await lookOnce(ctx, pool);
-  const seen = isMute(first, pool) ? await lookOnce(ctx, pool, PATIENT_MS) : first;
-  const snapshot = await withProgress(ctx, seen);
+export async function observeWithoutLogs(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
+  const first = await observeOnce(ctx, pool);
+  const observed = shouldRetryObservation(first, pool)
+    ? await observeOnce(ctx, pool, SLOW_QUERY_TIMEOUT_MS)
+    : first;
+  const snapshot = await addLoadProgress(ctx, observed);
   // A node that was started between the look at its process and its answer seems to be somebody else's.
-  return foreignNodes(snapshot).length === 0 ? snapshot : withOwners(ctx, await lookOnce(ctx, pool));
+  return listDisplacedNodes(snapshot).length === 0
+    ? snapshot
+    : addForeignPortOwners(ctx, await observeOnce(ctx, pool));
 }
 
 /** The node that a majority of the Sentinels names, or a refusal. */
-export async function requireMaster(ctx: Context, doing: string): Promise<ClusterNode> {
-  const snapshot = await look(ctx);
+export async function requireMaster(ctx: Context, activity: string): Promise<ClusterNode> {
+  const snapshot = await observeCluster(ctx);
   const id = snapshot.master?.node ?? null;
   if (id !== null) return requireNode(ctx.topology, id);
-  throw new VedetteError(`${doing}: cluster ${ctx.topology.name} has no master: ${whyNoMaster(snapshot)}`, {
-    next: "type `vedette status` to see why",
-  });
+  throw new VedetteError(
+    `${activity}: cluster ${ctx.topology.name} has no master: ${describeMissingMaster(snapshot)}`,
+    {
+      next: "type `vedette status` to see why",
+    },
+  );
 }
 
 /**
  * Sentinels run, and so few answer that nobody names a master: on a busy machine that passes within a second or two, and no command
  * should be refused for it. Who looks again and again sees it pass. Nodes that are on their way to TLS may never answer who asks as before.
  */
-function isMute({ master, sentinels, elsewhere }: Snapshot, pool: ConnectionPool | undefined): boolean {
+function shouldRetryObservation(
+  { master, sentinels, elsewhere }: Snapshot,
+  pool: ConnectionPool | undefined,
+): boolean {
   return (
     pool === undefined &&
     master === null &&
@@ -69,101 +85,101 @@ function isMute({ master, sentinels, elsewhere }: Snapshot, pool: ConnectionPool
 }
 
 /** A node that is too busy with its data to answer does not hang. */
-async function withProgress(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
-  const silent = ({ state, pid, progress }: RedisSeen) =>
+async function addLoadProgress(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
+  const needsProgress = ({ state, pid, progress }: RedisStatus) =>
     pid !== null && progress === null && (state === "unreachable" || state === "loading");
-  if (!snapshot.nodes.some(silent)) return snapshot;
-  const told = async (seen: RedisSeen): Promise<RedisSeen> => {
-    const progress = silent(seen) ? await ctx.runtime.progress(seen.node) : null;
-    if (progress === null) return seen;
-    return progress.work === "load" ? { ...seen, progress, ...READS } : { ...seen, progress };
+  if (!snapshot.nodes.some(needsProgress)) return snapshot;
+  const addNodeProgress = async (status: RedisStatus): Promise<RedisStatus> => {
+    const progress = needsProgress(status) ? await ctx.runtime.getProgress(status.node) : null;
+    if (progress === null) return status;
+    return progress.work === "load" ? { ...status, progress, ...LOADING_STATE } : { ...status, progress };
   };
-  return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(told)) };
+  return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addNodeProgress)) };
 }
 
-async function withOwners(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
-  const named = async <T extends RedisSeen | SentinelSeen>(seen: T): Promise<T> => {
-    if (seen.foreign === null) return seen;
-    const foreign = await ctx.runtime.portOwner(seen.node);
-    return { ...seen, foreign, reason: `${seen.host}:${seen.port} is answered by ${foreign}` };
+async function addForeignPortOwners(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
+  const addOwner = async <T extends RedisStatus | SentinelStatus>(status: T): Promise<T> => {
+    if (status.foreign === null) return status;
+    const foreign = await ctx.runtime.describePortOwner(status.node);
+    return { ...status, foreign, reason: `${status.host}:${status.port} is answered by ${foreign}` };
   };
   const [nodes, sentinels] = await Promise.all([
-    Promise.all(snapshot.nodes.map(named)),
-    Promise.all(snapshot.sentinels.map(named)),
+    Promise.all(snapshot.nodes.map(addOwner)),
+    Promise.all(snapshot.sentinels.map(addOwner)),
   ]);
   return { ...snapshot, nodes, sentinels };
 }
 
-async function lookOnce(
+async function observeOnce(
   ctx: Context,
   pool: ConnectionPool | undefined,
-  deadlineMs = askWithinMs(ctx),
+  timeoutMs = getQueryTimeoutMs(ctx),
 ): Promise<Snapshot> {
   const { access, clock } = ctx;
-  const facts = await factsOf(ctx);
-  return observe(ctx.topology, facts, {
+  const facts = await collectRuntimeFacts(ctx);
+  return collectSnapshot(ctx.topology, facts, {
     access,
     clock,
-    deadlineMs,
+    timeoutMs,
     ...(pool && { pool }),
   });
 }
 
-async function factsOf(ctx: Context): Promise<RuntimeFacts> {
+async function collectRuntimeFacts(ctx: Context): Promise<RuntimeStatus> {
   const { runtime } = ctx;
-  const { dropped, ...facts } = await allByName({
+  const { dropped, ...facts } = await awaitAllProperties({
     processes: runtime.inspect(),
     companions: runtime.companions.inspect(),
-    steward: runtime.steward(),
-    operation: runtime.store.operation(),
-    pause: pauseNow(ctx),
-    elsewhere: ctx.unapplied === undefined ? runtime.addressDrift() : Promise.resolve(null),
+    steward: runtime.getSupervisorStatus(),
+    operation: runtime.store.getOperation(),
+    pause: readActivePause(ctx),
+    elsewhere: ctx.unapplied === undefined ? runtime.describeAddressDrift() : Promise.resolve(null),
     unapplied: Promise.resolve(ctx.unapplied ?? null),
-    restore: restoreSeen(ctx),
-    rotation: rotationSeen(ctx),
-    scriptsRefused: runtime.store.read(SCRIPTS_REFUSED),
-    overloads: runtime.store.read(APPLICATION_OVERLOAD),
-    guest: runtime.store.read(GUEST),
-    oldWay: readOldWay(runtime.store),
-    dropped: surveyLostWrites(runtime.store),
-    backup: runtime.store.read(scheduled("backup")),
-    prune: runtime.store.read(scheduled("prune")),
-    drill: runtime.store.read(scheduled("drill")),
-    archive: runtime.store.read(ARCHIVE),
-    keysKept: runtime.store.read(KEYS),
-    undelivered: runtime.store.read(UNDELIVERED),
-    dismissed: runtime.store.read(DISMISSED),
+    restore: readRestoreStatus(ctx),
+    rotation: readRotationStatus(ctx),
+    scriptsRefused: runtime.store.read(SCRIPTS_DISABLED_RECORD),
+    overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
+    guest: runtime.store.read(EXTERNAL_MASTER_RECORD),
+    oldWay: readLegacyAccessStatus(runtime.store),
+    dropped: scanLostWrites(runtime.store),
+    backup: runtime.store.read(getScheduledRunRecord("backup")),
+    prune: runtime.store.read(getScheduledRunRecord("prune")),
+    drill: runtime.store.read(getScheduledRunRecord("drill")),
+    archive: runtime.store.read(ARCHIVE_RECORD),
+    keysKept: runtime.store.read(KEY_COUNTS_RECORD),
+    undelivered: runtime.store.read(FAILED_DELIVERIES_RECORD),
+    dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
   });
   return { ...facts, lostWrites: dropped.kept, lostWritesUnread: dropped.unread };
 }
 
-async function pauseNow({ runtime, clock }: Context): Promise<PauseSeen | null> {
-  return pauseInForce(await runtime.store.read(PAUSE), clock.now());
+async function readActivePause({ runtime, clock }: Context): Promise<PauseStatus | null> {
+  return getActivePause(await runtime.store.read(PAUSE_RECORD), clock.now());
 }
 
 /** As Promise.all, by name. */
-async function allByName<T extends Record<string, Promise<unknown>>>(
-  asked: T,
+async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
+  promises: T,
 ): Promise<{ [K in keyof T]: Awaited<T[K]> }> {
-  const answers = await Promise.all(
-    Object.entries(asked).map(async ([name, answer]) => [name, await answer]),
+  const entries = await Promise.all(
+    Object.entries(promises).map(async ([name, promise]) => [name, await promise]),
   );
-  return Object.fromEntries(answers) as { [K in keyof T]: Awaited<T[K]> };
+  return Object.fromEntries(entries) as { [K in keyof T]: Awaited<T[K]> };
 }
 
-async function restoreSeen({ runtime }: Context): Promise<RestoreSeen | null> {
+async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | null> {
   try {
-    const record = await runtime.store.read(RESTORE);
+    const record = await runtime.store.read(RESTORE_RECORD);
     return record === null ? null : { what: record.what, whole: record.phase === "done" };
   } catch (error) {
-    return { what: `something: ${explain(error)}`, whole: false };
+    return { what: `something: ${describeError(error)}`, whole: false };
   }
 }
 
 /** One whose record cannot be read is told by `rotate finish`. */
-async function rotationSeen({ runtime }: Context): Promise<RotationSeen | null> {
+async function readRotationStatus({ runtime }: Context): Promise<PasswordRotationStatus | null> {
   try {
-    return await runtime.store.read(ROTATION);
+    return await runtime.store.read(ROTATION_RECORD);
   } catch {
     return { users: [], since: null };
   }

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { parseTopology } from "../topology/load.ts";
-import { imageOf, withServer } from "./named-server.ts";
+import { resolveUpgradeImage, prepareServerChange } from "./named-server.ts";
 
 it.each([
   ["redis:7.4.2", "8.0.1", "redis:8.0.1"],
@@ -13,9 +13,11 @@ it.each([
     "registry.example:5000/valkey/valkey:8.1-alpine",
   ],
   ["redis:7.4.2", "valkey/valkey:8.0.2", "valkey/valkey:8.0.2"],
-])("in the place of %s, --to %s means %s", (now, to, meant) => {
-  const text = `docker: { images: { redis: "${now}" } }\n`;
-  expect(imageOf(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology, to)).toBe(meant);
+])("in the place of %s, --to %s means %s", (current, to, expected) => {
+  const text = `docker: { images: { redis: "${current}" } }\n`;
+  expect(resolveUpgradeImage(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology, to)).toBe(
+    expected,
+  );
 });
 
 it("writes the file only when it is told to, and leaves it to those who could read it", () => {
@@ -24,7 +26,7 @@ it("writes the file only when it is told to, and leaves it to those who could re
   const [file, text] = [join(dir, "vedette.yaml"), "name: cache\n"];
   writeFileSync(file, text, { mode: 0o640 });
   const { mode } = statSync(file);
-  const { topology, write } = withServer(
+  const { topology, write } = prepareServerChange(
     parseTopology(text, file, "vedette.yaml").topology,
     "/opt/redis/bin",
   );

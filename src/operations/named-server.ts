@@ -1,28 +1,30 @@
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import { VedetteError } from "../errors.ts";
-import { withKey } from "../topology/edit-file.ts";
-import { displayName, parseTopology } from "../topology/load.ts";
+import { withConfigKey } from "../topology/edit-file.ts";
+import { formatDisplayPath, parseTopology } from "../topology/load.ts";
 import type { Topology } from "../topology/model.ts";
-import { textOf } from "./write-files.ts";
+import { readTextIfExists } from "./write-files.ts";
 
 /** As in a tag: `8`, `8.0.1`, `8.0-alpine`. */
-export const VERSION = /^\d+(?:\.\d+){0,2}(?:-[\w.-]+)?$/;
+export const VERSION_TAG_PATTERN = /^\d+(?:\.\d+){0,2}(?:-[\w.-]+)?$/;
 
 /** A version means that tag of the image that the topology has. */
-export function imageOf({ docker }: Topology, to: string): string {
-  return VERSION.test(to) ? `${docker.images.redis.replace(/:[^/:]+$/, "")}:${to}` : to;
+export function resolveUpgradeImage({ docker }: Topology, target: string): string {
+  return VERSION_TAG_PATTERN.test(target)
+    ? `${docker.images.redis.replace(/:[^/:]+$/, "")}:${target}`
+    : target;
 }
 
 /** The topology with other programs, or another image. Its file says so only after `write`. */
-export function withServer(
+export function prepareServerChange(
   topology: Topology,
   value: string | null,
 ): { topology: Topology; write: () => void } {
-  const { file: given, baseDir, runtime } = topology;
-  const file = given ?? join(baseDir, "vedette.yaml");
+  const { file: configuredFile, baseDir, runtime } = topology;
+  const file = configuredFile ?? join(baseDir, "vedette.yaml");
   const key = runtime !== "local" ? (["docker", "images", "redis"] as const) : (["programs"] as const);
-  const text = withKey(textOf(file) ?? "", key, value);
+  const text = withConfigKey(readTextIfExists(file) ?? "", key, value);
   const write = () => {
     try {
       writeFileAtomic.sync(file, text); // which keeps its mode and its owner
@@ -30,5 +32,8 @@ export function withServer(
       throw new VedetteError(`writing ${file}`, { cause });
     }
   };
-  return { topology: parseTopology(text, file, displayName(file, process.cwd()), runtime).topology, write };
+  return {
+    topology: parseTopology(text, file, formatDisplayPath(file, process.cwd()), runtime).topology,
+    write,
+  };
 }

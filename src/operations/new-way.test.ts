@@ -1,28 +1,28 @@
 import { expect, it } from "vitest";
-import type { Note } from "../runtimes/cluster-store.ts";
-import { OLD_CLIENTS, OLD_WAY } from "../runtimes/old-way.ts";
+import type { StateRecord } from "../runtimes/cluster-store.ts";
+import { LEGACY_CLIENTS_RECORD, LEGACY_ACCESS_RECORD } from "../runtimes/old-way.ts";
 import type { Context } from "./context.ts";
-import { isOldWayOver } from "./new-way.ts";
+import { shouldEndLegacyAccess } from "./new-way.ts";
 
 const MINUTE = 60_000;
 
 /** An hour after the change. */
-function isOver(seen: { clients: string[]; last: number }, finish = false): Promise<boolean> {
-  const notes = {
-    [OLD_WAY.name]: { since: 0, doors: [], users: { redis: [], sentinel: [] } },
-    [OLD_CLIENTS.name]: seen,
+function shouldEnd(usage: { clients: string[]; last: number }, finish = false): Promise<boolean> {
+  const records = {
+    [LEGACY_ACCESS_RECORD.name]: { since: 0, doors: [], users: { redis: [], sentinel: [] } },
+    [LEGACY_CLIENTS_RECORD.name]: usage,
   };
-  const store = { read: async ({ name }: Note<unknown>) => notes[name] };
+  const store = { read: async ({ name }: StateRecord<unknown>) => records[name] };
   const ctx = { runtime: { store }, clock: { now: () => 60 * MINUTE }, report: () => {} };
-  return isOldWayOver(ctx as unknown as Context, finish);
+  return shouldEndLegacyAccess(ctx as unknown as Context, finish);
 }
 
 it("the old way ends by itself once nobody has come in it for ten minutes", async () => {
-  expect(await isOver({ clients: [], last: 50 * MINUTE })).toBe(true);
-  expect(await isOver({ clients: [], last: 51 * MINUTE })).toBe(false);
+  expect(await shouldEnd({ clients: [], last: 50 * MINUTE })).toBe(true);
+  expect(await shouldEnd({ clients: [], last: 51 * MINUTE })).toBe(false);
 });
 
 it("a client that is still there keeps it open, unless somebody says --finish", async () => {
-  const seen = { clients: ["10.0.0.9 at redis-master"], last: 0 };
-  expect([await isOver(seen), await isOver(seen, true)]).toEqual([false, true]);
+  const usage = { clients: ["10.0.0.9 at redis-master"], last: 0 };
+  expect([await shouldEnd(usage), await shouldEnd(usage, true)]).toEqual([false, true]);
 });

@@ -1,34 +1,40 @@
-import { until } from "../clock.ts";
+import { pollUntil } from "../clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { OldWaySeen } from "../cluster/upkeep-seen.ts";
+import type { LegacyAccessStatus } from "../cluster/upkeep-seen.ts";
 import { UsageError } from "../errors.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
-import { BETWEEN_WAYS, closed, OLD_WAY, readOldWay, wayOf } from "../runtimes/old-way.ts";
-import { ROTATION } from "../runtimes/rotation-record.ts";
-import { changesWayIn, type InForce } from "../runtimes/way-in.ts";
-import { APPLY_BY_RESTART, NOT_LIVE } from "../topology/apply-way.ts";
-import type { ClusterNode, Dialled, Topology } from "../topology/model.ts";
-import { usersNow } from "./actions/new-way/old-way.ts";
-import { asInForce, askNode, type Context } from "./context.ts";
-import { look } from "./look.ts";
 import {
-  oldWayBeside,
-  planNewWay,
-  whatIsMissing,
-  whyNotRunning,
-  type NotBoth,
-  type OldWayFacts,
+  ACCESS_MIGRATION_RECORD,
+  toClosingLegacyAccess,
+  LEGACY_ACCESS_RECORD,
+  readLegacyAccessStatus,
+  describeAccessSettings,
+} from "../runtimes/old-way.ts";
+import { ROTATION_RECORD } from "../runtimes/rotation-record.ts";
+import { needsAccessMigration, type EffectiveAccess } from "../runtimes/way-in.ts";
+import { APPLY_BY_RESTART_ADVICE, RESTART_REQUIRED_MESSAGE } from "../topology/apply-way.ts";
+import type { ClusterNode, ServerEndpoint, Topology } from "../topology/model.ts";
+import { listDesiredAclUsers } from "./actions/new-way/old-way.ts";
+import { toEffectiveContext, queryNode, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import {
+  planLegacyAccess,
+  planAccessMigration,
+  findUnsettledReason,
+  findOnlineMigrationBlocker,
+  type LegacyAccessConflict,
+  type AccessMigrationInputs,
 } from "./plans/plan-new-way.ts";
-import { assertLegacyAccessUnchanged, assertRoomToMove } from "./preconditions.ts";
+import { assertLegacyAccessUnchanged, assertNewPortsFree } from "./preconditions.ts";
 import type { Step } from "./steps.ts";
-import { silentNodes } from "../cluster/view.ts";
+import { listUnavailableNodes } from "../cluster/view.ts";
 
 /** So long after somebody was last seen to come the old way nobody is expected to any more: ms. */
-const QUIET_MS = 600_000;
+const LEGACY_ACCESS_IDLE_MS = 600_000;
 /** ms. */
-const REST_MS = 15_000;
+const STABILIZE_TIMEOUT_MS = 15_000;
 
-export interface WayOptions {
+export interface AccessMigrationOptions {
   steward: boolean;
   /** Ends the way in which clients came before it was changed, though some may still do. */
   finish?: boolean;
@@ -40,111 +46,141 @@ export interface WayOptions {
  *
  * @throws UsageError when nodes cannot take them as they run, or clients would be shut out whom nobody has asked
  */
-export async function stepsToNewWay(ctx: Context, { steward, finish = false }: WayOptions): Promise<Step[]> {
+export async function getAccessMigrationSteps(
+  ctx: Context,
+  { steward, finish = false }: AccessMigrationOptions,
+): Promise<Step[]> {
   const { topology, runtime, clock, report } = ctx;
-  const change = runtime.newWay === null ? null : await whatChanged(ctx);
+  const change = runtime.newWay === null ? null : await describeAccessChange(ctx);
   if (change === null) return [];
-  const doing = `bringing cluster ${topology.name} up: ${change}`;
-  const inForce = await runtime.inForce();
-  const was = asInForce(ctx, inForce);
-  const between = await runtime.store.read(BETWEEN_WAYS);
-  if (between !== null && between.to !== wayOf(topology))
-    throw new UsageError(`${doing}, and vedette.yaml has been edited since; nothing was touched`, {
-      next: `have vedette.yaml say so again, then vedette up, and change it afterwards: ${between.to}`,
+  const activity = `bringing cluster ${topology.name} up: ${change}`;
+  const effective = await runtime.getEffectiveAccess();
+  const runningCtx = toEffectiveContext(ctx, effective);
+  const interrupted = await runtime.store.read(ACCESS_MIGRATION_RECORD);
+  if (interrupted !== null && interrupted.to !== describeAccessSettings(topology))
+    throw new UsageError(`${activity}, and vedette.yaml has been edited since; nothing was touched`, {
+      next: `have vedette.yaml say so again, then vedette up, and change it afterwards: ${interrupted.to}`,
     });
-  if (change.includes(NOT_LIVE)) {
+  if (change.includes(RESTART_REQUIRED_MESSAGE)) {
     await assertLegacyAccessUnchanged(ctx); // the advised restart would be refused for it
-    throw refuseAddressChange(topology, inForce, doing);
+    throw createAddressChangeError(topology, effective, activity);
   }
-  const snapshot = between === null ? await atRest(was) : await look(was);
-  const before = await runtime.store.read(OLD_WAY);
-  if (between !== null) {
+  const snapshot =
+    interrupted === null ? await waitUntilStable(runningCtx) : await observeCluster(runningCtx);
+  const previousLegacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
+  if (interrupted !== null) {
     report("goes on with a change of addresses or `security` that was cut short");
-    return planNewWay(topology, { running: was.topology, snapshot }, finish ? closed(before) : before);
+    return planAccessMigration(
+      topology,
+      { running: runningCtx.topology, snapshot },
+      finish ? toClosingLegacyAccess(previousLegacyAccess) : previousLegacyAccess,
+    );
   }
   // All have the same; one that was stopped by name tells nothing.
-  const silent = silentNodes(snapshot);
-  const usersOf = async (nodes: readonly ClusterNode[]) => {
-    const node = nodes.find(({ id }) => !silent.includes(id));
-    return node === undefined ? [] : usersAt(was, node);
+  const unreachable = listUnavailableNodes(snapshot);
+  const listRunningUsers = async (nodes: readonly ClusterNode[]) => {
+    const node = nodes.find(({ id }) => !unreachable.includes(id));
+    return node === undefined ? [] : listAclUsers(runningCtx, node);
   };
-  const facts: OldWayFacts = {
-    running: was.topology,
+  const facts: AccessMigrationInputs = {
+    running: runningCtx.topology,
     snapshot,
-    tls: inForce === null ? topology.security.tls : inForce.tls,
+    tls: effective === null ? topology.security.tls : effective.tls,
     users: {
-      redis: await usersOf(was.topology.redis.nodes),
-      sentinel: await usersOf(was.topology.sentinel.nodes),
+      redis: await listRunningUsers(runningCtx.topology.redis.nodes),
+      sentinel: await listRunningUsers(runningCtx.topology.sentinel.nodes),
     },
-    next: { redis: await usersNow(ctx, "redis"), sentinel: await usersNow(ctx, "sentinel") },
-    steward,
-    before,
+    desiredUsers: {
+      redis: await listDesiredAclUsers(ctx, "redis"),
+      sentinel: await listDesiredAclUsers(ctx, "sentinel"),
+    },
+    hasSupervisor: steward,
+    previousLegacyAccess,
     now: clock.now(),
   };
-  const why = whyNotRunning(topology, facts) ?? (await runtime.newWay?.obstacle()) ?? null;
-  if (why !== null) throw needsRestart(doing, `they cannot take that while they run: ${why}`);
-  await assertRoomToMove(ctx);
-  const oldWay = finish ? closed(before) : oldWayBeside(topology, facts);
-  if (oldWay !== null && "not" in oldWay) throw shutsOut(ctx, doing, oldWay);
-  return planNewWay(topology, facts, oldWay);
+  const reason = findOnlineMigrationBlocker(topology, facts) ?? (await runtime.newWay?.findBlocker()) ?? null;
+  if (reason !== null)
+    throw createRestartRequiredError(activity, `they cannot take that while they run: ${reason}`);
+  await assertNewPortsFree(ctx);
+  const legacyAccess = finish
+    ? toClosingLegacyAccess(previousLegacyAccess)
+    : planLegacyAccess(topology, facts);
+  if (legacyAccess !== null && "reason" in legacyAccess)
+    throw createLockoutError(ctx, activity, legacyAccess);
+  return planAccessMigration(topology, facts, legacyAccess);
 }
 
 /** The refusal of a change that cannot be made while clients go on. */
-function needsRestart(doing: string, why: string): UsageError {
-  return new UsageError(`${doing}; ${why}; nothing was touched`, { next: APPLY_BY_RESTART });
+function createRestartRequiredError(activity: string, reason: string): UsageError {
+  return new UsageError(`${activity}; ${reason}; nothing was touched`, { next: APPLY_BY_RESTART_ADVICE });
 }
 
 /** Builds the refusal of a live address change. If the same edit enables authentication, that part can be applied live first. */
-function refuseAddressChange({ security }: Topology, inForce: InForce | null, doing: string): UsageError {
-  const enablesAuth = security.auth !== "off" && inForce?.access.password === null;
+function createAddressChangeError(
+  { security }: Topology,
+  effective: EffectiveAccess | null,
+  activity: string,
+): UsageError {
+  const enablesAuth = security.auth !== "off" && effective?.access.password === null;
   const twoSteps =
     "use two steps: change only `security` (vedette up, then vedette up --finish), then change the addresses and run vedette restart --all-at-once. To apply both now, run vedette restart --all-at-once (reads and writes stop for some seconds)";
-  return new UsageError(`${doing}; nothing was touched`, { next: enablesAuth ? twoSteps : APPLY_BY_RESTART });
+  return new UsageError(`${activity}; nothing was touched`, {
+    next: enablesAuth ? twoSteps : APPLY_BY_RESTART_ADVICE,
+  });
 }
 
 /** The refusal of a change after which clients would not come in as before. */
-function shutsOut({ runtime }: Context, doing: string, { not, next }: NotBoth): UsageError {
-  return new UsageError(`${doing}; ${not}; nothing was touched`, {
-    next: `${next}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
+function createLockoutError(
+  { runtime }: Context,
+  activity: string,
+  { reason, hintPrefix }: LegacyAccessConflict,
+): UsageError {
+  return new UsageError(`${activity}; ${reason}; nothing was touched`, {
+    next: `${hintPrefix}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
   });
 }
 
 /** Right after a start or a failover it takes some seconds until nothing is missing that comes by itself. */
-async function atRest(ctx: Context): Promise<Snapshot> {
-  let snapshot = await look(ctx);
-  const isAtRest = async () => whatIsMissing(ctx.topology, (snapshot = await look(ctx))) === null;
-  if (whatIsMissing(ctx.topology, snapshot) !== null)
-    await until(isAtRest, { deadlineMs: REST_MS, everyMs: 500, clock: ctx.clock });
+async function waitUntilStable(ctx: Context): Promise<Snapshot> {
+  let snapshot = await observeCluster(ctx);
+  const isStable = async () =>
+    findUnsettledReason(ctx.topology, (snapshot = await observeCluster(ctx))) === null;
+  if (findUnsettledReason(ctx.topology, snapshot) !== null)
+    await pollUntil(isStable, { timeoutMs: STABILIZE_TIMEOUT_MS, intervalMs: 500, clock: ctx.clock });
   return snapshot;
 }
 
 /** As a clause; null where the nodes run as the topology says, or do not run. */
-async function whatChanged({ runtime }: Context): Promise<string | null> {
-  const drift = await runtime.addressDrift();
-  if (drift?.includes(NOT_LIVE)) return drift;
+async function describeAccessChange({ runtime }: Context): Promise<string | null> {
+  const drift = await runtime.describeAddressDrift();
+  if (drift?.includes(RESTART_REQUIRED_MESSAGE)) return drift;
   const changes: ConfChange[] = [];
   for (const { node, state } of await runtime.inspect())
-    if (state === "running") changes.push(...(await runtime.pending(node)));
+    if (state === "running") changes.push(...(await runtime.getPendingChanges(node)));
   // The state marker of an older version does not record `bind`.
-  if (changes.some(({ name }) => name === "bind")) return `\`bind\` has changed in vedette.yaml; ${NOT_LIVE}`;
-  if (drift !== null || (await runtime.store.read(ROTATION)) !== null) return drift;
-  return changesWayIn(changes) ? "`security` has changed in vedette.yaml" : null;
+  if (changes.some(({ name }) => name === "bind"))
+    return `\`bind\` has changed in vedette.yaml; ${RESTART_REQUIRED_MESSAGE}`;
+  if (drift !== null || (await runtime.store.read(ROTATION_RECORD)) !== null) return drift;
+  return needsAccessMigration(changes) ? "`security` has changed in vedette.yaml" : null;
 }
 
-async function usersAt(ctx: Context, node: Dialled): Promise<string[][]> {
-  const list = await askNode(ctx, node, "ACL", "LIST");
+async function listAclUsers(ctx: Context, node: ServerEndpoint): Promise<string[][]> {
+  const list = await queryNode(ctx, node, "ACL", "LIST");
   return Array.isArray(list) ? list.map((line) => String(line).split(" ").slice(1)) : [];
 }
 
 /** Whether the old way is to be ended now. Says who keeps it open. */
-export async function isOldWayOver({ runtime, clock, report }: Context, finish: boolean): Promise<boolean> {
-  const way = await readOldWay(runtime.store);
-  if (way === null) return false;
-  const isOver = finish || way.isClosing || isUnused(way, clock.now());
-  if (!isOver) report("clients may still come in the old way as well; vedette up --finish ends that");
-  return isOver;
+export async function shouldEndLegacyAccess(
+  { runtime, clock, report }: Context,
+  finish: boolean,
+): Promise<boolean> {
+  const legacyAccess = await readLegacyAccessStatus(runtime.store);
+  if (legacyAccess === null) return false;
+  const shouldEnd = finish || legacyAccess.isClosing || isUnused(legacyAccess, clock.now());
+  if (!shouldEnd) report("clients may still come in the old way as well; vedette up --finish ends that");
+  return shouldEnd;
 }
 
-function isUnused({ clients, last }: OldWaySeen, now: number): boolean {
-  return clients.length === 0 && now - last >= QUIET_MS;
+function isUnused({ clients, last }: LegacyAccessStatus, now: number): boolean {
+  return clients.length === 0 && now - last >= LEGACY_ACCESS_IDLE_MS;
 }

@@ -1,25 +1,25 @@
-import { until } from "../clock.ts";
-import { backMsOf } from "../cluster/can-switchover.ts";
-import { unsettled } from "../cluster/settled.ts";
+import { pollUntil } from "../clock.ts";
+import { getSwitchoverReadyTimeoutMs } from "../cluster/can-switchover.ts";
+import { listConvergenceIssues } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain, VedetteError } from "../errors.ts";
-import { persistenceInfo } from "../redis/info.ts";
+import { describeError, VedetteError } from "../errors.ts";
+import { getPersistenceInfo } from "../redis/info.ts";
 import type { NodeId, RedisNode, Topology } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { withNode, type Context } from "./context.ts";
-import { MasterByNow, restartNode } from "./one-node.ts";
-import { restartOrder } from "./plans/plan-restart.ts";
-import { SETTLE_DEADLINE_MS } from "./plans/plan-up.ts";
-import { NotNow } from "./preconditions.ts";
-import { beforeSwitchover, switchover } from "./switchover.ts";
-import { askInfo } from "../redis/client.ts";
+import { NodeBecameMasterError, restartNode } from "./one-node.ts";
+import { computeRestartOrder } from "./plans/plan-restart.ts";
+import { SETTLE_TIMEOUT_MS } from "./plans/plan-up.ts";
+import { PreconditionError } from "./preconditions.ts";
+import { prepareSwitchover, switchover } from "./switchover.ts";
+import { queryInfo } from "../redis/client.ts";
 
-interface Turns {
+interface RollingRestartOptions {
   /**
    * `last`: before its own turn. `first`: to the first data node that is done, for nodes that get an older server than it has, and might not
    * read what it sends.
    */
-  masterMoves: "first" | "last";
+  switchoverTiming: "first" | "last";
   /** The advice to give should the restarts end half way. */
   advice: string;
 }
@@ -28,34 +28,36 @@ interface Turns {
  * Every restart is an operation of its own and looks before it acts: should one of them fail, the others serve, and a second call
  * begins anew. `signal` ends it between two nodes.
  */
-export async function oneByOne(
+export async function performRollingRestart(
   ctx: Context,
-  doing: string,
+  activity: string,
   nodes: readonly NodeId[],
   signal: AbortSignal,
-  { masterMoves, advice }: Turns,
+  { switchoverTiming, advice }: RollingRestartOptions,
 ): Promise<NodeId[]> {
-  const due = new Set(nodes);
+  const pending = new Set(nodes);
   const restarted: NodeId[] = [];
   try {
     for (;;) {
-      let snapshot = await whole(ctx, doing, signal);
-      if (due.size > 0 && (await untilRewritten(ctx, signal))) snapshot = await whole(ctx, doing, signal);
-      const next = restartOrder(snapshot).find((id) => due.has(id));
+      let snapshot = await waitUntilRedundant(ctx, activity, signal);
+      if (pending.size > 0 && (await waitForAofRewrites(ctx, signal)))
+        snapshot = await waitUntilRedundant(ctx, activity, signal);
+      const next = computeRestartOrder(snapshot).find((id) => pending.has(id));
       if (next === undefined) return restarted;
       const master = snapshot.master?.node ?? "";
-      const early = masterMoves === "first" ? successorAmongDone(ctx.topology, snapshot, due) : undefined;
-      if (next === master || (early !== undefined && due.has(master))) {
-        await handOver(ctx, master, signal, early ?? null);
+      const earlySuccessor =
+        switchoverTiming === "first" ? findRestartedSuccessor(ctx.topology, snapshot, pending) : undefined;
+      if (next === master || (earlySuccessor !== undefined && pending.has(master))) {
+        await switchOverBeforeRestart(ctx, master, signal, earlySuccessor ?? null);
         continue;
       }
       if (!(await restartUnlessMaster(ctx, next))) continue;
-      due.delete(next);
+      pending.delete(next);
       restarted.push(next);
-      ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + due.size})`);
+      ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + pending.size})`);
     }
   } catch (error) {
-    throw new VedetteError(`${explain(error)}; not restarted: ${[...due].join(", ")}`, {
+    throw new VedetteError(`${describeError(error)}; not restarted: ${[...pending].join(", ")}`, {
       cause: error,
       next: advice,
     });
@@ -68,74 +70,79 @@ async function restartUnlessMaster(ctx: Context, id: NodeId): Promise<boolean> {
     await restartNode(ctx, id, false);
     return true;
   } catch (error) {
-    if (error instanceof MasterByNow) return false;
+    if (error instanceof NodeBecameMasterError) return false;
     throw error;
   }
 }
 
 /** A node that may never be promoted is done in vain: the master stays until the next is. */
-export function successorAmongDone(
+export function findRestartedSuccessor(
   topology: Topology,
   { nodes }: Snapshot,
-  due: ReadonlySet<NodeId>,
+  pending: ReadonlySet<NodeId>,
 ): NodeId | undefined {
-  const mayLead = (node: NodeId) =>
+  const isPromotable = (node: NodeId) =>
     topology.redis.nodes.some(({ id, priority }) => id === node && priority > 0);
-  return nodes.find(({ node }) => !due.has(node) && mayLead(node))?.node;
+  return nodes.find(({ node }) => !pending.has(node) && isPromotable(node))?.node;
 }
 
 /** Right after another move the Sentinels need a moment before the next one is allowed. */
-export async function handOver(
+export async function switchOverBeforeRestart(
   ctx: Context,
   from: NodeId,
   signal: AbortSignal,
   to: NodeId | null = null,
 ): Promise<void> {
-  await untilRewritten(ctx, signal);
+  await waitForAofRewrites(ctx, signal);
   const request = { to, reason: `${from} is to be restarted`, by: "vedette restart" };
-  const move = () => switchover(ctx, request, signal);
+  const runSwitchover = () => switchover(ctx, request, signal);
   // A switchover that one look allows the next may refuse: a Sentinel doubts a replica for as long as it connects to it anew.
   const attempt = async () => {
-    const isAllowed = await beforeSwitchover(ctx, to).then(
+    const isAllowed = await prepareSwitchover(ctx, to).then(
       () => true,
       () => false,
     );
     return (
       isAllowed &&
-      move().catch((error: unknown) => {
-        if (error instanceof NotNow) return null;
+      runSwitchover().catch((error: unknown) => {
+        if (error instanceof PreconditionError) return null;
         throw error;
       })
     );
   };
-  const patience = { deadlineMs: backMsOf(ctx.topology), everyMs: 500, clock: ctx.clock, signal };
-  const { promoted } = (await until(attempt, patience)) ?? (await move());
+  const pollOptions = {
+    timeoutMs: getSwitchoverReadyTimeoutMs(ctx.topology),
+    intervalMs: 500,
+    clock: ctx.clock,
+    signal,
+  };
+  const { promoted } = (await pollUntil(attempt, pollOptions)) ?? (await runSwitchover());
   ctx.report(`${promoted} is master now, in the place of ${from}`);
 }
 
 /** Enough for some gigabytes; a node that is always at it must not keep all others from their turn: ms. */
-const REWRITE_MS = 120_000;
+const AOF_REWRITE_TIMEOUT_MS = 120_000;
 
 /**
  * A node that was restarted copies all data, and then writes its append-only file anew (restartAOFAfterSYNC). Until then that copy is on no
  * disk; and Sentinels that share the disk wait for it in each step of a failover (sentinelFlushConfig), and all clients with them.
  * Returns whether it has waited.
  */
-async function untilRewritten(ctx: Context, signal: AbortSignal): Promise<boolean> {
-  const rewrites = (node: RedisNode) =>
+async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<boolean> {
+  const isRewriting = (node: RedisNode) =>
     withNode(ctx, node, async (redis) => {
-      const info = persistenceInfo(await askInfo(redis, "persistence"));
+      const info = getPersistenceInfo(await queryInfo(redis, "persistence"));
       return info.aofRewriteInProgress === true || info.aofRewriteScheduled === true;
     }).catch(() => false); // whether one that does not answer stands in the way is for the step itself to say
-  const over = ctx.clock.monotonic() + REWRITE_MS;
+  const expiresAt = ctx.clock.monotonic() + AOF_REWRITE_TIMEOUT_MS;
   let waited = false;
   for (const node of ctx.topology.redis.nodes) {
-    if (!(await rewrites(node))) continue;
+    if (!(await isRewriting(node))) continue;
     waited = true;
     ctx.report(`waiting: ${node.id} writes its append-only file anew`);
-    const deadlineMs = Math.max(0, over - ctx.clock.monotonic());
-    const patience = { deadlineMs, everyMs: 100, clock: ctx.clock, signal };
-    if ((await until(async () => !(await rewrites(node)), patience)) === null && !signal.aborted)
+    const timeoutMs = Math.max(0, expiresAt - ctx.clock.monotonic());
+    const pollOptions = { timeoutMs, intervalMs: 100, clock: ctx.clock, signal };
+    if ((await pollUntil(async () => !(await isRewriting(node)), pollOptions)) === null && !signal.aborted)
       ctx.report(`${node.id} is still at it; going on, though a hand-over may take longer for that`);
   }
   signal.throwIfAborted();
@@ -143,14 +150,18 @@ async function untilRewritten(ctx: Context, signal: AbortSignal): Promise<boolea
 }
 
 /** Waits until the cluster would survive the loss of any node. */
-export async function whole(ctx: Context, doing: string, signal: AbortSignal): Promise<Snapshot> {
+export async function waitUntilRedundant(
+  ctx: Context,
+  activity: string,
+  signal: AbortSignal,
+): Promise<Snapshot> {
   const { snapshot, missing } = await awaitCluster(ctx, {
-    missing: (seen) => unsettled(ctx.topology, seen),
-    patienceMs: SETTLE_DEADLINE_MS,
+    missing: (observed) => listConvergenceIssues(ctx.topology, observed),
+    stallTimeoutMs: SETTLE_TIMEOUT_MS,
     signal,
-    tell: true,
+    reportProgress: true,
   });
   signal.throwIfAborted();
-  if (missing.length > 0) throw new VedetteError(`${doing}: ${missing[0]}`);
+  if (missing.length > 0) throw new VedetteError(`${activity}: ${missing[0]}`);
   return snapshot;
 }

@@ -1,51 +1,51 @@
-import { writesWithout } from "../cluster/replaceable.ts";
+import { describeMasterStopImpact } from "../cluster/replaceable.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { untouched, VedetteError } from "../errors.ts";
-import { isRefused, firstMaster } from "./plans/first-master.ts";
+import { createRefusalError, VedetteError } from "../errors.ts";
+import { isInitialMasterRefusal, chooseInitialMaster } from "./plans/first-master.ts";
 import {
-  assertKept,
+  assertStopKeepsData,
   assertLegacyAccessUnchanged,
-  assertOurs,
-  assertOursToStop,
-  assertRoomFor,
-  assertWayInStays,
-  assertWhole,
-  lookToStop,
-  refuseNeedlessForce,
+  assertManagedCluster,
+  assertManagedForStop,
+  assertNoResourceConflicts,
+  assertAccessSettingsUnchanged,
+  assertNoInterruptedRestore,
+  observeBeforeStop,
+  assertForceMasterAllowed,
 } from "./preconditions.ts";
-import { asItRuns, requireNode, underLease, type Context } from "./context.ts";
-import { look } from "./look.ts";
-import { keepOthers, planStart } from "./plans/plan-up.ts";
-import { refuseLoss, beforeStop, stopStep } from "./plans/plan-down.ts";
-import { assertReadable } from "./readable-data.ts";
-import { assertRehearsed } from "./rehearsal/rehearse.ts";
-import { run } from "./run/runner.ts";
+import { loadEffectiveContext, requireNode, withLease, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { planPreserveOtherNodes, planNodeStart } from "./plans/plan-up.ts";
+import { assertDataFilesExist, planBeforeStop, createStopStep } from "./plans/plan-down.ts";
+import { assertDataReadable } from "./readable-data.ts";
+import { assertConfigDryRunPasses } from "./rehearsal/rehearse.ts";
+import { runSteps } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
-import type { Verb } from "./verb.ts";
-import type { Wanted } from "../runtimes/runtime.ts";
+import type { Operation } from "./verb.ts";
+import type { DesiredNodeState } from "../runtimes/runtime.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /** Starts one node, which is meant to be up from then on. */
 export async function startNode(ctx: Context, id: NodeId, force: boolean): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  await assertRehearsed(ctx);
-  await underLease(ctx, `start ${id}`, "change", async (lease) => {
-    if (force) await refuseNeedlessForce(ctx, id); // here: the steward may just have brought the master back
-    await assertPlace(ctx, id);
-    const [records, forced] = [await ctx.runtime.records(), force ? id : null];
-    const first = firstMaster(ctx.topology, records, forced);
-    await run(ctx, `start ${id}`, lease, [
+  await assertConfigDryRunPasses(ctx);
+  await withLease(ctx, `start ${id}`, "change", async (lease) => {
+    if (force) await assertForceMasterAllowed(ctx, id); // here: the steward may just have brought the master back
+    await assertNodeCanStart(ctx, id);
+    const [records, forced] = [await ctx.runtime.readRecords(), force ? id : null];
+    const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
+    await runSteps(ctx, `start ${id}`, lease, [
       { do: "claim-state" },
-      ...keepOthers({ force: forced, records, now: ctx.clock.now() }),
-      ...planStart(node, isRefused(first) ? null : first, force),
+      ...planPreserveOtherNodes({ force: forced, records, now: ctx.clock.now() }),
+      ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster, force),
     ]);
   });
 }
 
 /** `force`: as master, whatever the Sentinels say. */
-type OneNode = { node: NodeId; force: boolean };
+type NodeRequest = { node: NodeId; force: boolean };
 
-export const startVerb: Verb<OneNode, object, { node: NodeId; state: "started" }> = {
+export const startOperation: Operation<NodeRequest, object, { node: NodeId; state: "started" }> = {
   propose: async (_, { node, force }) => {
     const text = `Start ${node} as master, whatever the Sentinels say? The others will copy it; what they hold now is kept aside. Two masters may take writes until the Sentinels settle it.`;
     return { plan: {}, question: force ? { text, answer: "yes" } : null };
@@ -57,13 +57,17 @@ export const startVerb: Verb<OneNode, object, { node: NodeId; state: "started" }
 };
 
 /** `force`: kills it. */
-export const stopVerb: Verb<OneNode, { isMaster: boolean }, { node: NodeId; state: "stopped" }> = {
+export const stopOperation: Operation<
+  NodeRequest,
+  { isMaster: boolean },
+  { node: NodeId; state: "stopped" }
+> = {
   propose: async (ctx, { node }) => {
-    const snapshot = await look(await asItRuns(ctx));
-    const isMaster = actsAsMaster(snapshot, node);
+    const snapshot = await observeCluster(await loadEffectiveContext(ctx));
+    const isMaster = isActingMaster(snapshot, node);
     const text =
       snapshot.master?.node === node
-        ? `${node} is the master: ${writesWithout(ctx.topology, snapshot, node)}. Stop it?`
+        ? `${node} is the master: ${describeMasterStopImpact(ctx.topology, snapshot, node)}. Stop it?`
         : `${node} answers as master, though no majority of the Sentinels names it: clients may write there. Stop it?`;
     return { plan: { isMaster }, question: isMaster ? { text, answer: "yes" } : null };
   },
@@ -79,26 +83,26 @@ export const stopVerb: Verb<OneNode, { isMaster: boolean }, { node: NodeId; stat
  * @param mayBeMaster false: it is refused if the node is the master by now, as after a failover whose lease was waited for
  */
 export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMaster = true): Promise<void> {
-  await underLease(ctx, `stop ${id}`, "stop", async (lease) => {
-    const snapshot = await lookToStop(ctx);
-    assertOursToStop(ctx, snapshot, id);
-    if (!mayBeMaster && actsAsMaster(snapshot, id))
-      throw untouched(
+  await withLease(ctx, `stop ${id}`, "stop", async (lease) => {
+    const snapshot = await observeBeforeStop(ctx);
+    assertManagedForStop(ctx, snapshot, id);
+    if (!mayBeMaster && isActingMaster(snapshot, id))
+      throw createRefusalError(
         `stopping ${id}: it has become the master meanwhile`,
         `vedette stop ${id} again tells what that costs`,
       );
-    const steps = await planStop(ctx, snapshot, id, force);
-    await run(ctx, `stop ${id}`, lease, steps);
+    const steps = await planNodeStop(ctx, snapshot, id, force);
+    await runSteps(ctx, `stop ${id}`, lease, steps);
   });
 }
 
 /** By the Sentinels' word or its own: right after a promotion, or while they restart, no majority names it. */
-function actsAsMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
+function isActingMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
   return master?.node === id || nodes.some(({ node, role }) => node === id && role === "master");
 }
 
 /** The refusal to restart a node that was a replica when that was planned. */
-export class MasterByNow extends VedetteError {}
+export class NodeBecameMasterError extends VedetteError {}
 
 /**
  * Stops and starts one node under one lease, so that nothing comes between.
@@ -107,57 +111,60 @@ export class MasterByNow extends VedetteError {}
  */
 export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  await assertRehearsed(ctx);
-  await underLease(ctx, `restart ${id}`, "change", async (lease) => {
-    await assertPlace(ctx, id);
-    const first = firstMaster(ctx.topology, await ctx.runtime.records(), null);
-    const snapshot = await lookToStop(ctx);
+  await assertConfigDryRunPasses(ctx);
+  await withLease(ctx, `restart ${id}`, "change", async (lease) => {
+    await assertNodeCanStart(ctx, id);
+    const initialMaster = chooseInitialMaster(ctx.topology, await ctx.runtime.readRecords(), null);
+    const snapshot = await observeBeforeStop(ctx);
     if (!mayBeMaster && snapshot.master?.node === id)
-      throw new MasterByNow(`restarting ${id}: it has become the master meanwhile; nothing was touched`, {
-        next: "type it again: another node takes over first",
-      });
-    await run(ctx, `restart ${id}`, lease, [
-      ...(await planStop(ctx, snapshot, id, false, "down-for-now")),
-      ...planStart(node, isRefused(first) ? null : first),
+      throw new NodeBecameMasterError(
+        `restarting ${id}: it has become the master meanwhile; nothing was touched`,
+        {
+          next: "type it again: another node takes over first",
+        },
+      );
+    await runSteps(ctx, `restart ${id}`, lease, [
+      ...(await planNodeStop(ctx, snapshot, id, false, "down-for-now")),
+      ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster),
     ]);
   });
 }
 
 /** Throws when this node would not come back as one of the cluster with its data. */
-export async function assertNodeComesBack(ctx: Context, id: NodeId): Promise<void> {
-  await assertRehearsed(ctx); // it comes back with what the topology says now
-  await assertPlace(ctx, id);
+export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<void> {
+  await assertConfigDryRunPasses(ctx); // it comes back with what the topology says now
+  await assertNodeCanStart(ctx, id);
 }
 
 /** A node joins whoever answers at the others' addresses. The port of one that runs is taken by itself. */
-async function assertPlace(ctx: Context, id: NodeId): Promise<void> {
-  await assertWhole(ctx);
+async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
+  await assertNoInterruptedRestore(ctx);
   await assertLegacyAccessUnchanged(ctx);
-  await assertOurs(ctx, `starting ${id}`);
-  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
+  await assertManagedCluster(ctx, `starting ${id}`);
+  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
   const others = processes.filter(({ node, pid }) => node !== id && pid !== null).map(({ node }) => node);
   // With another way in than the others have it could neither follow them nor be followed.
-  await assertWayInStays(ctx, `starting ${id}`, others);
+  await assertAccessSettingsUnchanged(ctx, `starting ${id}`, others);
   const process = processes.find(({ node }) => node === id);
-  if (process?.state === "stopped") await assertRoomFor(ctx, [id]);
-  await assertReadable(ctx, { records, processes }, [id]);
+  if (process?.state === "stopped") await assertNoResourceConflicts(ctx, [id]);
+  await assertDataReadable(ctx, { records, processes }, [id]);
 }
 
-async function planStop(
+async function planNodeStop(
   ctx: Context,
   snapshot: Snapshot,
   id: NodeId,
   force: boolean,
-  up: Wanted = false,
+  desiredState: DesiredNodeState = false,
 ): Promise<Step[]> {
   requireNode(ctx.topology, id);
-  if (!force) await assertKept(ctx, snapshot, [id]);
+  if (!force) await assertStopKeepsData(ctx, snapshot, [id]);
   const isLast = snapshot.nodes.every(({ node, state }) => node === id || state !== "up");
   if (!force && isLast && ctx.runtime.runsHere)
-    refuseLoss(ctx.topology, snapshot, await ctx.runtime.records());
+    assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
   return [
-    { do: "want", nodes: [id], up },
-    ...(force ? [] : beforeStop(snapshot, id)),
-    stopStep(id, force ? "kill" : "graceful"),
+    { do: "want", nodes: [id], up: desiredState },
+    ...(force ? [] : planBeforeStop(snapshot, id)),
+    createStopStep(id, force ? "kill" : "graceful"),
   ];
 }

@@ -3,19 +3,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Release } from "../cluster/compatibility.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain, untouched, VedetteError } from "../errors.ts";
-import { askInfo, type RedisConnection } from "../redis/client.ts";
-import { serverInfo } from "../redis/info.ts";
-import { maxMemoryOf, settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
-import { PROXY_CLIENT } from "../topology/proxy.ts";
+import { describeError, createRefusalError, VedetteError } from "../errors.ts";
+import { queryInfo, type RedisConnection } from "../redis/client.ts";
+import { getServerInfo } from "../redis/info.ts";
+import { getMaxMemory, getDirectiveValue, type NodeId, type RedisNode } from "../topology/model.ts";
+import { PROXY_CLIENT_NAME } from "../topology/proxy.ts";
 import { readErrorBaseline } from "./actions/replication-errors.ts";
-import { withScratch } from "./backup/proof/scratch-server.ts";
-import { PATIENT_MS, withNode, type Context } from "./context.ts";
-import { clientsIn, pairs } from "./examine/replies.ts";
-import { databasesOf, loadSettings } from "./plans/load-settings.ts";
-import { buildPreflightReport, type PreflightReport, type ServerFacts } from "./plans/preflight-report.ts";
+import { withScratchServer } from "./backup/proof/scratch-server.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "./context.ts";
+import { parseClientList, parseKeyValueReply } from "./examine/replies.ts";
+import { getDatabaseCount, selectLoadSettings } from "./plans/load-settings.ts";
+import { buildPreflightReport, type PreflightReport, type ServerProfile } from "./plans/preflight-report.ts";
 import { COMPARED_SETTINGS } from "./plans/preflight-settings.ts";
-import { parseAclUsers, type ConnectedClient } from "./plans/preflight-users.ts";
+import { parseEnabledAclUsers, type ConnectedClient } from "./plans/preflight-users.ts";
 
 const TARGET_START_TIMEOUT_MS = 30_000;
 
@@ -31,17 +31,20 @@ export async function preflightAdoption(
   accepted: readonly string[],
 ): Promise<PreflightReport> {
   const { source, clients } = await inspectSource(redis).catch((cause: unknown) => {
-    throw new VedetteError(`inspecting ${redis.host}:${redis.port}: ${explain(cause)}; nothing was touched`, {
-      cause,
-      next: "give --user the name of a user who can run CONFIG, ACL, CLIENT and MODULE LIST",
-    });
+    throw new VedetteError(
+      `inspecting ${redis.host}:${redis.port}: ${describeError(cause)}; nothing was touched`,
+      {
+        cause,
+        next: "give --user the name of a user who can run CONFIG, ACL, CLIENT and MODULE LIST",
+      },
+    );
   });
   const running = snapshot.nodes.filter(({ state }) => state === "up");
   const [first, ...others] = await Promise.all(
-    running.map(({ node }) => withNode(ctx, node, inspectServer, PATIENT_MS)),
+    running.map(({ node }) => withNode(ctx, node, inspectServer, SLOW_QUERY_TIMEOUT_MS)),
   );
   if (first === undefined)
-    throw untouched(`inspecting ${ctx.topology.name}: no node is running`, "vedette up");
+    throw createRefusalError(`inspecting ${ctx.topology.name}: no node is running`, "vedette up");
   const baseline = await readErrorBaseline(redis);
   const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;
   const targets = [first, ...others] as const;
@@ -55,12 +58,12 @@ export async function preflightUpgrade(
   to: Release,
   accepted: readonly string[],
 ): Promise<PreflightReport> {
-  const { source, clients } = await withNode(ctx, master, inspectSource, PATIENT_MS);
+  const { source, clients } = await withNode(ctx, master, inspectSource, SLOW_QUERY_TIMEOUT_MS);
   const { nodes } = ctx.topology.redis;
   // The report shows the settings as unknown: a failure here must not block a rollback.
   const next = await inspectNextStart(ctx, nodes.find(({ id }) => id === master) ?? nodes[0]).catch(
     (error: unknown) => {
-      ctx.report(explain(error));
+      ctx.report(describeError(error));
       return { ...to, settings: null, modules: null };
     },
   );
@@ -70,27 +73,27 @@ export async function preflightUpgrade(
 }
 
 /** Starts the installed server without data or a port, to read the node's settings with that release's defaults. */
-async function inspectNextStart(ctx: Context, node: RedisNode): Promise<ServerFacts> {
+async function inspectNextStart(ctx: Context, node: RedisNode): Promise<ServerProfile> {
   const dir = await mkdtemp(join(tmpdir(), "vedette-preflight-"));
-  const use = {
+  const options = {
     rdb: join(dir, "empty.rdb"),
-    databases: databasesOf(node),
+    databases: getDatabaseCount(node),
     settings: [
-      ...loadSettings(node.directives),
+      ...selectLoadSettings(node.directives),
       ...node.directives.filter(({ name }) => COMPARED_SETTINGS.includes(name)),
     ],
-    doing: "reading the settings of the new server",
+    action: "reading the settings of the new server",
     signal: AbortSignal.timeout(TARGET_START_TIMEOUT_MS),
   };
   try {
-    const facts = await withScratch(ctx, use, inspectServer);
+    const facts = await withScratchServer(ctx, options, inspectServer);
     // The temporary server overrides the following settings, so they come from the topology.
     const settings = new Map(facts.settings);
-    settings.set("maxmemory", String(maxMemoryOf(node)));
-    settings.set("appendonly", settingOf(node, "appendonly")?.toLowerCase() ?? "no");
+    settings.set("maxmemory", String(getMaxMemory(node)));
+    settings.set("appendonly", getDirectiveValue(node, "appendonly")?.toLowerCase() ?? "no");
     settings.set(
       "replica-serve-stale-data",
-      settingOf(node, "replica-serve-stale-data")?.toLowerCase() ?? "yes",
+      getDirectiveValue(node, "replica-serve-stale-data")?.toLowerCase() ?? "yes",
     );
     const save = node.directives.filter(({ name }) => name === "save").flatMap(({ args }) => args);
     if (save.length === 0) settings.delete("save");
@@ -103,13 +106,13 @@ async function inspectNextStart(ctx: Context, node: RedisNode): Promise<ServerFa
 
 async function inspectSource(
   redis: RedisConnection,
-): Promise<{ source: ServerFacts; clients: ConnectedClient[] }> {
+): Promise<{ source: ServerProfile; clients: ConnectedClient[] }> {
   return { source: await inspectServer(redis), clients: await listClients(redis) };
 }
 
-async function inspectServer(redis: RedisConnection): Promise<ServerFacts> {
-  const { product, version } = serverInfo(await askInfo(redis, "server"));
-  const settings = pairs(await redis.call("CONFIG", "GET", "*"));
+async function inspectServer(redis: RedisConnection): Promise<ServerProfile> {
+  const { product, version } = getServerInfo(await queryInfo(redis, "server"));
+  const settings = parseKeyValueReply(await redis.call("CONFIG", "GET", "*"));
   // Hardened servers often disable MODULE; INFO lists the same modules.
   const modules = String(await redis.call("INFO", "modules")).matchAll(/^module:name=([^,\r\n]+)/gm);
   const users = (await redis.call("ACL", "LIST")) as unknown[];
@@ -118,17 +121,17 @@ async function inspectServer(redis: RedisConnection): Promise<ServerFacts> {
     version,
     settings: new Map([...settings].filter(([name]) => COMPARED_SETTINGS.includes(name))),
     modules: [...modules].map(([, name = ""]) => name),
-    users: parseAclUsers(users.map(String)),
+    users: parseEnabledAclUsers(users.map(String)),
   };
 }
 
 /** Leaves out this connection, replication links (flags S and M), Sentinels and the proxy's health checks. */
 async function listClients(redis: RedisConnection): Promise<ConnectedClient[]> {
   const ownId = String(await redis.call("CLIENT", "ID"));
-  return clientsIn(await redis.call("CLIENT", "LIST")).flatMap(
+  return parseClientList(await redis.call("CLIENT", "LIST")).flatMap(
     ({ id, flags = "", name = "", addr = "", user = "default" }) => {
       const isInternal = /[SM]/.test(flags) || /^sentinel-[0-9a-f]+-(?:cmd|pubsub)$/.test(name);
-      if (id === ownId || isInternal || name === PROXY_CLIENT) return [];
+      if (id === ownId || isInternal || name === PROXY_CLIENT_NAME) return [];
       return [{ user, host: addr.replace(/:\d+$/, ""), name }];
     },
   );

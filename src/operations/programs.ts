@@ -1,15 +1,15 @@
 import { spawn } from "node:child_process";
 import { basename } from "node:path";
 import { VedetteError } from "../errors.ts";
-import type { Program } from "../runtimes/runtime.ts";
+import type { BinaryInvocation } from "../runtimes/runtime.ts";
 
 /** A program that does not end at SIGTERM is killed after this many ms. */
-const PATIENCE_MS = 2_000;
+const KILL_GRACE_PERIOD_MS = 2_000;
 
 /** Some print what stands in files that others have written; one that prints more is killed: characters. */
-const MOST_PRINTED = 32 * 1024 * 1024;
+const MAX_OUTPUT_CHARS = 32 * 1024 * 1024;
 
-export interface ProgramOptions {
+export interface RunBinaryOptions {
   /** Ends the program. */
   signal?: AbortSignal;
 }
@@ -20,50 +20,50 @@ export interface ProgramOptions {
  * Throws when it cannot be started, ends badly (with the end of what it printed), or `signal` aborts; then the
  * error is the signal's reason. In every case the program is gone when this returns.
  */
-export async function runProgram(
-  doing: string,
-  program: Pick<Program, "path" | "args">,
+export async function runBinary(
+  activity: string,
+  binary: Pick<BinaryInvocation, "path" | "args">,
   args: readonly string[],
-  { signal }: ProgramOptions = {},
+  { signal }: RunBinaryOptions = {},
 ): Promise<string> {
   signal?.throwIfAborted();
   const { REDISCLI_AUTH: _, ...env } = process.env;
-  const { path } = program;
-  const child = spawn(path, [...program.args, ...args], { env, stdio: ["ignore", "pipe", "pipe"] });
-  const printed = { stdout: "", stderr: "" };
-  const hear = (stream: keyof typeof printed) =>
+  const { path } = binary;
+  const child = spawn(path, [...binary.args, ...args], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const output = { stdout: "", stderr: "" };
+  const capture = (stream: keyof typeof output) =>
     child[stream].setEncoding("utf8").on("data", (text: string) => {
-      if (printed[stream].length + text.length <= MOST_PRINTED) printed[stream] += text;
+      if (output[stream].length + text.length <= MAX_OUTPUT_CHARS) output[stream] += text;
       else child.kill("SIGKILL");
     });
-  hear("stdout");
-  hear("stderr");
-  let killer: NodeJS.Timeout | undefined;
-  const end = () => {
+  capture("stdout");
+  capture("stderr");
+  let killTimer: NodeJS.Timeout | undefined;
+  const terminate = () => {
     child.kill("SIGTERM");
-    killer = setTimeout(() => child.kill("SIGKILL"), PATIENCE_MS);
+    killTimer = setTimeout(() => child.kill("SIGKILL"), KILL_GRACE_PERIOD_MS);
   };
-  signal?.addEventListener("abort", end, { once: true });
+  signal?.addEventListener("abort", terminate, { once: true });
   try {
-    const ending = await new Promise<string | null>((resolve, reject) => {
+    const failure = await new Promise<string | null>((resolve, reject) => {
       child.once("error", reject);
-      child.once("close", (code, by) =>
-        resolve(by === null ? (code === 0 ? null : `exit code ${code}`) : `ended by ${by}`),
+      child.once("close", (code, exitSignal) =>
+        resolve(exitSignal === null ? (code === 0 ? null : `exit code ${code}`) : `ended by ${exitSignal}`),
       );
     });
     signal?.throwIfAborted();
-    if (ending === null) return printed.stdout;
-    throw new VedetteError(`${doing}: ${basename(path)}: ${ending}${lastLines(printed)}`);
+    if (failure === null) return output.stdout;
+    throw new VedetteError(`${activity}: ${basename(path)}: ${failure}${formatLastLines(output)}`);
   } catch (error) {
     if (error instanceof VedetteError) throw error;
-    throw new VedetteError(`${doing}: running ${basename(path)}`, { cause: error });
+    throw new VedetteError(`${activity}: running ${basename(path)}`, { cause: error });
   } finally {
-    clearTimeout(killer);
-    signal?.removeEventListener("abort", end);
+    clearTimeout(killTimer);
+    signal?.removeEventListener("abort", terminate);
   }
 }
 
-function lastLines({ stdout, stderr }: { stdout: string; stderr: string }): string {
+function formatLastLines({ stdout, stderr }: { stdout: string; stderr: string }): string {
   const lines = `${stdout}\n${stderr}`.split("\n").filter((line) => line.trim() !== "");
   return lines
     .slice(-4)

@@ -1,37 +1,42 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain, VedetteError, untouched } from "../errors.ts";
-import type { DataRoom } from "../runtimes/node-data.ts";
+import { describeError, VedetteError, createRefusalError } from "../errors.ts";
+import type { DataDiskUsage } from "../runtimes/node-data.ts";
 import type { NodeId } from "../topology/model.ts";
-import { assertCan, withoutOwnOperation } from "./preconditions.ts";
-import { requireNode, underLease, type Context } from "./context.ts";
-import { look } from "./look.ts";
-import { refuseUnread } from "./plans/refuse-start.ts";
-import { costsOfReinit, planReinit, tooLittleRoom, type ReinitRequest } from "./plans/plan-reinit.ts";
-import { assertRehearsed } from "./rehearsal/rehearse.ts";
-import { run } from "./run/runner.ts";
+import { assertOperationAllowed, withoutOwnOperation } from "./preconditions.ts";
+import { requireNode, withLease, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { assertDataWillBeLoaded } from "./plans/refuse-start.ts";
+import {
+  listReplicaDowntimeRisks,
+  planReinit,
+  checkReinitDiskSpace,
+  type ReinitRequest,
+} from "./plans/plan-reinit.ts";
+import { assertConfigDryRunPasses } from "./rehearsal/rehearse.ts";
+import { runSteps } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
-import { assertShown, type Verb } from "./verb.ts";
+import { assertImpactsConfirmed, type Operation } from "./verb.ts";
 
 export interface ReinitPlan {
   steps: Step[];
-  room: DataRoom;
+  room: DataDiskUsage;
   /** The costs to the cluster meanwhile. */
   costs: string[];
 }
 
-export const reinitVerb: Verb<
+export const reinitOperation: Operation<
   ReinitRequest,
   ReinitPlan,
   { node: NodeId; state: "in-sync"; seconds: number }
 > = {
   propose: async (ctx, request) => ({
-    plan: await plan(ctx, request, await look(ctx)),
+    plan: await prepareReinit(ctx, request, await observeCluster(ctx)),
     question: { text: `Rebuild ${request.node}?`, answer: "yes" },
   }),
   run: async (ctx, request, { costs }) => {
-    const begun = ctx.clock.monotonic();
-    await reinit(ctx, request, costs);
-    return { node: request.node, state: "in-sync", seconds: (ctx.clock.monotonic() - begun) / 1000 };
+    const startedAt = ctx.clock.monotonic();
+    await reinitReplica(ctx, request, costs);
+    return { node: request.node, state: "in-sync", seconds: (ctx.clock.monotonic() - startedAt) / 1000 };
   },
 };
 
@@ -40,48 +45,56 @@ export const reinitVerb: Verb<
  *
  * @param shown the costs that a person has agreed to: it is refused if it has another one by now
  */
-export async function reinit(ctx: Context, request: ReinitRequest, shown?: readonly string[]): Promise<void> {
-  await assertRehearsed(ctx); // it comes back with what the topology says now
-  await underLease(ctx, `reinit ${request.node}`, "change", async (lease) => {
-    const { steps, costs } = await plan(ctx, request, withoutOwnOperation(await look(ctx)));
-    assertShown(`rebuilding ${request.node}`, costs, shown ?? costs);
+export async function reinitReplica(
+  ctx: Context,
+  request: ReinitRequest,
+  confirmedCosts?: readonly string[],
+): Promise<void> {
+  await assertConfigDryRunPasses(ctx); // it comes back with what the topology says now
+  await withLease(ctx, `reinit ${request.node}`, "change", async (lease) => {
+    const { steps, costs } = await prepareReinit(
+      ctx,
+      request,
+      withoutOwnOperation(await observeCluster(ctx)),
+    );
+    assertImpactsConfirmed(`rebuilding ${request.node}`, costs, confirmedCosts ?? costs);
     try {
-      await run(ctx, `reinit ${request.node}`, lease, steps);
+      await runSteps(ctx, `reinit ${request.node}`, lease, steps);
     } catch (error) {
-      throw await withPlace(ctx, request.node, error);
+      throw await addOldDataLocation(ctx, request.node, error);
     }
   });
 }
 
 /** The plan that `reinit` would carry out now. Throws when it is not allowed; nothing was touched then. */
-async function plan(ctx: Context, request: ReinitRequest, snapshot: Snapshot): Promise<ReinitPlan> {
-  const doing = `rebuilding ${request.node}`;
+async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Snapshot): Promise<ReinitPlan> {
+  const activity = `rebuilding ${request.node}`;
   const node = requireNode(ctx.topology, request.node);
-  assertCan(ctx, snapshot, { operation: "reinit", node: request.node }, doing);
-  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
-  refuseUnread(ctx.topology, { records, processes }, [request.node]);
-  const room = await ctx.runtime.data.room(request.node);
-  const lack = tooLittleRoom(snapshot, room, request.keep);
-  if (lack !== null) {
-    const next = request.keep
+  assertOperationAllowed(ctx, snapshot, { operation: "reinit", node: request.node }, activity);
+  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  assertDataWillBeLoaded(ctx.topology, { records, processes }, [request.node]);
+  const diskSpace = await ctx.runtime.data.getDiskUsage(request.node);
+  const shortage = checkReinitDiskSpace(snapshot, diskSpace, request.keepOldData);
+  if (shortage !== null) {
+    const next = request.keepOldData
       ? "make room; or copy its old data elsewhere, and have it deleted first: --no-keep"
       : "make room on the disk of its data directory";
-    throw untouched(`${doing}: ${lack}`, next);
+    throw createRefusalError(`${activity}: ${shortage}`, next);
   }
-  const costs = costsOfReinit(ctx.topology, snapshot, request.node);
+  const costs = listReplicaDowntimeRisks(ctx.topology, snapshot, request.node);
   return {
     steps: planReinit(request, ctx.clock.now(), node.kind === "redis" && node.appendOnly),
-    room,
+    room: diskSpace,
     costs,
   };
 }
 
 /** The old data may be all that somebody has left to look into. */
-async function withPlace(ctx: Context, node: NodeId, error: unknown): Promise<unknown> {
-  const { aside } = await ctx.runtime.data.room(node);
+async function addOldDataLocation(ctx: Context, node: NodeId, error: unknown): Promise<unknown> {
+  const { aside } = await ctx.runtime.data.getDiskUsage(node);
   if (aside.length === 0) return error;
   const next = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
-  return new VedetteError(`${explain(error)}; its old data is kept in ${aside.join(" and ")}`, {
+  return new VedetteError(`${describeError(error)}; its old data is kept in ${aside.join(" and ")}`, {
     cause: error,
     next: `${next}vedette reinit ${node} again, which deletes it once the node is in sync`,
   });

@@ -1,22 +1,22 @@
-import { backMsOf } from "../cluster/can-switchover.ts";
-import { can } from "../cluster/can.ts";
-import { unsettled, unsettledNode } from "../cluster/settled.ts";
+import { getSwitchoverReadyTimeoutMs } from "../cluster/can-switchover.ts";
+import { checkPreconditions } from "../cluster/can.ts";
+import { listConvergenceIssues, listNodeConvergenceIssues } from "../cluster/settled.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { masterName, servingMaster } from "../cluster/view.ts";
-import { VedetteError, untouched } from "../errors.ts";
-import { allNodes, type NodeId } from "../topology/model.ts";
+import { getMasterName, findReachableMaster } from "../cluster/view.ts";
+import { VedetteError, createRefusalError } from "../errors.ts";
+import { listAllNodes, type NodeId } from "../topology/model.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
-import { asItRuns, requireNode, type Context } from "./context.ts";
-import { look } from "./look.ts";
-import { down } from "./down.ts";
-import { evictionCost, whyLongStart } from "./start-costs.ts";
-import { assertNodeComesBack, restartNode } from "./one-node.ts";
-import { handOver, oneByOne } from "./one-by-one.ts";
-import { planOneByOne, type RestartPlan } from "./plans/plan-restart.ts";
-import { SETTLE_DEADLINE_MS } from "./plans/plan-up.ts";
-import { assertOursToStop, assertWayInStays } from "./preconditions.ts";
-import { assertComesBack, up } from "./up.ts";
-import { askWhere, type Proposal, type Verb } from "./verb.ts";
+import { loadEffectiveContext, requireNode, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { bringClusterDown } from "./down.ts";
+import { getEvictionWarning, getSlowStartWarning } from "./start-costs.ts";
+import { assertNodeCanRestart, restartNode } from "./one-node.ts";
+import { switchOverBeforeRestart, performRollingRestart } from "./one-by-one.ts";
+import { planRollingRestart, type RestartPlan } from "./plans/plan-restart.ts";
+import { SETTLE_TIMEOUT_MS } from "./plans/plan-up.ts";
+import { assertManagedForStop, assertAccessSettingsUnchanged } from "./preconditions.ts";
+import { assertClusterCanRestart, bringClusterUp } from "./up.ts";
+import { createImpactPrompt, type Proposal, type Operation } from "./verb.ts";
 
 export interface RestartRequest {
   /** Null: the whole cluster. */
@@ -27,7 +27,7 @@ export interface RestartRequest {
   waitMs: number | null;
 }
 
-export interface Restarted {
+export interface RestartResult {
   /** In the order in which they came back. */
   restarted: NodeId[];
   /** The node that is master now; null where none is, as after the restart of a single node of a cluster in trouble. */
@@ -35,98 +35,111 @@ export interface Restarted {
   seconds: number;
 }
 
-const AT_ONCE = "vedette restart --all-at-once, for which nobody reads or writes for some seconds";
+const ALL_AT_ONCE_HINT = "vedette restart --all-at-once, for which nobody reads or writes for some seconds";
 
 /**
  * Restarts the cluster or a node of it so that clients go on: one node after the other, each once the one before it is whole
  * again, and the master after another node has taken over.
  */
-export const restartVerb: Verb<RestartRequest, RestartPlan, Restarted> = {
+export const restartOperation: Operation<RestartRequest, RestartPlan, RestartResult> = {
   propose: (ctx, request) =>
-    request.node === null ? proposeAll(ctx, request) : proposeOne(ctx, request.node),
+    request.node === null ? proposeClusterRestart(ctx, request) : proposeNodeRestart(ctx, request.node),
   run: async (ctx, { node, waitMs }, plan, signal) => {
-    const begun = ctx.clock.monotonic();
+    const startedAt = ctx.clock.monotonic();
     const restarted =
       node === null ? await restartAll(ctx, plan, signal) : await restartOne(ctx, node, plan, waitMs, signal);
-    const master = masterName(await look(ctx));
-    const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
+    const master = getMasterName(await observeCluster(ctx));
+    const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
     return { restarted, master, seconds };
   },
 };
 
-async function proposeAll(ctx: Context, request: RestartRequest): Promise<Proposal<RestartPlan>> {
+async function proposeClusterRestart(ctx: Context, request: RestartRequest): Promise<Proposal<RestartPlan>> {
   const { topology } = ctx;
-  const doing = `restarting ${topology.name}`;
-  const running = await look(await asItRuns(ctx));
-  const everyNode = allNodes(topology).map(({ id }) => id);
-  const rest = { order: everyNode, handsOver: null };
+  const activity = `restarting ${topology.name}`;
+  const running = await observeCluster(await loadEffectiveContext(ctx));
+  const everyNode = listAllNodes(topology).map(({ id }) => id);
+  const planDefaults = { order: everyNode, handsOver: null };
   if ([...running.nodes, ...running.sentinels].every(({ pid }) => pid === null)) {
-    assertOursToStop(ctx, running);
-    return { plan: { way: "start", ...rest, costs: [] }, question: null };
+    assertManagedForStop(ctx, running);
+    return { plan: { way: "start", ...planDefaults, costs: [] }, question: null };
   }
   if (request.allAtOnce) {
-    await assertComesBack(ctx);
-    const evicted = await evictionCost(ctx);
+    await assertClusterCanRestart(ctx);
+    const evictionWarning = await getEvictionWarning(ctx);
     const { master } = running;
     if (master !== null && master.node === null)
-      throw untouched(
-        `${doing}: its master is ${master.host}:${master.port}, which is not in vedette.yaml`,
+      throw createRefusalError(
+        `${activity}: its master is ${master.host}:${master.port}, which is not in vedette.yaml`,
         "put that node back, or have another one take over first: vedette switchover --to NODE",
       );
-    const long = master?.node == null ? null : await whyLongStart(ctx, running, master.node);
-    const costs = ["nobody reads or writes for some seconds", long, evicted].filter((cost) => cost !== null);
-    const question = askWhere(costs, `Restart all nodes of ${topology.name} at once?`);
-    return { plan: { way: "all-at-once", ...rest, costs }, question };
+    const slowStartWarning =
+      master?.node == null ? null : await getSlowStartWarning(ctx, running, master.node);
+    const costs = ["nobody reads or writes for some seconds", slowStartWarning, evictionWarning].filter(
+      (cost) => cost !== null,
+    );
+    const question = createImpactPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
+    return { plan: { way: "all-at-once", ...planDefaults, costs }, question };
   }
-  const plan = await planOnWhole(ctx, await assertWhole(ctx, doing), everyNode);
-  return { plan, question: askWhere(plan.costs, "Restart one node after the other?") };
+  const plan = await prepareRollingRestart(ctx, await assertReadyForRollingRestart(ctx, activity), everyNode);
+  return { plan, question: createImpactPrompt(plan.costs, "Restart one node after the other?") };
 }
 
 /** The plan for restarting these nodes one after the other, on the cluster that `assertWhole` has seen. */
-export async function planOnWhole(
+export async function prepareRollingRestart(
   ctx: Context,
   snapshot: Snapshot,
-  due: readonly NodeId[],
+  nodes: readonly NodeId[],
 ): Promise<RestartPlan> {
-  const plan = planOneByOne(ctx.topology, snapshot, due);
-  const evicted = await evictionCost(ctx);
-  return evicted === null ? plan : { ...plan, costs: [...plan.costs, evicted] };
+  const plan = planRollingRestart(ctx.topology, snapshot, nodes);
+  const evictionWarning = await getEvictionWarning(ctx);
+  return evictionWarning === null ? plan : { ...plan, costs: [...plan.costs, evictionWarning] };
 }
 
 /**
  * A restart one by one is for a cluster that would survive the loss of any node. After a restart or a failover that takes some seconds:
  * they are waited for, what does not come by itself is not. Throws where it is not allowed now; nothing was touched then.
  */
-export async function assertWhole(ctx: Context, doing: string): Promise<Snapshot> {
-  await assertComesBack(ctx);
+export async function assertReadyForRollingRestart(ctx: Context, activity: string): Promise<Snapshot> {
+  await assertClusterCanRestart(ctx);
   const { topology } = ctx;
-  const refusal = (seen: Snapshot) =>
-    can(topology, seen, { operation: "switchover", to: null, lastMoveAt: null });
-  const missingIn = (seen: Snapshot) => {
-    const refused = refusal(seen);
-    return refused === null ? unsettled(topology, seen) : [refused.reason];
+  const getRefusal = (observed: Snapshot) =>
+    checkPreconditions(topology, observed, { operation: "switchover", to: null, lastMoveAt: null });
+  const listUnmetConditions = (observed: Snapshot) => {
+    const refused = getRefusal(observed);
+    return refused === null ? listConvergenceIssues(topology, observed) : [refused.reason];
   };
-  await look(ctx); // patient with Sentinels on a busy machine, which the looks of the waiting are not
+  await observeCluster(ctx); // patient with Sentinels on a busy machine, which the looks of the waiting are not
   const { snapshot, missing } = await awaitCluster(ctx, {
-    missing: missingIn,
-    hopeless: stays,
-    patienceMs: backMsOf(topology),
+    missing: listUnmetConditions,
+    shouldGiveUp: needsIntervention,
+    stallTimeoutMs: getSwitchoverReadyTimeoutMs(topology),
   });
   if (missing.length > 0) {
-    const other = topology.redis.nodes.length === 1 ? AT_ONCE : (refusal(snapshot)?.next ?? "vedette up");
-    const next = other.includes("--all-at-once") ? other : `${other}; or ${AT_ONCE}`;
-    throw untouched(`${doing} node by node: ${missing[0]}`, next);
+    const remediation =
+      topology.redis.nodes.length === 1 ? ALL_AT_ONCE_HINT : (getRefusal(snapshot)?.next ?? "vedette up");
+    const next = remediation.includes("--all-at-once")
+      ? remediation
+      : `${remediation}; or ${ALL_AT_ONCE_HINT}`;
+    throw createRefusalError(`${activity} node by node: ${missing[0]}`, next);
   }
-  await assertWayInStays(
+  await assertAccessSettingsUnchanged(
     ctx,
-    doing,
-    allNodes(topology).map(({ id }) => id),
+    activity,
+    listAllNodes(topology).map(({ id }) => id),
   );
   return snapshot;
 }
 
 /** Whether the cluster stays less than whole until somebody does something; the steward does, for the nodes that it brings back. */
-export function stays({ nodes, sentinels, steward, pause, elsewhere, operation }: Snapshot): boolean {
+export function needsIntervention({
+  nodes,
+  sentinels,
+  steward,
+  pause,
+  elsewhere,
+  operation,
+}: Snapshot): boolean {
   if (operation?.kind === "repair") return false;
   // A Sentinel that runs and does not answer is mostly on a busy machine. What is meant to run the steward starts, such as a node that a restart
   // had stopped when it was killed.
@@ -136,41 +149,48 @@ export function stays({ nodes, sentinels, steward, pause, elsewhere, operation }
   return isDown || pause !== null || elsewhere != null || nodes.length === 1;
 }
 
-async function proposeOne(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {
+async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {
   requireNode(ctx.topology, id);
-  await assertNodeComesBack(ctx, id); // before another one takes over from it
-  const snapshot = await look(await asItRuns(ctx));
-  const evicted = await evictionCost(ctx);
+  await assertNodeCanRestart(ctx, id); // before another one takes over from it
+  const snapshot = await observeCluster(await loadEffectiveContext(ctx));
+  const evictionWarning = await getEvictionWarning(ctx);
   const plan: RestartPlan = {
     way: "one-by-one",
     order: [id],
     handsOver: null,
-    costs: evicted === null ? [] : [evicted],
+    costs: evictionWarning === null ? [] : [evictionWarning],
   };
-  const question = askWhere(plan.costs, `Restart ${id}?`);
+  const question = createImpactPrompt(plan.costs, `Restart ${id}?`);
   if (snapshot.master?.node !== id) return { plan, question };
-  if (servingMaster(snapshot)?.node !== id) return { plan: { ...plan, asMaster: true }, question };
-  const refusal = can(ctx.topology, await look(ctx), { operation: "switchover", to: null, lastMoveAt: null });
+  if (findReachableMaster(snapshot)?.node !== id) return { plan: { ...plan, asMaster: true }, question };
+  const refusal = checkPreconditions(ctx.topology, await observeCluster(ctx), {
+    operation: "switchover",
+    to: null,
+    lastMoveAt: null,
+  });
   if (refusal === null) return { plan: { ...plan, handsOver: id }, question };
-  const long = await whyLongStart(ctx, snapshot, id);
+  const slowStartWarning = await getSlowStartWarning(ctx, snapshot, id);
   const costs = [
     `the master is ${id}, and nobody can take over from it now: ${refusal.reason}`,
-    `nobody can write until it is back${long === null ? "" : `, and ${long}`}`,
+    `nobody can write until it is back${slowStartWarning === null ? "" : `, and ${slowStartWarning}`}`,
     ...plan.costs,
   ];
   return {
     plan: { ...plan, asMaster: true, costs },
-    question: askWhere(costs, `Restart ${id} all the same?`),
+    question: createImpactPrompt(costs, `Restart ${id} all the same?`),
   };
 }
 
 async function restartAll(ctx: Context, { way }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
-  const all = allNodes(ctx.topology).map(({ id }) => id);
+  const all = listAllNodes(ctx.topology).map(({ id }) => id);
   const advice = "vedette status; once the cluster is whole, type it again";
   if (way === "one-by-one")
-    return oneByOne(ctx, `restarting ${ctx.topology.name}`, all, signal, { masterMoves: "last", advice });
-  if (way === "all-at-once") await down(ctx, false);
-  await up(ctx, { force: null, steward: true });
+    return performRollingRestart(ctx, `restarting ${ctx.topology.name}`, all, signal, {
+      switchoverTiming: "last",
+      advice,
+    });
+  if (way === "all-at-once") await bringClusterDown(ctx, false);
+  await bringClusterUp(ctx, { force: null, steward: true });
   return all;
 }
 
@@ -183,20 +203,22 @@ async function restartOne(
   signal: AbortSignal,
 ): Promise<NodeId[]> {
   // After a failover at the question a switchover might bring the master back here.
-  if (plan.handsOver !== null && (masterName(await look(ctx)) ?? id) === id) await handOver(ctx, id, signal);
+  if (plan.handsOver !== null && (getMasterName(await observeCluster(ctx)) ?? id) === id)
+    await switchOverBeforeRestart(ctx, id, signal);
   await restartNode(ctx, id, plan.asMaster === true);
-  const over = ctx.clock.monotonic() + (waitMs ?? Infinity);
-  const isAlone = (seen: Snapshot) => seen.master?.node !== id && servingMaster(seen) === undefined;
+  const expiresAt = ctx.clock.monotonic() + (waitMs ?? Infinity);
+  const hasNoMaster = (observed: Snapshot) =>
+    observed.master?.node !== id && findReachableMaster(observed) === undefined;
   const { snapshot, missing } = await awaitCluster(ctx, {
-    missing: (seen) => unsettledNode(ctx.topology, seen, id),
-    hopeless: (seen) => isAlone(seen) || ctx.clock.monotonic() >= over,
-    patienceMs: waitMs ?? SETTLE_DEADLINE_MS,
+    missing: (observed) => listNodeConvergenceIssues(ctx.topology, observed, id),
+    shouldGiveUp: (observed) => hasNoMaster(observed) || ctx.clock.monotonic() >= expiresAt,
+    stallTimeoutMs: waitMs ?? SETTLE_TIMEOUT_MS,
     signal,
-    tell: true,
+    reportProgress: true,
   });
   signal.throwIfAborted();
   if (missing.length === 0) return [id];
-  if (!isAlone(snapshot))
+  if (!hasNoMaster(snapshot))
     throw new VedetteError(`restarting ${id}: it runs again, but ${missing[0]}`, { next: "vedette status" });
   ctx.report(`${id} runs; there is no master that it could follow`);
   return [id];

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { sentence, type Step } from "./steps.ts";
+import { describeStep, type Step } from "./steps.ts";
 
 it.each<[Step, string]>([
   [{ do: "prepare", node: "a", first: null }, "bring the configuration of a up to date"],
@@ -24,6 +24,6 @@ it.each<[Step, string]>([
   [{ do: "flush", node: "a", databases: ["db0", "db3"] }, "delete all keys of db0, db3 through a"],
   [{ do: "raise-down-after", ms: 1_800_000 }, "have every Sentinel wait 30m before it takes a node for down"],
   [{ do: "rest", ms: 30_000 }, "wait 30s"],
-])("a step is a sentence: $0.do", (step, said) => {
-  expect(sentence(step)).toBe(said);
+])("a step is a sentence: $0.do", (step, expected) => {
+  expect(describeStep(step)).toBe(expected);
 });

@@ -1,15 +1,15 @@
 import type { Address } from "../cluster/snapshot.ts";
 import type { PauseRecord } from "../runtimes/notes.ts";
-import type { OldWay } from "../runtimes/old-way.ts";
+import type { LegacyAccess } from "../runtimes/old-way.ts";
 import type { InitialMaster, StopMode } from "../runtimes/node-host.ts";
-import type { OwnedResource, Wanted } from "../runtimes/runtime.ts";
-import type { InstalledFile } from "../runtimes/node-data.ts";
+import type { OwnedResource, DesiredNodeState } from "../runtimes/runtime.ts";
+import type { FileToInstall } from "../runtimes/node-data.ts";
 import type { NodeId } from "../topology/model.ts";
-import type { User } from "../topology/users.ts";
+import type { AclUser } from "../topology/users.ts";
 import { formatDuration } from "../topology/units.ts";
 
 /** The condition that an operation waits for before it goes on. */
-export type Condition =
+export type AwaitCondition =
   /** Every Sentinel answers. */
   | "sentinels-answer"
   /** One master that takes writes, every replica linked and promotable, every Sentinel knows and agrees. */
@@ -26,7 +26,7 @@ export type Condition =
 export type Step =
   | { do: "claim-state" }
   | { do: "prepare"; node: NodeId; first: InitialMaster | null }
-  | { do: "want"; nodes: NodeId[]; up: Wanted }
+  | { do: "want"; nodes: NodeId[]; up: DesiredNodeState }
   | { do: "forget"; node: NodeId }
   | { do: "start"; node: NodeId; force: boolean }
   | { do: "await-started"; node: NodeId }
@@ -57,18 +57,18 @@ export type Step =
   | { do: "set-aside"; node: NodeId; stamp: number }
   | { do: "keep-aside"; node: NodeId; stamp: number }
   | { do: "take-back"; node: NodeId; stamp: number; merge: boolean }
-  | { do: "install-data"; node: NodeId; files: InstalledFile[] }
+  | { do: "install-data"; node: NodeId; files: FileToInstall[] }
   | { do: "appoint"; node: NodeId; first: InitialMaster }
   | { do: "await-synced"; node: NodeId; patienceMs: number }
   | { do: "delete-aside"; node: NodeId }
   | { do: "renew-certificates" }
   | { do: "read-certificate"; node: NodeId }
-  | { do: "accept-passwords"; node: NodeId; users: User[] }
+  | { do: "accept-passwords"; node: NodeId; users: AclUser[] }
   | { do: "use-passwords"; node: NodeId }
   | { do: "set-users"; nodes: NodeId[] }
-  | { do: "retire-passwords"; node: NodeId; users: User[] }
+  | { do: "retire-passwords"; node: NodeId; users: AclUser[] }
   | { do: "settle-configuration"; node: NodeId }
-  | { do: "begin-new-way"; oldWay: OldWay | null }
+  | { do: "begin-new-way"; oldWay: LegacyAccess | null }
   /** `together`: data nodes in turns, where one is to have the port of another. `deadlineMs`: for the end of those that rest. */
   | { do: "go-over"; resting: NodeId[]; together: NodeId[][]; deadlineMs: number }
   | { do: "start-again"; nodes: NodeId[] }
@@ -82,7 +82,7 @@ export type Step =
   /** `from`: a node, or `HOST:PORT` of a master that is none of ours. `pauseMs`: Redis ends the pause by itself after so long. */
   | { do: "move-master"; from: NodeId; to: NodeId; pauseMs: number }
   | { do: "restore-settings" }
-  | { do: "await"; condition: Condition; patienceMs: number }
+  | { do: "await"; condition: AwaitCondition; patienceMs: number }
   | { do: "delete"; what: OwnedResource }
   | { do: "flush"; node: NodeId; databases: string[] };
 
@@ -93,17 +93,17 @@ export type StepOf<K extends StepKind> = Extract<Step, { do: K }>;
  * Whether a step changes nothing, so that the steward may repair meanwhile what it waits for. The Sentinels are waited for
  * before the data nodes have been started: those are nobody else's to start then.
  */
-export function onlyWaits(step: Step): boolean {
+export function isWaitOnlyStep(step: Step): boolean {
   if (step.do === "await") return step.condition !== "sentinels-answer";
   return ["rest", "await-started", "await-synced", "await-companions"].includes(step.do);
 }
 
-export function resourceName({ kind, name }: OwnedResource): string {
+export function formatResourceName({ kind, name }: OwnedResource): string {
   return kind === "path" ? name : `${kind} ${name}`;
 }
 
 /** A step as a sentence, for `--dry-run`, progress and the journal. */
-export function sentence(step: Step): string {
+export function describeStep(step: Step): string {
   switch (step.do) {
     case "claim-state":
       return "mark the state directory as this cluster's";
@@ -228,7 +228,7 @@ export function sentence(step: Step): string {
         ? "wait until every replica is in sync and all Sentinels agree"
         : "wait until every Sentinel answers";
     case "delete":
-      return `delete ${resourceName(step.what)}`;
+      return `delete ${formatResourceName(step.what)}`;
     case "flush":
       return `delete all keys of ${step.databases.join(", ")} through ${step.node}`;
   }

@@ -1,18 +1,18 @@
 import { randomUUID } from "node:crypto";
-import { until } from "../clock.ts";
-import { explain } from "../errors.ts";
+import { pollUntil } from "../clock.ts";
+import { describeError } from "../errors.ts";
 import type { RedisConnection } from "../redis/client.ts";
 import type { NodeId, RedisNode } from "../topology/model.ts";
-import { assertCan, namedMaster } from "./preconditions.ts";
-import { ASK_DEADLINE_MS, withNode, connectNode, type Context } from "./context.ts";
-import { look } from "./look.ts";
-import { assertRoom } from "./inspect/memory-headroom.ts";
-import { PRACTICE } from "./lost-writes/written-keys.ts";
+import { assertOperationAllowed, requireSnapshotMaster } from "./preconditions.ts";
+import { QUERY_TIMEOUT_MS, withNode, connectNode, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { assertMemoryHeadroom } from "./inspect/memory-headroom.ts";
+import { DRILL_KEY_PREFIX } from "./lost-writes/written-keys.ts";
 
 /** All keys that tests write begin with this. */
-export const TEST_PREFIX = `${PRACTICE}test:`;
+export const TEST_KEY_PREFIX = `${DRILL_KEY_PREFIX}test:`;
 
-export interface ReplicationTest {
+export interface ReplicationTestResult {
   cluster: string;
   /** Every replica of the topology had the value in time, and the key is gone again everywhere. */
   ok: boolean;
@@ -37,53 +37,57 @@ export interface ReplicaRead {
 }
 
 /** How long a replica may take to have the value: ms. */
-const DEADLINE_MS = 5_000;
+const REPLICATION_TIMEOUT_MS = 5_000;
 /** The key goes by itself if we die before we can delete it: s. */
-const EXPIRY_S = 60;
+const KEY_TTL_SECONDS = 60;
 /** Far more than one key of this size takes: bytes. */
 const KEY_BYTES = 1_024;
 
 /** Writes one key on the master that the Sentinels name, reads it on every replica, and deletes it. */
-export async function testReplication(ctx: Context): Promise<ReplicationTest> {
-  const doing = `testing the replication of ${ctx.topology.name}`;
-  const snapshot = await look(ctx);
-  assertCan(ctx, snapshot, { operation: "testReplication" }, doing);
-  const master = namedMaster(ctx, snapshot, doing);
-  const linked = snapshot.nodes.filter((node) => node.role === "replica" && node.link === "up").length;
+export async function testReplication(ctx: Context): Promise<ReplicationTestResult> {
+  const activity = `testing the replication of ${ctx.topology.name}`;
+  const snapshot = await observeCluster(ctx);
+  assertOperationAllowed(ctx, snapshot, { operation: "testReplication" }, activity);
+  const master = requireSnapshotMaster(ctx, snapshot, activity);
+  const linkedCount = snapshot.nodes.filter((node) => node.role === "replica" && node.link === "up").length;
   const replicas = ctx.topology.redis.nodes.filter((node) => node.id !== master.id);
   return withNode(ctx, master, async (redis) => {
-    await assertRoom(redis, KEY_BYTES, doing, "raise maxmemory, or delete keys, first");
-    return onMaster(ctx, redis, { master, replicas, linked });
+    await assertMemoryHeadroom(redis, KEY_BYTES, activity, "raise maxmemory, or delete keys, first");
+    return runReplicationTest(ctx, redis, { master, replicas, linkedCount });
   });
 }
 
-interface Cast {
+interface TestNodes {
   master: RedisNode;
   replicas: RedisNode[];
   /** Replicas whose link is up: those that WAIT can hear of. */
-  linked: number;
+  linkedCount: number;
 }
 
-async function onMaster(ctx: Context, redis: RedisConnection, cast: Cast): Promise<ReplicationTest> {
-  const key = `${TEST_PREFIX}replication:${randomUUID()}`;
+async function runReplicationTest(
+  ctx: Context,
+  redis: RedisConnection,
+  nodes: TestNodes,
+): Promise<ReplicationTestResult> {
+  const key = `${TEST_KEY_PREFIX}replication:${randomUUID()}`;
   const value = randomUUID();
   // Connected before the write: the time of a replica is that of the replication, not of our handshake.
-  const readers = await Promise.all(cast.replicas.map((node) => openReader(ctx, node)));
+  const readers = await Promise.all(nodes.replicas.map((node) => openReader(ctx, node)));
   try {
-    const begun = ctx.clock.monotonic();
-    const since = () => Math.round((ctx.clock.monotonic() - begun) * 1000) / 1000;
-    await redis.call("SET", key, value, "EX", EXPIRY_S);
-    const writeMs = since();
+    const startedAt = ctx.clock.monotonic();
+    const getElapsedMs = () => Math.round((ctx.clock.monotonic() - startedAt) * 1000) / 1000;
+    await redis.call("SET", key, value, "EX", KEY_TTL_SECONDS);
+    const writeMs = getElapsedMs();
     const [wait, reads] = await Promise.all([
-      awaitReplicas(redis, cast.linked, since),
-      Promise.all(readers.map((reader) => readBack(ctx, reader, key, value, since))),
+      awaitReplicas(redis, nodes.linkedCount, getElapsedMs),
+      Promise.all(readers.map((reader) => readBack(ctx, reader, key, value, getElapsedMs))),
     ]);
     const deleted = await deleteEverywhere(ctx, redis, readers, reads, key);
     const ok = deleted && reads.every((read) => read.ok);
     return {
       cluster: ctx.topology.name,
       ok,
-      master: cast.master.id,
+      master: nodes.master.id,
       key,
       writeMs,
       wait,
@@ -95,47 +99,57 @@ async function onMaster(ctx: Context, redis: RedisConnection, cast: Cast): Promi
   }
 }
 
-interface Reader {
+interface ReplicaReader {
   node: NodeId;
   redis: RedisConnection | null;
   error: string | null;
 }
 
-async function openReader(ctx: Context, node: RedisNode): Promise<Reader> {
+async function openReader(ctx: Context, node: RedisNode): Promise<ReplicaReader> {
   try {
-    return { node: node.id, redis: await connectNode(ctx, node, ASK_DEADLINE_MS), error: null };
+    return { node: node.id, redis: await connectNode(ctx, node, QUERY_TIMEOUT_MS), error: null };
   } catch (error) {
-    return { node: node.id, redis: null, error: explain(error) };
+    return { node: node.id, redis: null, error: describeError(error) };
   }
 }
 
 async function awaitReplicas(
   redis: RedisConnection,
-  asked: number,
-  since: () => number,
-): Promise<ReplicationTest["wait"]> {
-  const heard = await redis.callWithin(DEADLINE_MS + ASK_DEADLINE_MS, "WAIT", asked, DEADLINE_MS);
-  return { asked, acknowledged: Number(heard), ms: since() };
+  requested: number,
+  getElapsedMs: () => number,
+): Promise<ReplicationTestResult["wait"]> {
+  const reply = await redis.callWithTimeout(
+    REPLICATION_TIMEOUT_MS + QUERY_TIMEOUT_MS,
+    "WAIT",
+    requested,
+    REPLICATION_TIMEOUT_MS,
+  );
+  return { asked: requested, acknowledged: Number(reply), ms: getElapsedMs() };
 }
 
 async function readBack(
   ctx: Context,
-  { node, redis, error }: Reader,
+  { node, redis, error }: ReplicaReader,
   key: string,
   value: string,
-  since: () => number,
+  getElapsedMs: () => number,
 ): Promise<ReplicaRead> {
   if (redis === null) return { node, ok: false, ms: null, reason: error };
   try {
-    const found = await until(async () => (await redis.call("GET", key)) === value, {
-      deadlineMs: DEADLINE_MS,
-      everyMs: 1,
+    const found = await pollUntil(async () => (await redis.call("GET", key)) === value, {
+      timeoutMs: REPLICATION_TIMEOUT_MS,
+      intervalMs: 1,
       clock: ctx.clock,
     });
-    if (found !== null) return { node, ok: true, ms: since(), reason: null };
-    return { node, ok: false, ms: null, reason: `the value was not there after ${DEADLINE_MS / 1000} s` };
+    if (found !== null) return { node, ok: true, ms: getElapsedMs(), reason: null };
+    return {
+      node,
+      ok: false,
+      ms: null,
+      reason: `the value was not there after ${REPLICATION_TIMEOUT_MS / 1000} s`,
+    };
   } catch (failure) {
-    return { node, ok: false, ms: null, reason: explain(failure) };
+    return { node, ok: false, ms: null, reason: describeError(failure) };
   }
 }
 
@@ -143,18 +157,20 @@ async function readBack(
 async function deleteEverywhere(
   ctx: Context,
   master: RedisConnection,
-  readers: readonly Reader[],
+  readers: readonly ReplicaReader[],
   reads: readonly ReplicaRead[],
   key: string,
 ): Promise<boolean> {
   await master.call("UNLINK", key);
-  const had = new Set(reads.filter((read) => read.ok).map((read) => read.node));
-  const copies = readers.flatMap(({ node, redis }) => (redis !== null && had.has(node) ? [redis] : []));
+  const nodesWithKey = new Set(reads.filter((read) => read.ok).map((read) => read.node));
+  const replicas = readers.flatMap(({ node, redis }) =>
+    redis !== null && nodesWithKey.has(node) ? [redis] : [],
+  );
   const isGone = async (redis: RedisConnection) => (await redis.call("EXISTS", key)) === 0;
-  const seen = await Promise.allSettled(
-    [master, ...copies].map((redis) =>
-      until(() => isGone(redis), { deadlineMs: DEADLINE_MS, everyMs: 5, clock: ctx.clock }),
+  const results = await Promise.allSettled(
+    [master, ...replicas].map((redis) =>
+      pollUntil(() => isGone(redis), { timeoutMs: REPLICATION_TIMEOUT_MS, intervalMs: 5, clock: ctx.clock }),
     ),
   );
-  return seen.every((each) => each.status === "fulfilled" && each.value === true);
+  return results.every((result) => result.status === "fulfilled" && result.value === true);
 }

@@ -1,96 +1,96 @@
-import { findings } from "../cluster/findings.ts";
+import { evaluateFindings } from "../cluster/findings.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
-import { statusJson } from "../cluster/status-json.ts";
+import { toStatusJson } from "../cluster/status-json.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import type { NodeId } from "../topology/model.ts";
 import {
   assertLegacyAccessUnchanged,
-  assertRoomFor,
-  assertRoomToMove,
-  assertWayIn,
-  assertWhole,
-  refuseNeedlessForce,
+  assertNoResourceConflicts,
+  assertNewPortsFree,
+  assertAccessSettingsMatch,
+  assertNoInterruptedRestore,
+  assertForceMasterAllowed,
 } from "./preconditions.ts";
-import { GUEST, PAUSE } from "../runtimes/notes.ts";
-import { BETWEEN_WAYS, OLD_WAY } from "../runtimes/old-way.ts";
-import { ROTATION } from "../runtimes/rotation-record.ts";
-import type { StandIn } from "../runtimes/runtime.ts";
+import { EXTERNAL_MASTER_RECORD, PAUSE_RECORD } from "../runtimes/notes.ts";
+import { ACCESS_MIGRATION_RECORD, LEGACY_ACCESS_RECORD } from "../runtimes/old-way.ts";
+import { ROTATION_RECORD } from "../runtimes/rotation-record.ts";
+import type { RecoveryProcess } from "../runtimes/runtime.ts";
 import { concludeSwitchover } from "./actions/switchover/conclude-switchover.ts";
-import { underLease, type Context } from "./context.ts";
-import { look } from "./look.ts";
-import { Doors } from "./doors.ts";
-import { evictionCost } from "./start-costs.ts";
-import { isOldWayOver, stepsToNewWay, type WayOptions } from "./new-way.ts";
+import { withLease, type Context } from "./context.ts";
+import { observeCluster } from "./look.ts";
+import { PortForwarders } from "./doors.ts";
+import { getEvictionWarning } from "./start-costs.ts";
+import { shouldEndLegacyAccess, getAccessMigrationSteps, type AccessMigrationOptions } from "./new-way.ts";
 import { planUp } from "./plans/plan-up.ts";
-import { assertReadable } from "./readable-data.ts";
-import { assertRehearsed } from "./rehearsal/rehearse.ts";
-import { run } from "./run/runner.ts";
+import { assertDataReadable } from "./readable-data.ts";
+import { assertConfigDryRunPasses } from "./rehearsal/rehearse.ts";
+import { runSteps } from "./run/runner.ts";
 import type { Step } from "./steps.ts";
-import { askWhere, type Question, type Verb } from "./verb.ts";
+import { createImpactPrompt, type ConfirmationPrompt, type Operation } from "./verb.ts";
 
-export interface UpOptions extends WayOptions {
+export interface UpOptions extends AccessMigrationOptions {
   force: NodeId | null;
   /** Goes on for one that was cut short, and that nobody has typed again: a cluster that a person has stopped since stays down. */
-  standIn?: boolean;
+  isRecovery?: boolean;
 }
 
 /** The steps that `up` would take now. Throws when something stands in the way; nothing was touched then. */
-export async function stepsUp(ctx: Context, options: UpOptions): Promise<Step[]> {
-  await assertWhole(ctx);
-  await assertRehearsed(ctx);
-  const newWay = await stepsToNewWay(ctx, options);
+export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
+  await assertNoInterruptedRestore(ctx);
+  await assertConfigDryRunPasses(ctx);
+  const migrationSteps = await getAccessMigrationSteps(ctx, options);
   // The steps after the change to the new way are planned from what is there then.
-  return newWay.length > 0 ? newWay : stepsFromHere(ctx, options);
+  return migrationSteps.length > 0 ? migrationSteps : getStartupSteps(ctx, options);
 }
 
 /** As `stepsUp`, for whoever has made sure that nodes may start, and with what. */
-export async function stepsFromHere(ctx: Context, options: UpOptions): Promise<Step[]> {
+export async function getStartupSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
   const { topology, runtime } = ctx;
-  if (options.force !== null) await refuseNeedlessForce(ctx, options.force);
-  const [processes, companions, companionChanges, records, droppedNodes] = await Promise.all([
+  if (options.force !== null) await assertForceMasterAllowed(ctx, options.force);
+  const [processes, auxServices, auxServiceChanges, records, droppedNodes] = await Promise.all([
     runtime.inspect(),
     runtime.companions.inspect(),
-    runtime.companions.pending(),
-    runtime.records(),
-    runtime.droppedNodes(),
+    runtime.companions.getPendingChanges(),
+    runtime.readRecords(),
+    runtime.listOrphanedNodes(),
   ]);
-  const pending = await pendingOf(ctx, processes);
+  const pending = await listPendingChanges(ctx, processes);
   const running = processes.filter(({ state }) => state === "running").map(({ node }) => node);
-  const inForce = new Map(running.map((node) => [node, pending.get(node) ?? []]));
+  const pendingOnRunning = new Map(running.map((node) => [node, pending.get(node) ?? []]));
   // While passwords are rotated both are valid everywhere.
-  if (running.length > 0 && (await runtime.store.read(ROTATION)) === null)
-    await assertWayIn(ctx, `bringing cluster ${topology.name} up`, inForce);
+  if (running.length > 0 && (await runtime.store.read(ROTATION_RECORD)) === null)
+    await assertAccessSettingsMatch(ctx, `bringing cluster ${topology.name} up`, pendingOnRunning);
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
-  await assertRoomFor(ctx, stopped); // first: records that belong to somebody else say nothing of our master
-  await assertReadable(ctx, { records, processes }, stopped);
-  const endsOldWay = await isOldWayOver(ctx, options.finish === true);
-  if (!endsOldWay) await assertLegacyAccessUnchanged(ctx);
+  await assertNoResourceConflicts(ctx, stopped); // first: records that belong to somebody else say nothing of our master
+  await assertDataReadable(ctx, { records, processes }, stopped);
+  const endsLegacyAccess = await shouldEndLegacyAccess(ctx, options.finish === true);
+  if (!endsLegacyAccess) await assertLegacyAccessUnchanged(ctx);
   return planUp(topology, {
     processes,
-    companions,
-    companionChanges: companionChanges.filter(({ id, blocked }) => {
+    auxServices,
+    auxServiceChanges: auxServiceChanges.filter(({ id, blocked }) => {
       if (blocked !== undefined) ctx.report(`${id} goes on as it was: ${blocked}`);
       return blocked === undefined;
     }),
     records,
     changed: [...pending.keys()],
     droppedNodes,
-    guest: await runtime.store.read(GUEST),
-    paused: (await runtime.store.read(PAUSE)) !== null,
-    endsOldWay,
+    externalMaster: await runtime.store.read(EXTERNAL_MASTER_RECORD),
+    paused: (await runtime.store.read(PAUSE_RECORD)) !== null,
+    closesLegacyAccess: endsLegacyAccess,
     now: ctx.clock.now(),
     ...options,
   });
 }
 
 /** The topology's changes to each node; without the nodes that have none. */
-async function pendingOf(
+async function listPendingChanges(
   { runtime }: Context,
   processes: readonly NodeProcess[],
 ): Promise<Map<NodeId, ConfChange[]>> {
   const pending = new Map<NodeId, ConfChange[]>();
   for (const { node } of processes) {
-    const changes = await runtime.pending(node);
+    const changes = await runtime.getPendingChanges(node);
     if (changes.length > 0) pending.set(node, changes);
   }
   return pending;
@@ -101,41 +101,42 @@ async function pendingOf(
  *
  * @param rebuilt replicas that will not start with what they hold
  */
-export async function assertComesBack(ctx: Context, rebuilt: readonly NodeId[] = []): Promise<void> {
-  await assertWhole(ctx);
-  await assertRehearsed(ctx);
+export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly NodeId[] = []): Promise<void> {
+  await assertNoInterruptedRestore(ctx);
+  await assertConfigDryRunPasses(ctx);
   await assertLegacyAccessUnchanged(ctx);
-  await assertRoomToMove(ctx);
-  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.records()]);
-  const all = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
-  await assertReadable(ctx, { records, processes }, all);
+  await assertNewPortsFree(ctx);
+  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  const nodesToCheck = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
+  await assertDataReadable(ctx, { records, processes }, nodesToCheck);
 }
 
 /** Brings the cluster up, or what is missing of it. Returns what that took. */
-export async function up(ctx: Context, options: UpOptions): Promise<Step[]> {
-  await assertRehearsed(ctx); // beside the steward, which may have something to repair meanwhile
+export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<Step[]> {
+  await assertConfigDryRunPasses(ctx); // beside the steward, which may have something to repair meanwhile
   // Old addresses lead on from here while no steward runs.
-  let doors: Doors | undefined;
-  let standIn: StandIn | undefined;
+  let forwarders: PortForwarders | undefined;
+  let recovery: RecoveryProcess | undefined;
   try {
-    const isNewWay = await hasNewWay(ctx, options);
-    return await upFromHere(ctx, options, isNewWay, async (step) => {
+    const needsMigration = await needsAccessMigration(ctx, options);
+    return await runUpSteps(ctx, options, needsMigration, async (step) => {
       // From here until that wait steward and Sentinels rest: an end would leave a cluster whose master no client finds, and nobody replaces.
-      if (step.do === "stop-steward" && !options.standIn) standIn = ctx.runtime.newWay?.standIn(options);
-      if (step.do === "await") standIn?.dismiss();
-      if (step.do === "start-steward" || step.do === "start-again") doors?.close();
+      if (step.do === "stop-steward" && !options.isRecovery)
+        recovery = ctx.runtime.newWay?.startRecoveryProcess(options);
+      if (step.do === "await") recovery?.dismiss();
+      if (step.do === "start-steward" || step.do === "start-again") forwarders?.close();
       if (step.do !== "start-again") return;
-      doors = new Doors(ctx);
-      await doors.keep((await ctx.runtime.store.read(OLD_WAY))?.doors ?? []);
+      forwarders = new PortForwarders(ctx);
+      await forwarders.reconcile((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.doors ?? []);
     });
   } catch (error) {
-    const log = standIn?.call() ?? null;
+    const log = recovery?.trigger() ?? null;
     if (log !== null)
       ctx.report(`another \`vedette up\` goes on from here by itself, and writes into ${log}`);
     throw error;
   } finally {
-    standIn?.call();
-    doors?.close();
+    recovery?.trigger();
+    forwarders?.close();
   }
 }
 
@@ -143,58 +144,59 @@ export async function up(ctx: Context, options: UpOptions): Promise<Step[]> {
  * Whether running nodes may have other addresses, users or TLS to take. It waits for them to be at rest, which the steward sees to as long as
  * we have no lease. The steps are planned under that: a person and a stand-in may both be on their way, and the second has nothing left to do.
  */
-async function hasNewWay(ctx: Context, options: UpOptions): Promise<boolean> {
-  if (options.standIn === true || (await ctx.runtime.store.read(BETWEEN_WAYS)) !== null) return true;
-  return (await stepsToNewWay(ctx, options)).length > 0;
+async function needsAccessMigration(ctx: Context, options: UpOptions): Promise<boolean> {
+  if (options.isRecovery === true || (await ctx.runtime.store.read(ACCESS_MIGRATION_RECORD)) !== null)
+    return true;
+  return (await getAccessMigrationSteps(ctx, options)).length > 0;
 }
 
 /** @param before told of each step */
-async function upFromHere(
+async function runUpSteps(
   ctx: Context,
   options: UpOptions,
-  isNewWay: boolean,
-  before: (step: Step) => Promise<void>,
+  needsMigration: boolean,
+  beforeStep: (step: Step) => Promise<void>,
 ): Promise<Step[]> {
-  return underLease(ctx, "up", isNewWay ? "new-way" : "change", async (lease) => {
-    if (options.standIn === true && !(await ctx.runtime.inspect()).some(({ wanted }) => wanted)) return [];
-    await assertWhole(ctx);
-    const newWay = isNewWay ? await stepsToNewWay(ctx, options) : [];
-    if (newWay.length > 0) await run(ctx, "up", lease, newWay, before);
-    const steps = await stepsFromHere(ctx, options);
-    await run(ctx, "up", lease, steps, before);
+  return withLease(ctx, "up", needsMigration ? "new-way" : "change", async (lease) => {
+    if (options.isRecovery === true && !(await ctx.runtime.inspect()).some(({ wanted }) => wanted)) return [];
+    await assertNoInterruptedRestore(ctx);
+    const migrationSteps = needsMigration ? await getAccessMigrationSteps(ctx, options) : [];
+    if (migrationSteps.length > 0) await runSteps(ctx, "up", lease, migrationSteps, beforeStep);
+    const steps = await getStartupSteps(ctx, options);
+    await runSteps(ctx, "up", lease, steps, beforeStep);
     // Where all was stopped and started since, as after a reboot.
-    if (newWay.length === 0) await ctx.runtime.store.write(BETWEEN_WAYS, null);
+    if (migrationSteps.length === 0) await ctx.runtime.store.write(ACCESS_MIGRATION_RECORD, null);
     await concludeSwitchover(ctx); // one that was cut short, on a cluster that is whole now
-    return [...newWay, ...steps];
+    return [...migrationSteps, ...steps];
   });
 }
 
 /** The steps that `up` has taken, and how the cluster is. */
-interface BroughtUp {
+interface UpResult {
   steps: Step[];
   snapshot: Snapshot;
   ms: number;
-  status: ReturnType<typeof statusJson>;
+  status: ReturnType<typeof toStatusJson>;
 }
 
-export const upVerb: Verb<UpOptions, { steps: Step[] }, BroughtUp> = {
+export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   propose: async (ctx, request, isShown) => ({
-    plan: { steps: isShown ? await stepsUp(ctx, request) : [] },
-    question: questionOf(request.force, await evictionCost(ctx)),
+    plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
+    question: createUpPrompt(request.force, await getEvictionWarning(ctx)),
   }),
   run: async (ctx, request) => {
-    const begun = ctx.clock.monotonic();
-    const steps = await up(ctx, request);
-    const snapshot = await look(ctx);
-    const status = statusJson(ctx.topology, snapshot, findings(ctx.topology, snapshot));
-    return { steps, snapshot, ms: ctx.clock.monotonic() - begun, status };
+    const startedAt = ctx.clock.monotonic();
+    const steps = await bringClusterUp(ctx, request);
+    const snapshot = await observeCluster(ctx);
+    const status = toStatusJson(ctx.topology, snapshot, evaluateFindings(ctx.topology, snapshot));
+    return { steps, snapshot, ms: ctx.clock.monotonic() - startedAt, status };
   },
-  answer: ({ status }) => status,
+  toJson: ({ status }) => status,
 };
 
-function questionOf(force: NodeId | null, evicted: string | null): Question | null {
-  const costs = evicted === null ? [] : [evicted];
-  if (force === null) return askWhere(costs, "Go on?");
+function createUpPrompt(force: NodeId | null, evictionWarning: string | null): ConfirmationPrompt | null {
+  const costs = evictionWarning === null ? [] : [evictionWarning];
+  if (force === null) return createImpactPrompt(costs, "Go on?");
   const text = `Start with ${force} as master? The other nodes will copy its data; what they hold now is kept aside, and nobody reads it any more.`;
-  return askWhere(costs, text) ?? { text, answer: "yes" };
+  return createImpactPrompt(costs, text) ?? { text, answer: "yes" };
 }

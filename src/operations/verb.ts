@@ -1,8 +1,8 @@
-import { untouched } from "../errors.ts";
+import { createRefusalError } from "../errors.ts";
 import type { Context } from "./context.ts";
 
 /** A question that a person has to agree to first. */
-export interface Question {
+export interface ConfirmationPrompt {
   text: string;
   /**
    * `name`: the cluster's name has to be typed, for what cannot be taken back. `name-by-hand`: and no `--yes` will do, for a word in a
@@ -15,14 +15,14 @@ export interface Question {
 export interface Proposal<Plan> {
   plan: Plan;
   /** Null where nobody loses anything by it. */
-  question: Question | null;
+  question: ConfirmationPrompt | null;
 }
 
 /**
  * A change of the cluster in the shape in which every face offers it: first what it would do and what to ask, then the deed.
  * What to ask is decided here, so that no face forgets it. `On` is less than a context where no node can be reached.
  */
-export interface Verb<Request, Plan extends object, Result extends object, On = Context> {
+export interface Operation<Request, Plan extends object, Result extends object, On = Context> {
   /**
    * Reads only. Throws with the reason where it is not allowed now. `isShown`: the plan itself is asked for, not only what to ask;
    * a verb that asks nothing may leave it empty otherwise.
@@ -34,11 +34,11 @@ export interface Verb<Request, Plan extends object, Result extends object, On = 
    */
   run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
   /** The form in which programs are told a result (`--json`); left out where that is the result itself. */
-  answer?: (result: Result) => object;
+  toJson?: (result: Result) => object;
 }
 
 /** A question where something has a cost, else none. Costs are clauses: they begin small, and end without a stop. */
-export function askWhere(costs: readonly string[], question: string): Question | null {
+export function createImpactPrompt(costs: readonly string[], question: string): ConfirmationPrompt | null {
   if (costs.length === 0) return null;
   const sentences = costs.map((cost) => `${cost.charAt(0).toUpperCase()}${cost.slice(1)}.`);
   return { text: [...sentences, question].join(" "), answer: "yes" };
@@ -49,14 +49,21 @@ export function askWhere(costs: readonly string[], question: string): Question |
  *
  * @param costs as they are now; `shown` as they were proposed
  */
-export function assertShown(doing: string, costs: readonly string[], shown: readonly string[]): void {
-  const known = shown.map(withoutFigures);
-  const unshown = costs.find((cost) => !known.includes(withoutFigures(cost)));
-  if (unshown === undefined) return;
-  throw untouched(`${doing} has a cost that was not shown: ${unshown}`, "vedette status, then type it again");
+export function assertImpactsConfirmed(
+  activity: string,
+  costs: readonly string[],
+  confirmed: readonly string[],
+): void {
+  const known = confirmed.map(stripQuantities);
+  const unconfirmed = costs.find((cost) => !known.includes(stripQuantities(cost)));
+  if (unconfirmed === undefined) return;
+  throw createRefusalError(
+    `${activity} has a cost that was not shown: ${unconfirmed}`,
+    "vedette status, then type it again",
+  );
 }
 
 /** `12.5 MiB`, `3 kB`, `1m 42s`; the number in a node's name stays. */
-function withoutFigures(cost: string): string {
+function stripQuantities(cost: string): string {
   return cost.replaceAll(/(?<![\w-])(?:\d[\w.]*(?: (?:[kKMGT]i?)?B\b)? ?)+/g, "");
 }

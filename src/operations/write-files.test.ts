@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { compareFiles, createFile, writeFiles } from "./write-files.ts";
+import { compareFiles, createFileIfAbsent, writeFiles } from "./write-files.ts";
 
 let dir: string;
 beforeEach(() => {
@@ -18,21 +18,21 @@ const bundle = [
 describe("writing a bundle", () => {
   it("writes what differs, says what it did, and leaves other files alone", () => {
     const config = join(dir, "config");
-    expect(writeFiles(config, bundle).map(({ what }) => what)).toEqual(["new", "new"]);
+    expect(writeFiles(config, bundle).map(({ status }) => status)).toEqual(["new", "new"]);
     writeFileSync(join(config, "a.conf"), "edited\n");
     writeFileSync(join(config, "mine.txt"), "mine\n");
-    const untouched = statSync(join(config, "b.conf")).ino;
+    const originalInode = statSync(join(config, "b.conf")).ino;
     expect(writeFiles(config, bundle)).toEqual([
-      { path: "a.conf", what: "changed" },
-      { path: "b.conf", what: "unchanged" },
+      { path: "a.conf", status: "changed" },
+      { path: "b.conf", status: "unchanged" },
     ]);
     expect(readFileSync(join(config, "a.conf"), "utf8")).toBe("a\n");
-    expect(statSync(join(config, "b.conf")).ino).toBe(untouched);
+    expect(statSync(join(config, "b.conf")).ino).toBe(originalInode);
     expect(readdirSync(config).toSorted()).toEqual(["a.conf", "b.conf", "mine.txt"]);
   });
 
   it("only compares when it is to write nothing", () => {
-    expect(compareFiles(join(dir, "config"), bundle).map(({ what }) => what)).toEqual(["new", "new"]);
+    expect(compareFiles(join(dir, "config"), bundle).map(({ status }) => status)).toEqual(["new", "new"]);
     expect(readdirSync(dir)).toEqual([]);
   });
 
@@ -45,8 +45,8 @@ describe("writing a bundle", () => {
 describe("making a file", () => {
   it("never replaces one that is there", () => {
     const file = join(dir, "vedette.yaml");
-    expect(createFile(file, "one")).toBe(true);
-    expect(createFile(file, "two")).toBe(false);
+    expect(createFileIfAbsent(file, "one")).toBe(true);
+    expect(createFileIfAbsent(file, "two")).toBe(false);
     expect(readFileSync(file, "utf8")).toBe("one");
   });
 });

@@ -5,18 +5,18 @@ import { RedisError } from "./redis-error.ts";
 import { SocketConnector } from "./socket-connector.ts";
 
 /** A server that answers each command (its arguments, as received) with raw protocol, or not at all. */
-type Answer = (args: string[], socket: Socket) => string | null;
+type CommandHandler = (args: string[], socket: Socket) => string | null;
 
 const servers: Server[] = [];
 const sockets = new Set<Socket>();
 
-async function serve(answer: Answer): Promise<number> {
+async function startFakeServer(handler: CommandHandler): Promise<number> {
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.on("error", () => socket.destroy());
     socket.on("data", (data) => {
-      for (const command of commandsOf(data.toString())) {
-        const reply = answer(command, socket);
+      for (const command of parseCommands(data.toString())) {
+        const reply = handler(command, socket);
         if (reply !== null && socket.writable) socket.write(reply);
       }
     });
@@ -26,7 +26,7 @@ async function serve(answer: Answer): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-function commandsOf(text: string): string[][] {
+function parseCommands(text: string): string[][] {
   return text
     .split(/(?:^|\r\n)\*\d+\r\n/)
     .filter((part) => part !== "")
@@ -41,7 +41,7 @@ afterEach(async () => {
 
 const host = "127.0.0.1";
 
-async function failure(promise: Promise<unknown>): Promise<RedisError> {
+async function captureRedisError(promise: Promise<unknown>): Promise<RedisError> {
   const error: unknown = await promise.then(
     () => null,
     (error: unknown) => error,
@@ -52,36 +52,36 @@ async function failure(promise: Promise<unknown>): Promise<RedisError> {
 
 describe("connect", () => {
   it("hears of each error of its socket, and not of the first alone", async () => {
-    const socket = await new SocketConnector({ host, port: await serve(() => null) }, 20).connect();
+    const socket = await new SocketConnector({ host, port: await startFakeServer(() => null) }, 20).connect();
     const errors = ["certificate has expired", "tlsv1 alert decode error"];
-    for (const why of errors) expect(socket.emit("error", new Error(why)), why).toBe(true); // unheard, it throws
+    for (const message of errors) expect(socket.emit("error", new Error(message)), message).toBe(true); // unheard, it throws
     socket.destroy();
   });
 
   it("ends with whoever answers without an end, before it is all in memory", async () => {
     let sent = 0;
-    const endless = (socket: Socket) => {
+    const streamEndlessly = (socket: Socket) => {
       const blanks = Buffer.alloc(1024 * 1024, " ");
-      const more = () => {
+      const writeMore = () => {
         while (sent < 1024 && socket.writable && socket.write(blanks)) sent += 1;
       };
-      socket.on("drain", more);
-      more();
+      socket.on("drain", writeMore);
+      writeMore();
     };
-    const port = await serve(([name = ""], socket) => {
-      if (name === "INFO") setImmediate(endless, socket);
+    const port = await startFakeServer(([name = ""], socket) => {
+      if (name === "INFO") setImmediate(streamEndlessly, socket);
       return name === "INFO" ? `$${2 ** 31}\r\n` : "+a\nb\r\n";
     });
-    const redis = await connect({ host, port, deadlineMs: 30_000 });
+    const redis = await connect({ host, port, timeoutMs: 30_000 });
     expect(await redis.call("PING")).toBe("a\nb");
-    expect((await failure(redis.call("INFO"))).message).toContain("its answer has no end");
+    expect((await captureRedisError(redis.call("INFO"))).message).toContain("its answer has no end");
     expect(sent).toBeLessThan(512);
   });
 
   it("names a refused connection", async () => {
-    const port = await serve(() => null);
+    const port = await startFakeServer(() => null);
     await new Promise((resolve) => servers.pop()?.close(resolve));
-    const error = await failure(connect({ host, port, deadlineMs: 1000 }));
+    const error = await captureRedisError(connect({ host, port, timeoutMs: 1000 }));
     expect(error.kind).toBe("refused");
     expect(error.message).toBe(`connecting to 127.0.0.1:${port}: connection refused`);
   });
@@ -89,54 +89,56 @@ describe("connect", () => {
   // networking.c, acceptCommonHandler: it does not wait for a question.
   it.each(["at once", "when it is asked"])("says why a server turned it away, %s", async (when) => {
     const refuse = (socket: Socket) => socket.end("-ERR max number of clients reached\r\n");
-    const port = await serve((_, socket) => (refuse(socket), null));
+    const port = await startFakeServer((_, socket) => (refuse(socket), null));
     if (when === "at once") servers[0]?.on("connection", refuse);
-    const asked = (async () => {
-      const redis = await connect({ host, port, deadlineMs: 1000 });
+    const request = (async () => {
+      const redis = await connect({ host, port, timeoutMs: 1000 });
       if (when === "at once") await new Promise<void>((resolve) => redis.onClose(resolve));
-      return redis.callAll([["INFO"], ["CONFIG", "GET", "maxmemory"]]);
+      return redis.callPipelined([["INFO"], ["CONFIG", "GET", "maxmemory"]]);
     })();
-    const error = await failure(asked);
+    const error = await captureRedisError(request);
     expect(error.kind).toBe("reply");
     expect(error.message).toContain("max number of clients reached");
   });
 
   it("does not take protected mode for a server that needs no password, and tells its first sentence", async () => {
     const denied = "-DENIED Redis is running in protected mode and no password is set for the default user.";
-    const port = await serve(
+    const port = await startFakeServer(
       (_, socket) => (socket.end(`${denied} ${"In this mode … ".repeat(30)}\r\n`), null),
     );
-    const error = await failure(connect({ host, port, password: "secret", deadlineMs: 1000 }));
+    const error = await captureRedisError(connect({ host, port, password: "secret", timeoutMs: 1000 }));
     expect(error.message).toBe(`AUTH 127.0.0.1:${port}: ${denied.slice(1)}`);
   });
 
   it("sends AUTH first and nothing else of its own", async () => {
-    const seen: string[][] = [];
-    const port = await serve((args) => {
-      seen.push(args);
+    const received: string[][] = [];
+    const port = await startFakeServer((args) => {
+      received.push(args);
       return "+OK\r\n";
     });
-    const connection = await connect({ host, port, password: "s3cret", deadlineMs: 1000 });
+    const connection = await connect({ host, port, password: "s3cret", timeoutMs: 1000 });
     await connection.call("PING");
     connection.close();
-    expect(seen).toEqual([["AUTH", "s3cret"], ["PING"]]);
+    expect(received).toEqual([["AUTH", "s3cret"], ["PING"]]);
   });
 
   it("rejects a wrong password without telling it", async () => {
-    const port = await serve(() => "-WRONGPASS invalid username-password pair or user is disabled.\r\n");
-    const error = await failure(connect({ host, port, password: "s3cret", deadlineMs: 1000 }));
+    const port = await startFakeServer(
+      () => "-WRONGPASS invalid username-password pair or user is disabled.\r\n",
+    );
+    const error = await captureRedisError(connect({ host, port, password: "s3cret", timeoutMs: 1000 }));
     expect(error).toMatchObject({ kind: "auth", reply: "WRONGPASS" });
     expect(error.message).toContain(`AUTH 127.0.0.1:${port}: WRONGPASS`);
     expect(error.message).not.toContain("s3cret");
   });
 
   it("lets a server without a password be", async () => {
-    const port = await serve(([command]) =>
+    const port = await startFakeServer(([command]) =>
       command === "AUTH"
         ? "-ERR AUTH <password> called without any password configured for the default user. Are you sure?\r\n"
         : "+PONG\r\n",
     );
-    const connection = await connect({ host, port, password: "s3cret", deadlineMs: 1000 });
+    const connection = await connect({ host, port, password: "s3cret", timeoutMs: 1000 });
     expect(await connection.call("PING")).toBe("PONG");
     connection.close();
   });
@@ -144,11 +146,11 @@ describe("connect", () => {
 
 describe("a connection", () => {
   it("gives up at the deadline and names command, address and time", async () => {
-    const port = await serve(() => null);
+    const port = await startFakeServer(() => null);
     // Long enough for a busy machine to connect in.
-    const connection = await connect({ host, port, deadlineMs: 400 });
+    const connection = await connect({ host, port, timeoutMs: 400 });
     const started = performance.now();
-    const error = await failure(connection.call("SENTINEL", "CKQUORUM", "mymaster"));
+    const error = await captureRedisError(connection.call("SENTINEL", "CKQUORUM", "mymaster"));
     expect(error.kind).toBe("timeout");
     expect(error.message).toBe(`SENTINEL CKQUORUM 127.0.0.1:${port}: timed out after 400 ms`);
     expect(performance.now() - started).toBeLessThan(4000);
@@ -156,25 +158,25 @@ describe("a connection", () => {
   });
 
   it("lets one call have its own deadline", async () => {
-    let answer = () => {};
-    const port = await serve(([command], socket) => {
-      if (command === "WAIT") answer = () => socket.write(":2\r\n");
+    let sendReply = () => {};
+    const port = await startFakeServer(([command], socket) => {
+      if (command === "WAIT") sendReply = () => socket.write(":2\r\n");
       return null;
     });
-    const connection = await connect({ host, port, deadlineMs: 400 });
-    const slow = connection.callWithin(5000, "WAIT", 2, 4000);
-    expect((await failure(connection.call("GET", "a"))).kind).toBe("timeout");
-    answer();
+    const connection = await connect({ host, port, timeoutMs: 400 });
+    const slow = connection.callWithTimeout(5000, "WAIT", 2, 4000);
+    expect((await captureRedisError(connection.call("GET", "a"))).kind).toBe("timeout");
+    sendReply();
     expect(await slow).toBe(2);
     connection.close();
   });
 
   it("returns error replies of a batch as values in their place", async () => {
-    const port = await serve(([command]) =>
+    const port = await startFakeServer(([command]) =>
       command === "GET" ? "$1\r\nv\r\n" : "-NOGOODSLAVE No suitable replica\r\n",
     );
-    const connection = await connect({ host, port, deadlineMs: 1000 });
-    const [value, refusal, again] = await connection.callAll([
+    const connection = await connect({ host, port, timeoutMs: 1000 });
+    const [value, refusal, again] = await connection.callPipelined([
       ["GET", "a"],
       ["SENTINEL", "FAILOVER", "m"],
       ["GET", "b"],
@@ -185,27 +187,27 @@ describe("a connection", () => {
   });
 
   it("tells LOADING from other error replies", async () => {
-    const port = await serve(() => "-LOADING Redis is loading the dataset in memory\r\n");
-    const connection = await connect({ host, port, deadlineMs: 1000 });
-    expect((await failure(connection.call("GET", "a"))).kind).toBe("loading");
+    const port = await startFakeServer(() => "-LOADING Redis is loading the dataset in memory\r\n");
+    const connection = await connect({ host, port, timeoutMs: 1000 });
+    expect((await captureRedisError(connection.call("GET", "a"))).kind).toBe("loading");
     connection.close();
   });
 
   it("fails what is under way when the server goes, says so once, and never connects again", async () => {
     const connections = new Set<Socket>();
-    const port = await serve((_, socket) => {
+    const port = await startFakeServer((_, socket) => {
       connections.add(socket);
       socket.destroy();
       return null;
     });
-    const connection = await connect({ host, port, deadlineMs: 1000 });
+    const connection = await connect({ host, port, timeoutMs: 1000 });
     const closed = new Promise<void>((resolve) => {
       connection.onClose(resolve);
     });
     const errors = await Promise.all([
-      failure(connection.call("GET", "a")),
-      failure(
-        connection.callAll([
+      captureRedisError(connection.call("GET", "a")),
+      captureRedisError(
+        connection.callPipelined([
           ["GET", "a"],
           ["GET", "b"],
         ]),
@@ -213,18 +215,18 @@ describe("a connection", () => {
     ]);
     expect(errors.map((error) => error.kind)).toEqual(["closed", "closed"]);
     await closed;
-    expect((await failure(connection.call("GET", "a"))).kind).toBe("closed");
-    expect((await failure(connection.callAll([["GET", "a"]]))).kind).toBe("closed");
+    expect((await captureRedisError(connection.call("GET", "a"))).kind).toBe("closed");
+    expect((await captureRedisError(connection.callPipelined([["GET", "a"]]))).kind).toBe("closed");
     expect(connections.size).toBe(1);
   });
 
   it("delivers what it subscribed to", async () => {
-    const port = await serve(([command, pattern = ""], socket) => {
+    const port = await startFakeServer(([command, pattern = ""], socket) => {
       if (command?.toUpperCase() !== "PSUBSCRIBE") return null;
       socket.write(`*3\r\n$10\r\npsubscribe\r\n$${pattern.length}\r\n${pattern}\r\n:1\r\n`);
       return `*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$6\r\n+sdown\r\n$2\r\nhi\r\n`;
     });
-    const connection = await connect({ host, port, deadlineMs: 1000 });
+    const connection = await connect({ host, port, timeoutMs: 1000 });
     const message = new Promise((resolve) => {
       void connection.psubscribe("*", (text, channel) => {
         resolve([channel, text]);

@@ -1,15 +1,20 @@
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { Redis } from "ioredis";
-import { boundAnswers } from "./bound-answers.ts";
-import { kindOf, reasonOf, refusal, RedisError } from "./redis-error.ts";
-import { assertOurs } from "./peer.ts";
-import { SocketConnector, type Destination } from "./socket-connector.ts";
-import { parseInfo, type Info } from "./info.ts";
+import { limitReplySize } from "./bound-answers.ts";
+import {
+  classifyRedisError,
+  describeRedisFailure,
+  extractUnsolicitedError,
+  RedisError,
+} from "./redis-error.ts";
+import { assertTrustedListener } from "./peer.ts";
+import { SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
+import { parseInfo, type ParsedInfo } from "./info.ts";
 
 export type RedisArgument = string | number | Buffer;
 
-export interface ConnectOptions extends Destination {
+export interface ConnectOptions extends ConnectionTarget {
   /** Sent with AUTH, to Sentinels as to data nodes. */
   password?: string | null;
   /** An ACL user; needs `password`. */
@@ -20,13 +25,13 @@ export interface ConnectOptions extends Destination {
    */
   owners?: readonly number[];
   /** Looks without a password, too: it is said later. */
-  guarded?: boolean;
+  alwaysCheckOwner?: boolean;
   /** Does not keep the process alive: for connections that only listen. */
   background?: boolean;
   /** Ends an attempt to connect that nobody wants any more. It would keep the process alive, background or not. */
   signal?: AbortSignal;
   /** For the connection and, unless a call says otherwise, for each call: ms. */
-  deadlineMs: number;
+  timeoutMs: number;
 }
 
 /**
@@ -43,12 +48,12 @@ export interface RedisConnection {
   /** Rejects with a RedisError, at the latest after the connection's deadline. */
   call(command: string, ...args: RedisArgument[]): Promise<unknown>;
   /** As `call`, with its own deadline: for WAIT, blocking reads and other slow commands. */
-  callWithin(deadlineMs: number, command: string, ...args: RedisArgument[]): Promise<unknown>;
+  callWithTimeout(timeoutMs: number, command: string, ...args: RedisArgument[]): Promise<unknown>;
   /**
    * Sends all commands at once. Error replies come back as values in their place; only a lost connection or
    * the deadline (of the whole batch) rejects.
    */
-  callAll(commands: (readonly [string, ...RedisArgument[]])[], deadlineMs?: number): Promise<unknown[]>;
+  callPipelined(commands: (readonly [string, ...RedisArgument[]])[], timeoutMs?: number): Promise<unknown[]>;
   /** Resolves once the server has confirmed; afterwards this connection takes (un)subscriptions only. */
   subscribe(channel: string, onMessage: (message: string, channel: string) => void): Promise<void>;
   psubscribe(pattern: string, onMessage: (message: string, channel: string) => void): Promise<void>;
@@ -57,11 +62,11 @@ export interface RedisConnection {
   /** Ends the connection; calls under way reject. */
   close(): void;
   /** As `close`, and what was sent and has not arrived yet never will: after a partition it could come too late. */
-  abandon(): void;
+  abort(): void;
 }
 
 /** Redis turns a client away before it has said a word to it in TLS (acceptCommonHandler). */
-const HUNG_UP = "it hung up before the TLS handshake, as with its max number of clients";
+const CLOSED_BEFORE_HANDSHAKE = "it hung up before the TLS handshake, as with its max number of clients";
 
 /** How long a peer that does not answer our FIN may keep the process alive: ms. */
 const LINGER_MS = 20;
@@ -80,7 +85,7 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
     },
     ...(options.tls && { tls: options.tls }), // has it wait for the handshake
     lazyConnect: true,
-    connectTimeout: options.deadlineMs,
+    connectTimeout: options.timeoutMs,
     enableOfflineQueue: false,
     enableReadyCheck: false,
     autoResubscribe: false,
@@ -93,19 +98,19 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
     disableClientInfo: true,
   });
   const connection = new IoredisConnection(redis, options);
-  const giveUp = () => connection.close();
-  options.signal?.addEventListener("abort", giveUp);
+  const onAbort = () => connection.close();
+  options.signal?.addEventListener("abort", onAbort);
   try {
     await connection.open();
     if (options.background) redis.stream.unref();
-    if (options.password || options.guarded) await assertOurs(redis.stream, options);
+    if (options.password || options.alwaysCheckOwner) await assertTrustedListener(redis.stream, options);
     if (options.password) await authenticate(connection, options.password, options.username ?? null);
     return connection;
   } catch (error) {
     connection.close();
     throw error;
   } finally {
-    options.signal?.removeEventListener("abort", giveUp);
+    options.signal?.removeEventListener("abort", onAbort);
   }
 }
 
@@ -131,92 +136,99 @@ async function authenticate(
     await connection.call("AUTH", ...(username === null ? [] : [username]), password);
   } catch (error) {
     // A node that runs without a password lets us in anyway; whether that is right is not the wire's business.
-    const needless = error instanceof RedisError && error.reply !== "DENIED";
-    if (needless && /without any password|no password is set/.test(error.message)) return;
+    const mayBeUnneeded = error instanceof RedisError && error.reply !== "DENIED";
+    if (mayBeUnneeded && /without any password|no password is set/.test(error.message)) return;
     throw error;
   }
 }
 
 /** Commands whose subcommand is what one wants to read in an error. */
-const CONTAINERS = new Set("ACL CLIENT CLUSTER CONFIG DEBUG LATENCY MEMORY SENTINEL SLOWLOG".split(" "));
+const CONTAINER_COMMANDS = new Set(
+  "ACL CLIENT CLUSTER CONFIG DEBUG LATENCY MEMORY SENTINEL SLOWLOG".split(" "),
+);
 
 class IoredisConnection implements RedisConnection {
   readonly host: string;
   readonly port: number;
   private readonly redis: Redis;
-  private readonly deadlineMs: number;
+  private readonly timeoutMs: number;
   private readonly background: boolean;
   /** ioredis emits why a connection failed and rejects only with "Connection is closed." */
   private lastError: unknown = null;
 
-  private readonly answered: () => void;
+  private readonly resetReplySize: () => void;
   certificateUntil: number | null = null;
   /** The TLS handshake is not over yet. */
-  private isGreeting: boolean;
+  private isHandshaking: boolean;
 
   constructor(redis: Redis, options: ConnectOptions) {
     this.redis = redis;
     this.host = options.host;
     this.port = options.port;
-    this.deadlineMs = options.deadlineMs;
+    this.timeoutMs = options.timeoutMs;
     this.background = options.background === true;
-    this.isGreeting = options.tls != null;
-    this.answered = boundAnswers(redis);
+    this.isHandshaking = options.tls != null;
+    this.resetReplySize = limitReplySize(redis);
     redis.on("error", (error: unknown) => {
-      this.lastError = refusal(error) ?? error;
+      this.lastError = extractUnsolicitedError(error) ?? error;
     });
   }
 
   async open(): Promise<void> {
-    await this.within(this.deadlineMs, "connecting to", this.redis.connect());
-    this.isGreeting = false;
+    await this.awaitWithTimeout(this.timeoutMs, "connecting to", this.redis.connect());
+    this.isHandshaking = false;
     const { stream } = this.redis;
     if (stream instanceof TLSSocket)
       this.certificateUntil = Date.parse(stream.getPeerCertificate().valid_to) || null;
   }
 
   async call(command: string, ...args: RedisArgument[]): Promise<unknown> {
-    return this.callWithin(this.deadlineMs, command, ...args);
+    return this.callWithTimeout(this.timeoutMs, command, ...args);
   }
 
-  async callWithin(deadlineMs: number, command: string, ...args: RedisArgument[]): Promise<unknown> {
-    return this.within(deadlineMs, label(command, args), this.redis.call(command, ...args));
+  async callWithTimeout(timeoutMs: number, command: string, ...args: RedisArgument[]): Promise<unknown> {
+    return this.awaitWithTimeout(
+      timeoutMs,
+      formatCommandName(command, args),
+      this.redis.call(command, ...args),
+    );
   }
 
-  async callAll(
+  async callPipelined(
     commands: (readonly [string, ...RedisArgument[]])[],
-    deadlineMs: number = this.deadlineMs,
+    timeoutMs: number = this.timeoutMs,
   ): Promise<unknown[]> {
     const [first] = commands;
     if (first === undefined) return [];
-    if (commands.length === 1) return [await this.callWithin(deadlineMs, ...first).catch(saidBy)];
+    if (commands.length === 1)
+      return [await this.callWithTimeout(timeoutMs, ...first).catch(requireReplyError)];
     const pipeline = this.redis.pipeline();
     for (const [command, ...args] of commands) pipeline.call(command, ...args);
     const [name, ...rest] = first;
-    const what = `${label(name, rest)} and ${commands.length - 1} more at`;
-    const results = (await this.within(deadlineMs, what, pipeline.exec())) ?? [];
+    const action = `${formatCommandName(name, rest)} and ${commands.length - 1} more at`;
+    const results = (await this.awaitWithTimeout(timeoutMs, action, pipeline.exec())) ?? [];
     const replies = results.map(([error, value], index) => {
       const [command, ...args] = commands[index] ?? first;
-      return error === null ? value : this.failure(label(command, args), error);
+      return error === null ? value : this.toRedisError(formatCommandName(command, args), error);
     });
-    const lost = results.findIndex(([error]) => error !== null && error.name !== "ReplyError");
-    if (lost === -1) return replies;
+    const lostIndex = results.findIndex(([error]) => error !== null && error.name !== "ReplyError");
+    if (lostIndex === -1) return replies;
     // A server that turns a client away says why, as if it were the answer to the first command, and hangs up.
-    throw lost === 1 && replies[0] instanceof RedisError ? replies[0] : replies[lost];
+    throw lostIndex === 1 && replies[0] instanceof RedisError ? replies[0] : replies[lostIndex];
   }
 
   async subscribe(channel: string, onMessage: (message: string, channel: string) => void): Promise<void> {
-    this.redis.on("message", (from: string, message: string) => {
-      if (from === channel) onMessage(message, from);
+    this.redis.on("message", (sourceChannel: string, message: string) => {
+      if (sourceChannel === channel) onMessage(message, sourceChannel);
     });
-    await this.within(this.deadlineMs, "SUBSCRIBE", this.redis.subscribe(channel));
+    await this.awaitWithTimeout(this.timeoutMs, "SUBSCRIBE", this.redis.subscribe(channel));
   }
 
   async psubscribe(pattern: string, onMessage: (message: string, channel: string) => void): Promise<void> {
-    this.redis.on("pmessage", (matched: string, from: string, message: string) => {
-      if (matched === pattern) onMessage(message, from);
+    this.redis.on("pmessage", (matched: string, sourceChannel: string, message: string) => {
+      if (matched === pattern) onMessage(message, sourceChannel);
     });
-    await this.within(this.deadlineMs, "PSUBSCRIBE", this.redis.psubscribe(pattern));
+    await this.awaitWithTimeout(this.timeoutMs, "PSUBSCRIBE", this.redis.psubscribe(pattern));
   }
 
   onClose(callback: () => void): void {
@@ -228,7 +240,7 @@ class IoredisConnection implements RedisConnection {
     if (this.redis.status !== "end") this.redis.disconnect();
   }
 
-  abandon(): void {
+  abort(): void {
     const { stream } = this.redis;
     // Only a plain socket can be reset; one that never connected has none.
     if (stream instanceof Socket && !(stream instanceof TLSSocket) && !stream.destroyed)
@@ -236,53 +248,55 @@ class IoredisConnection implements RedisConnection {
     this.close();
   }
 
-  private async within<T>(deadlineMs: number, what: string, answer: Promise<T>): Promise<T> {
+  private async awaitWithTimeout<T>(timeoutMs: number, action: string, reply: Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       // Also when the answer has arrived while this process was held up: it is old by then, and nobody may act on it.
       timer = setTimeout(() => {
-        reject(new RedisError("timeout", this.where(what), `timed out after ${deadlineMs} ms`));
-      }, deadlineMs);
+        reject(new RedisError("timeout", this.describeCall(action), `timed out after ${timeoutMs} ms`));
+      }, timeoutMs);
       if (this.background) timer.unref();
     });
     try {
-      return await Promise.race([answer, late]);
+      return await Promise.race([reply, timeout]);
     } catch (error) {
-      throw error instanceof RedisError ? error : this.failure(what, error);
+      throw error instanceof RedisError ? error : this.toRedisError(action, error);
     } finally {
       clearTimeout(timer);
-      this.answered();
+      this.resetReplySize();
     }
   }
 
-  private where(what: string): string {
-    return `${what} ${this.host}:${this.port}`;
+  private describeCall(action: string): string {
+    return `${action} ${this.host}:${this.port}`;
   }
 
-  private failure(what: string, error: unknown): RedisError {
+  private toRedisError(action: string, error: unknown): RedisError {
     const closed =
       error instanceof Error && /Connection is closed|isn't writeable|Command aborted/.test(error.message);
     const cause = closed && this.lastError !== null ? this.lastError : error;
-    const kind = closed && cause === error ? "closed" : kindOf(cause);
-    const ended = this.isGreeting ? HUNG_UP : "the connection was closed";
-    const why = kind === "closed" ? ended : reasonOf(kind, cause, this.deadlineMs);
-    return new RedisError(kind, this.where(what), why, cause);
+    const kind = closed && cause === error ? "closed" : classifyRedisError(cause);
+    const closedReason = this.isHandshaking ? CLOSED_BEFORE_HANDSHAKE : "the connection was closed";
+    const reason = kind === "closed" ? closedReason : describeRedisFailure(kind, cause, this.timeoutMs);
+    return new RedisError(kind, this.describeCall(action), reason, cause);
   }
 }
 
 /** An error that the server gave as its answer. */
-function saidBy(error: unknown): RedisError {
+function requireReplyError(error: unknown): RedisError {
   if (error instanceof RedisError && error.reply !== null) return error;
   throw error;
 }
 
-function label(command: string, args: readonly RedisArgument[]): string {
+function formatCommandName(command: string, args: readonly RedisArgument[]): string {
   const name = command.toUpperCase();
-  const [sub] = args;
-  return CONTAINERS.has(name) && typeof sub === "string" ? `${name} ${sub.toUpperCase()}` : name;
+  const [subcommand] = args;
+  return CONTAINER_COMMANDS.has(name) && typeof subcommand === "string"
+    ? `${name} ${subcommand.toUpperCase()}`
+    : name;
 }
 
 /** `INFO`, by section and field; without a section those that a server tells by default. */
-export async function askInfo(redis: RedisConnection, ...section: [] | [string]): Promise<Info> {
+export async function queryInfo(redis: RedisConnection, ...section: [] | [string]): Promise<ParsedInfo> {
   return parseInfo(String(await redis.call("INFO", ...section)));
 }

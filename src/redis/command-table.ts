@@ -25,13 +25,13 @@ export interface CommandInfo {
 /** Commands by the lowercase name that a client sends. */
 export type CommandTable = ReadonlyMap<string, CommandInfo>;
 
-const Strings = z.array(z.string());
+const stringsSchema = z.array(z.string());
 /** Redis 7 added the tips, key specifications and subcommands at the end. */
-const Entry = z.tuple(
-  [z.string(), z.number(), Strings, z.number(), z.number(), z.number(), Strings],
+const commandEntrySchema = z.tuple(
+  [z.string(), z.number(), stringsSchema, z.number(), z.number(), z.number(), stringsSchema],
   z.unknown(),
 );
-const Fields = z.array(z.unknown());
+const fieldsSchema = z.array(z.unknown());
 
 /**
  * Queries a server for its commands.
@@ -52,8 +52,8 @@ export async function readCommandTable(
 /** Parses the RESP2 reply of `COMMAND`. An entry with an unexpected shape is omitted, so that command is unknown. */
 export function parseCommandTable(reply: unknown, directives: readonly ConfLine[] = []): CommandTable {
   const table = new Map<string, CommandInfo>();
-  for (const item of Fields.safeParse(reply).data ?? []) {
-    const entry = Entry.safeParse(item).data;
+  for (const item of fieldsSchema.safeParse(reply).data ?? []) {
+    const entry = commandEntrySchema.safeParse(item).data;
     if (entry === undefined) continue;
     const [fullName, , flags, first, last, step, categories, , specs, subcommands] = entry;
     const name = fullName.toLowerCase();
@@ -73,18 +73,18 @@ export function parseCommandTable(reply: unknown, directives: readonly ConfLine[
 function parseMovableKeySpecs(flags: readonly string[], reply: unknown): KeySpec[] | null {
   // A module can report its keys through a callback, and then its specifications may be incomplete.
   if (flags.includes("module")) return null;
-  const specs = (Fields.safeParse(reply).data ?? []).map(parseKeySpec);
+  const specs = (fieldsSchema.safeParse(reply).data ?? []).map(parseKeySpec);
   return specs.length > 0 && specs.every((spec) => spec !== null) ? specs : null;
 }
 
 /** Parses a key specification that starts at a fixed index (https://redis.io/docs/latest/develop/reference/key-specs/). */
 function parseKeySpec(reply: unknown): KeySpec | null {
-  const [begin, find] = [getField(reply, "begin_search"), getField(reply, "find_keys")];
-  if (getField(begin, "type") !== "index" || String(getField(reply, "flags")).includes("incomplete"))
+  const [beginSearch, findKeysSpec] = [getField(reply, "begin_search"), getField(reply, "find_keys")];
+  if (getField(beginSearch, "type") !== "index" || String(getField(reply, "flags")).includes("incomplete"))
     return null;
-  const index = Number(getField(getField(begin, "spec"), "index"));
-  const getNumber = (name: string) => Number(getField(getField(find, "spec"), name));
-  const [type, step, last] = [getField(find, "type"), getNumber("keystep"), getNumber("lastkey")];
+  const index = Number(getField(getField(beginSearch, "spec"), "index"));
+  const getNumber = (name: string) => Number(getField(getField(findKeysSpec, "spec"), name));
+  const [type, step, last] = [getField(findKeysSpec, "type"), getNumber("keystep"), getNumber("lastkey")];
   if (type === "keynum")
     return { first: index + getNumber("firstkey"), countAt: index + getNumber("keynumidx"), step };
   if (type !== "range" || getNumber("limit") > 1) return null;
@@ -93,26 +93,28 @@ function parseKeySpec(reply: unknown): KeySpec | null {
 
 /** Returns a field of a RESP2 map, which is a flat list of names and values. */
 function getField(reply: unknown, name: string): unknown {
-  const fields = Fields.safeParse(reply).data ?? [];
-  return fields.find((_, at) => at % 2 === 1 && fields[at - 1] === name);
+  const fields = fieldsSchema.safeParse(reply).data ?? [];
+  return fields.find((_, position) => position % 2 === 1 && fields[position - 1] === name);
 }
 
 /** Returns the description of the command or subcommand in `argv`, or null if the server does not know it. */
 export function findCommand(table: CommandTable, argv: readonly Buffer[]): CommandInfo | null {
-  const lookUp = (names: CommandTable, at: number) =>
-    names.get(argv[at]?.toString("latin1").toLowerCase() ?? "") ?? null;
+  const lookUp = (names: CommandTable, position: number) =>
+    names.get(argv[position]?.toString("latin1").toLowerCase() ?? "") ?? null;
   const command = lookUp(table, 0);
   return command === null || command.subcommands.size === 0 ? command : lookUp(command.subcommands, 1);
 }
 
 /** Returns the keys in `argv`, or null if their positions are unknown. */
-export function findKeys({ keySpecs }: CommandInfo, argv: readonly Buffer[]): Buffer[] | null {
+export function findCommandKeys({ keySpecs }: CommandInfo, argv: readonly Buffer[]): Buffer[] | null {
   if (keySpecs === null) return null;
   return keySpecs.flatMap((spec) => {
     const { first, step } = spec;
     const last = "countAt" in spec ? first + (Number(argv[spec.countAt]) - 1) * step : spec.last;
     const end = last < 0 ? argv.length + last : last;
-    return argv.filter((_, at) => at >= first && at <= end && (at - first) % step === 0);
+    return argv.filter(
+      (_, position) => position >= first && position <= end && (position - first) % step === 0,
+    );
   });
 }
 

@@ -5,7 +5,7 @@ import { confirmedWrites, replicasToConfirm } from "./confirmed.ts";
 type Result = [Error | null, unknown];
 
 /** Stands for an ioredis client: replies what it is told, and may lose its connection first. */
-class Client extends EventEmitter {
+class FakeClient extends EventEmitter {
   readonly sent: unknown[][] = [];
   constructor(
     private readonly results: Result[] | Error | null,
@@ -34,10 +34,10 @@ class Client extends EventEmitter {
 }
 
 const OK: Result = [null, "OK"];
-const readonly = new Error("READONLY You can't write against a read only replica.");
+const readonlyError = new Error("READONLY You can't write against a read only replica.");
 
-function confirm(results: Result[] | Error | null, closes = false) {
-  return confirmedWrites(new Client(results, closes), { replicas: 3 })((commands) =>
+function confirmOneWrite(results: Result[] | Error | null, closes = false) {
+  return confirmedWrites(new FakeClient(results, closes), { replicas: 3 })((commands) =>
     commands.call("SET", "k", 1),
   );
 }
@@ -54,15 +54,15 @@ describe("a confirmed write", () => {
   });
 
   it("asks for its replicas behind its commands", async () => {
-    const client = new Client([OK, [null, 2]]);
-    const done = await confirmedWrites(client, { replicas: 3, timeoutMs: 50 })((commands) =>
+    const client = new FakeClient([OK, [null, 2]]);
+    const confirmation = await confirmedWrites(client, { replicas: 3, timeoutMs: 50 })((commands) =>
       commands.call("SET", "k", 1),
     );
     expect(client.sent).toEqual([
       ["SET", "k", 1],
       ["WAIT", 2, 50],
     ]);
-    expect(done).toEqual({ outcome: "ok", replies: ["OK"], acknowledged: 2 });
+    expect(confirmation).toEqual({ outcome: "ok", replies: ["OK"], acknowledged: 2 });
   });
 
   it.each<[string, Result[] | Error | null, string, number]>([
@@ -70,41 +70,41 @@ describe("a confirmed write", () => {
     [
       "an error reply",
       [
-        [readonly, undefined],
+        [readonlyError, undefined],
         [null, 3],
       ],
-      readonly.message,
+      readonlyError.message,
       3,
     ],
     [
       "an error inside of a transaction",
       [
-        [null, [readonly]],
+        [null, [readonlyError]],
         [null, 3],
       ],
-      readonly.message,
+      readonlyError.message,
       3,
     ],
-    ["WAIT refused", [OK, [readonly, undefined]], readonly.message, 0],
+    ["WAIT refused", [OK, [readonlyError, undefined]], readonlyError.message, 0],
     ["WAIT queued in a transaction", [OK, [null, "QUEUED"]], "a reply is missing", 0],
     ["a reply too few", [[null, 3]], "a reply is missing", 0],
     ["no replies", null, "a reply is missing", 0],
     ["a lost connection", new Error("Connection is closed."), "Connection is closed.", 0],
   ])("is unknown after %s", async (_, results, why, acknowledged) => {
-    expect(await confirm(results)).toMatchObject({ outcome: "unknown", why, acknowledged });
+    expect(await confirmOneWrite(results)).toMatchObject({ outcome: "unknown", reason: why, acknowledged });
   });
 
   it("is unknown after a reconnect, whatever the replies say", async () => {
-    expect(await confirm([OK, [null, 3]], true)).toEqual({
+    expect(await confirmOneWrite([OK, [null, 3]], true)).toEqual({
       outcome: "unknown",
-      why: "the connection ended meanwhile",
+      reason: "the connection ended meanwhile",
       acknowledged: 0,
       cause: null,
     });
   });
 
   it("shares the next WAIT with all that came while one was under way", async () => {
-    const client = new Client([OK, [null, 2]]);
+    const client = new FakeClient([OK, [null, 2]]);
     const write = confirmedWrites(client, { replicas: 3 });
     const set = (key: string) => write((commands) => commands.call("SET", key, 1));
     const first = set("a");
@@ -126,17 +126,17 @@ describe("a confirmed write", () => {
   });
 
   it("leaves others their turn while a client that was ended is written to again and again", async () => {
-    const write = confirmedWrites(new Client(new Error("Connection is closed.")), { replicas: 3 });
-    let turns = 0;
-    const others = setInterval(() => turns++, 0);
+    const write = confirmedWrites(new FakeClient(new Error("Connection is closed.")), { replicas: 3 });
+    let timerTicks = 0;
+    const timer = setInterval(() => timerTicks++, 0);
     const end = performance.now() + 50;
     while (performance.now() < end) await write((commands) => commands.call("SET", "k", 1));
-    clearInterval(others);
-    expect(turns).toBeGreaterThan(0);
+    clearInterval(timer);
+    expect(timerTicks).toBeGreaterThan(0);
   });
 
   it("sends nothing of a function that throws", async () => {
-    const client = new Client([OK, [null, 2]]);
+    const client = new FakeClient([OK, [null, 2]]);
     const write = confirmedWrites(client, { replicas: 3 });
     const broken = write((commands) => {
       commands.call("SET", "k", 1);
@@ -147,12 +147,12 @@ describe("a confirmed write", () => {
   });
 
   it("refuses a Cluster client", () => {
-    const cluster = Object.assign(new Client([]), { isCluster: true });
+    const cluster = Object.assign(new FakeClient([]), { isCluster: true });
     expect(() => confirmedWrites(cluster, { replicas: 3 })).toThrow("many connections");
   });
 
   it("refuses a function that writes later or not at all", async () => {
-    const write = confirmedWrites(new Client([]), { replicas: 3 });
+    const write = confirmedWrites(new FakeClient([]), { replicas: 3 });
     await expect(write(() => {})).rejects.toThrow("queued no command");
     await expect(write(async (commands) => commands.call("SET", "k", 1))).rejects.toThrow(
       "return no promise",
@@ -160,7 +160,7 @@ describe("a confirmed write", () => {
   });
 
   it("listens to its client once, however many writes are under way", async () => {
-    const client = new Client([OK, [null, 2]]);
+    const client = new FakeClient([OK, [null, 2]]);
     const write = confirmedWrites(client, { replicas: 3 });
     const all = Array.from({ length: 20 }, () => write((commands) => commands.call("SET", "k", 1)));
     expect(client.listenerCount("close")).toBe(1);
@@ -168,10 +168,14 @@ describe("a confirmed write", () => {
   });
 
   it.each([0, -1, 1.5, NaN])("refuses %d replicas", (replicas) => {
-    expect(() => confirmedWrites(new Client([]), { replicas })).toThrow("no other node could hold a copy");
+    expect(() => confirmedWrites(new FakeClient([]), { replicas })).toThrow(
+      "no other node could hold a copy",
+    );
   });
 
   it("refuses to wait for ever", () => {
-    expect(() => confirmedWrites(new Client([]), { replicas: 3, timeoutMs: 0 })).toThrow("timeoutMs is 0");
+    expect(() => confirmedWrites(new FakeClient([]), { replicas: 3, timeoutMs: 0 })).toThrow(
+      "timeoutMs is 0",
+    );
   });
 });

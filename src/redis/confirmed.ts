@@ -1,15 +1,15 @@
 import { setImmediate as immediate } from "node:timers/promises";
 import { UsageError } from "../errors.ts";
-import { neededReplicas } from "../topology/durability.ts";
+import { getMinReplicasToWrite } from "../topology/durability.ts";
 
 /** The part of an ioredis pipeline that is needed here: any version's fits. */
-interface Commands {
+interface PipelineLike {
   call(command: string, ...args: (string | number)[]): unknown;
   exec(): Promise<[error: Error | null, result: unknown][] | null>;
   readonly length: number;
 }
 
-interface Client<C extends Commands> {
+interface ClientLike<C extends PipelineLike> {
   pipeline(): C;
   on(event: "close", listener: () => void): unknown;
   readonly isCluster?: boolean;
@@ -29,16 +29,16 @@ export type Confirmation =
    * Written, not written, or written and lost later: nobody knows. Repeat what may be repeated. `acknowledged` are the
    * replicas that are known to have it; `cause` is the error, if it was one.
    */
-  | { outcome: "unknown"; why: string; acknowledged: number; cause: Error | null };
+  | { outcome: "unknown"; reason: string; acknowledged: number; cause: Error | null };
 
 export type Confirm<C> = (write: (commands: C) => unknown) => Promise<Confirmation>;
 
 /** Replicas that must have a write so that a majority of the nodes has it, the master included. */
 export function replicasToConfirm(replicas: number): number {
-  return neededReplicas("confirmed", replicas);
+  return getMinReplicasToWrite("confirmed", replicas);
 }
 
-const TIMEOUT_MS = 1_000;
+const DEFAULT_WAIT_TIMEOUT_MS = 1_000;
 
 /**
  * Writes that say whether they would survive the loss of the master:
@@ -51,9 +51,9 @@ const TIMEOUT_MS = 1_000;
  *
  * @throws UsageError for a Cluster client, for less than one replica, and when `write` queues nothing or goes on later
  */
-export function confirmedWrites<C extends Commands>(
-  redis: Client<C>,
-  { replicas, timeoutMs = TIMEOUT_MS }: ConfirmedOptions,
+export function confirmedWrites<C extends PipelineLike>(
+  redis: ClientLike<C>,
+  { replicas, timeoutMs = DEFAULT_WAIT_TIMEOUT_MS }: ConfirmedOptions,
 ): Confirm<C> {
   if (redis.isCluster === true) {
     throw new UsageError(
@@ -67,14 +67,14 @@ export function confirmedWrites<C extends Commands>(
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1) {
     throw new UsageError(`confirmedWrites: timeoutMs is ${timeoutMs}: it must be a whole number above 0`);
   }
-  const batches = new Batches(redis, replicasToConfirm(replicas), timeoutMs);
+  const batcher = new WriteBatcher(redis, replicasToConfirm(replicas), timeoutMs);
   return async (write) => {
     const commands = redis.pipeline();
-    return batches.add(commands, queue(commands, write));
+    return batcher.add(commands, queueCommands(commands, write));
   };
 }
 
-function queue<C extends Commands>(commands: C, write: (commands: C) => unknown): number {
+function queueCommands<C extends PipelineLike>(commands: C, write: (commands: C) => unknown): number {
   const returned = write(commands);
   if (returned instanceof Promise) {
     void returned.catch(() => {}); // whatever it is, it comes too late
@@ -86,42 +86,42 @@ function queue<C extends Commands>(commands: C, write: (commands: C) => unknown)
   return commands.length;
 }
 
-interface Waiting {
-  commands: Commands;
+interface PendingWrite {
+  commands: PipelineLike;
   /** How many commands, that is replies. */
   queued: number;
-  done: (confirmation: Confirmation) => void;
+  resolve: (confirmation: Confirmation) => void;
 }
 
 /** Sends what has gathered, and one WAIT behind it, as soon as the WAIT before is answered. */
-class Batches {
-  private waiting: Waiting[] = [];
-  private sending = false;
+class WriteBatcher {
+  private pending: PendingWrite[] = [];
+  private isSending = false;
   /** How often the client's connection has ended. One listener for all: one a write would look like a leak to Node. */
-  private closes = 0;
+  private closeCount = 0;
 
   constructor(
-    private readonly redis: Client<Commands>,
-    private readonly needed: number,
+    private readonly redis: ClientLike<PipelineLike>,
+    private readonly requiredReplicas: number,
     private readonly timeoutMs: number,
   ) {
     redis.on("close", () => {
-      this.closes++;
+      this.closeCount++;
     });
   }
 
-  add(commands: Commands, queued: number): Promise<Confirmation> {
-    return new Promise((done) => {
-      this.waiting.push({ commands, queued, done });
-      if (!this.sending) void this.sendAll();
+  add(commands: PipelineLike, queued: number): Promise<Confirmation> {
+    return new Promise((resolve) => {
+      this.pending.push({ commands, queued, resolve });
+      if (!this.isSending) void this.sendAll();
     });
   }
 
   private async sendAll(): Promise<void> {
-    this.sending = true;
+    this.isSending = true;
     await Promise.resolve(); // what is asked for in the same moment goes with the first
-    while (this.waiting.length > 0) await this.send(this.waiting.splice(0));
-    this.sending = false;
+    while (this.pending.length > 0) await this.send(this.pending.splice(0));
+    this.isSending = false;
   }
 
   /**
@@ -130,24 +130,30 @@ class Batches {
    * A client that was ended refuses without going to the network. Whoever repeats what is unknown would then go round
    * in promises alone, and no timer, signal or connection of the process would ever have its turn: hence the pause.
    */
-  private async send(batch: readonly Waiting[]): Promise<void> {
-    const before = this.closes;
-    const replies = batch.map(({ commands }) => settled(commands));
+  private async send(batch: readonly PendingWrite[]): Promise<void> {
+    const closeCountBefore = this.closeCount;
+    const replies = batch.map(({ commands }) => execPipeline(commands));
     const wait = this.redis.pipeline();
-    wait.call("WAIT", this.needed, this.timeoutMs);
-    const waited = await settled(wait);
-    if (waited[0]?.[0] instanceof Error) await immediate();
-    for (const [at, { queued, done }] of batch.entries()) {
-      const results = (await replies[at]) ?? [];
-      done(judge(results, waited, { queued, needed: this.needed, closed: this.closes !== before }));
+    wait.call("WAIT", this.requiredReplicas, this.timeoutMs);
+    const waitResults = await execPipeline(wait);
+    if (waitResults[0]?.[0] instanceof Error) await immediate();
+    for (const [index, { queued, resolve }] of batch.entries()) {
+      const results = (await replies[index]) ?? [];
+      resolve(
+        toConfirmation(results, waitResults, {
+          queued,
+          needed: this.requiredReplicas,
+          closed: this.closeCount !== closeCountBefore,
+        }),
+      );
     }
   }
 }
 
-type Results = [error: Error | null, result: unknown][];
+type PipelineResults = [error: Error | null, result: unknown][];
 
 /** The results of a pipeline; an error that is not one command's stands for all of them. */
-async function settled(commands: Commands): Promise<Results> {
+async function execPipeline(commands: PipelineLike): Promise<PipelineResults> {
   try {
     const results: unknown = await commands.exec();
     return Array.isArray(results) ? results : []; // a transaction without its EXEC is never sent
@@ -156,25 +162,28 @@ async function settled(commands: Commands): Promise<Results> {
   }
 }
 
-function judge(
-  results: Results,
-  [waited]: Results,
+function toConfirmation(
+  results: PipelineResults,
+  [waitResult]: PipelineResults,
   { queued, needed, closed }: { queued: number; needed: number; closed: boolean },
 ): Confirmation {
-  const acknowledged = waited?.[0] === null && typeof waited[1] === "number" ? waited[1] : null;
-  const failed = [...results, waited ?? [null, null]].map(failureIn).find((error) => error !== null) ?? null;
-  const unknown = (why: string, known: number): Confirmation => {
-    return { outcome: "unknown", why, acknowledged: known, cause: failed };
+  const acknowledged = waitResult?.[0] === null && typeof waitResult[1] === "number" ? waitResult[1] : null;
+  const firstError =
+    [...results, waitResult ?? [null, null]].map(findResultError).find((error) => error !== null) ?? null;
+  const createUnknownOutcome = (reason: string, knownCount: number): Confirmation => {
+    return { outcome: "unknown", reason, acknowledged: knownCount, cause: firstError };
   };
-  if (closed) return unknown("the connection ended meanwhile", 0);
-  if (failed !== null) return unknown(failed.message, acknowledged ?? 0);
-  if (results.length !== queued || acknowledged === null) return unknown("a reply is missing", 0);
-  if (acknowledged < needed) return unknown(`${acknowledged} of ${needed} replicas have it`, acknowledged);
+  if (closed) return createUnknownOutcome("the connection ended meanwhile", 0);
+  if (firstError !== null) return createUnknownOutcome(firstError.message, acknowledged ?? 0);
+  if (results.length !== queued || acknowledged === null)
+    return createUnknownOutcome("a reply is missing", 0);
+  if (acknowledged < needed)
+    return createUnknownOutcome(`${acknowledged} of ${needed} replicas have it`, acknowledged);
   return { outcome: "ok", replies: results.map(([, reply]) => reply), acknowledged };
 }
 
 /** The replies of a transaction are in the reply of its EXEC. */
-function failureIn([error, reply]: Results[number]): Error | null {
+function findResultError([error, reply]: PipelineResults[number]): Error | null {
   if (error !== null) return error;
   const nested: unknown = Array.isArray(reply) ? reply.find((each) => each instanceof Error) : null;
   return nested instanceof Error ? nested : null;

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseEvent } from "./events.ts";
+import { parseSentinelEvent } from "./events.ts";
 
 describe("parseEvent", () => {
   it("reads a switch of masters", () => {
-    expect(parseEvent("+switch-master", "mymaster 127.0.0.1 6379 127.0.0.1 6380")).toEqual({
+    expect(parseSentinelEvent("+switch-master", "mymaster 127.0.0.1 6379 127.0.0.1 6380")).toEqual({
       kind: "switch-master",
       channel: "+switch-master",
       name: "mymaster",
@@ -15,7 +15,7 @@ describe("parseEvent", () => {
   });
 
   it("reads what concerns the master", () => {
-    expect(parseEvent("+odown", "master mymaster 127.0.0.1 6379 #quorum 2/2")).toMatchObject({
+    expect(parseSentinelEvent("+odown", "master mymaster 127.0.0.1 6379 #quorum 2/2")).toMatchObject({
       kind: "instance",
       instance: "master",
       address: { host: "127.0.0.1", port: 6379 },
@@ -28,7 +28,7 @@ describe("parseEvent", () => {
     "reads %s with the master that the replica belongs to",
     (channel) => {
       expect(
-        parseEvent(channel, "slave 127.0.0.1:6380 127.0.0.1 6380 @ mymaster 127.0.0.1 6379"),
+        parseSentinelEvent(channel, "slave 127.0.0.1:6380 127.0.0.1 6380 @ mymaster 127.0.0.1 6379"),
       ).toMatchObject({
         kind: "instance",
         channel,
@@ -42,14 +42,16 @@ describe("parseEvent", () => {
   );
 
   it("reads a Sentinel by its run id", () => {
-    expect(parseEvent("+sdown", "sentinel 5be1 127.0.0.1 26380 @ mymaster 127.0.0.1 6379")).toMatchObject({
+    expect(
+      parseSentinelEvent("+sdown", "sentinel 5be1 127.0.0.1 26380 @ mymaster 127.0.0.1 6379"),
+    ).toMatchObject({
       instance: "sentinel",
       name: "5be1",
     });
   });
 
   it("reads the failover's other steps", () => {
-    expect(parseEvent("+new-epoch", "12")).toEqual({
+    expect(parseSentinelEvent("+new-epoch", "12")).toEqual({
       kind: "epoch",
       channel: "+new-epoch",
       epoch: 12,
@@ -61,12 +63,12 @@ describe("parseEvent", () => {
       "-failover-abort-not-elected",
       "+failover-end",
     ]) {
-      expect(parseEvent(channel, "master mymaster 127.0.0.1 6379")).toMatchObject({
+      expect(parseSentinelEvent(channel, "master mymaster 127.0.0.1 6379")).toMatchObject({
         kind: "instance",
         channel,
       });
     }
-    expect(parseEvent("+tilt", "#tilt mode entered")).toEqual({
+    expect(parseSentinelEvent("+tilt", "#tilt mode entered")).toEqual({
       kind: "other",
       channel: "+tilt",
       raw: "#tilt mode entered",
@@ -74,12 +76,12 @@ describe("parseEvent", () => {
   });
 
   it("takes anything that has another form as `other`, and never throws", () => {
-    expect(parseEvent("+switch-master", "mymaster 127.0.0.1 6379").kind).toBe("other");
-    expect(parseEvent("+sdown", "slave a 127.0.0.1 6380 @ mymaster").kind).toBe("other");
-    expect(parseEvent("+x", "constructor a 127.0.0.1 6380").kind).toBe("other");
+    expect(parseSentinelEvent("+switch-master", "mymaster 127.0.0.1 6379").kind).toBe("other");
+    expect(parseSentinelEvent("+sdown", "slave a 127.0.0.1 6380 @ mymaster").kind).toBe("other");
+    expect(parseSentinelEvent("+x", "constructor a 127.0.0.1 6380").kind).toBe("other");
     fc.assert(
       fc.property(fc.string(), fc.string(), (channel, raw) => {
-        expect(parseEvent(channel, raw)).toMatchObject({ channel, raw });
+        expect(parseSentinelEvent(channel, raw)).toMatchObject({ channel, raw });
       }),
     );
   });

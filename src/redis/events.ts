@@ -1,4 +1,4 @@
-import { toldHost } from "../topology/names.ts";
+import { parseReportedHost } from "../topology/names.ts";
 
 /**
  * The events that Sentinel sends to its subscribers. `PSUBSCRIBE *` on a Sentinel gives one message an event; its channel
@@ -47,11 +47,11 @@ export type SentinelEvent =
     };
 
 /** Never throws: a message of an unknown form is `other`. */
-export function parseEvent(channel: string, message: string): SentinelEvent {
+export function parseSentinelEvent(channel: string, message: string): SentinelEvent {
   return (
-    switchMaster(channel, message) ??
-    newEpoch(channel, message) ??
-    instance(channel, message) ?? {
+    parseSwitchMaster(channel, message) ??
+    parseNewEpoch(channel, message) ??
+    parseInstanceEvent(channel, message) ?? {
       kind: "other",
       channel,
       raw: message,
@@ -60,44 +60,57 @@ export function parseEvent(channel: string, message: string): SentinelEvent {
 }
 
 /** `mymaster 127.0.0.1 6379 127.0.0.1 6380` */
-function switchMaster(channel: string, raw: string): SentinelEvent | null {
+function parseSwitchMaster(channel: string, raw: string): SentinelEvent | null {
   if (channel !== "+switch-master") return null;
-  const [name, fromHost, fromPort, toHost, toPort, ...more] = raw.split(" ");
-  const from = address(fromHost, fromPort);
-  const to = address(toHost, toPort);
-  if (name === undefined || from === null || to === null || more.length > 0) return null;
+  const [name, fromHost, fromPort, toHost, toPort, ...extra] = raw.split(" ");
+  const from = parseEventAddress(fromHost, fromPort);
+  const to = parseEventAddress(toHost, toPort);
+  if (name === undefined || from === null || to === null || extra.length > 0) return null;
   return { kind: "switch-master", channel, name, from, to, raw };
 }
 
-function newEpoch(channel: string, raw: string): SentinelEvent | null {
+function parseNewEpoch(channel: string, raw: string): SentinelEvent | null {
   if (channel !== "+new-epoch" || !/^\d+$/.test(raw)) return null;
   return { kind: "epoch", channel, epoch: Number(raw), raw };
 }
 
-const INSTANCES = { master: "master", slave: "replica", replica: "replica", sentinel: "sentinel" } as const;
+const INSTANCE_TYPES = {
+  master: "master",
+  slave: "replica",
+  replica: "replica",
+  sentinel: "sentinel",
+} as const;
 
 /**
  * `<type> <name> <ip> <port>[ @ <master> <ip> <port>][ <detail>]`, as sentinelEvent() writes `%@`. A master has
  * no `@` part.
  */
-function instance(channel: string, raw: string): SentinelEvent | null {
+function parseInstanceEvent(channel: string, raw: string): SentinelEvent | null {
   const [type = "", name, host, port, ...rest] = raw.split(" ");
-  const own = address(host, port);
-  if (!isInstance(type) || name === undefined || own === null) return null;
-  const common = { kind: "instance", channel, instance: INSTANCES[type], name, address: own, raw } as const;
-  if (rest[0] !== "@") return { ...common, master: { name, address: own }, detail: rest.join(" ") || null };
+  const instanceAddress = parseEventAddress(host, port);
+  if (!isInstanceType(type) || name === undefined || instanceAddress === null) return null;
+  const common = {
+    kind: "instance",
+    channel,
+    instance: INSTANCE_TYPES[type],
+    name,
+    address: instanceAddress,
+    raw,
+  } as const;
+  if (rest[0] !== "@")
+    return { ...common, master: { name, address: instanceAddress }, detail: rest.join(" ") || null };
   const [, masterName, masterHost, masterPort, ...detail] = rest;
-  const master = address(masterHost, masterPort);
+  const master = parseEventAddress(masterHost, masterPort);
   if (masterName === undefined || master === null) return null;
   return { ...common, master: { name: masterName, address: master }, detail: detail.join(" ") || null };
 }
 
-function isInstance(type: string): type is keyof typeof INSTANCES {
-  return Object.hasOwn(INSTANCES, type);
+function isInstanceType(type: string): type is keyof typeof INSTANCE_TYPES {
+  return Object.hasOwn(INSTANCE_TYPES, type);
 }
 
-function address(told: string | undefined, port: string | undefined): EventAddress | null {
-  const host = toldHost(told);
+function parseEventAddress(reportedHost: string | undefined, port: string | undefined): EventAddress | null {
+  const host = parseReportedHost(reportedHost);
   if (host === null || port === undefined || !/^\d{1,5}$/.test(port)) return null;
   return { host, port: Number(port) };
 }

@@ -1,34 +1,34 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseEvent } from "./events.ts";
+import { parseSentinelEvent } from "./events.ts";
 import {
-  clientsInfo,
-  keyspaceInfo,
-  memoryInfo,
+  getClientsInfo,
+  getKeyspaceInfo,
+  getMemoryInfo,
   parseInfo,
-  persistenceInfo,
-  replicationInfo,
-  sentinelInfo,
-  serverInfo,
-  statsInfo,
+  getPersistenceInfo,
+  getReplicationInfo,
+  getSentinelInfo,
+  getServerInfo,
+  getStatsInfo,
 } from "./info.ts";
 import {
-  parseAddress,
-  parseMaster,
-  parsePeers,
-  parsePeriods,
-  parseQuorum,
-  parseReplicas,
+  parseMasterAddress,
+  parseSentinelMaster,
+  parseSentinelPeers,
+  parseSentinelPeriods,
+  parseQuorumCheck,
+  parseSentinelReplicas,
 } from "./sentinel-replies.ts";
 import { parseLatencyHistory, parseLatencyLatest, parseMonitorLine, parseSlowlog } from "./slow.ts";
 
 /** The peer at an address may be anybody: what it says must be an answer or none, never an exception. */
 
-const NAMES =
+const INFO_FIELD_NAMES =
   "role master_replid master_host master_port slave_repl_offset master_link_status slave0 db0 used_memory maxmemory " +
   "redis_version run_id connected_clients loading aof_enabled rdb_last_bgsave_status master0 sentinel_tilt " +
   "sentinel_masters evicted_keys maxclients uptime_in_seconds";
-const VALUES = [
+const INFO_FIELD_VALUES = [
   "slave",
   "ip=127.0.0.1,port=6380,state=online,offset=1,lag=0",
   "keys=1,expires=0",
@@ -39,8 +39,8 @@ const VALUES = [
 ];
 const line = fc
   .tuple(
-    fc.oneof(fc.constantFrom(...NAMES.split(" ")), fc.string()),
-    fc.oneof(fc.constantFrom(...VALUES), fc.string(), fc.integer().map(String)),
+    fc.oneof(fc.constantFrom(...INFO_FIELD_NAMES.split(" ")), fc.string()),
+    fc.oneof(fc.constantFrom(...INFO_FIELD_VALUES), fc.string(), fc.integer().map(String)),
   )
   .map(([name, value]) => `${name}:${value}`);
 const section = fc.constantFrom(
@@ -58,22 +58,23 @@ const info = fc
 
 describe("INFO of anybody", () => {
   it("is read, or left out, and numbers are numbers", () => {
-    const readers = [
-      replicationInfo,
-      serverInfo,
-      memoryInfo,
-      clientsInfo,
-      statsInfo,
-      persistenceInfo,
-      sentinelInfo,
+    const parsers = [
+      getReplicationInfo,
+      getServerInfo,
+      getMemoryInfo,
+      getClientsInfo,
+      getStatsInfo,
+      getPersistenceInfo,
+      getSentinelInfo,
     ];
     fc.assert(
       fc.property(info, (text) => {
         const parsed = parseInfo(text);
-        for (const read of readers)
-          for (const value of Object.values(read(parsed)))
+        for (const parse of parsers)
+          for (const value of Object.values(parse(parsed)))
             expect(typeof value === "number" && !Number.isFinite(value)).toBe(false);
-        for (const count of Object.values(keyspaceInfo(parsed))) expect(Number.isInteger(count)).toBe(true);
+        for (const count of Object.values(getKeyspaceInfo(parsed)))
+          expect(Number.isInteger(count)).toBe(true);
       }),
       { numRuns: 500 },
     );
@@ -84,11 +85,11 @@ describe("replies of anybody", () => {
   const FIELDS =
     "name ip port flags num-slaves num-other-sentinels quorum config-epoch down-after-milliseconds runid master-host " +
     "slave-priority slave-repl-offset info-period ping-period";
-  const word = fc.oneof(fc.constantFrom(...FIELDS.split(" ")), fc.string(), fc.integer().map(String));
+  const token = fc.oneof(fc.constantFrom(...FIELDS.split(" ")), fc.string(), fc.integer().map(String));
   const reply = fc.letrec((tie) => ({
     any: fc.oneof(
       { maxDepth: 3 },
-      word,
+      token,
       fc.integer(),
       fc.constant(null),
       fc.constant(new Error("ERR no")),
@@ -97,20 +98,20 @@ describe("replies of anybody", () => {
   })).any;
 
   it("are read, or left out", () => {
-    const readers = [
-      parseMaster,
-      parseReplicas,
-      parsePeers,
-      parsePeriods,
-      parseAddress,
-      parseQuorum,
+    const parsers = [
+      parseSentinelMaster,
+      parseSentinelReplicas,
+      parseSentinelPeers,
+      parseSentinelPeriods,
+      parseMasterAddress,
+      parseQuorumCheck,
       parseSlowlog,
       parseLatencyLatest,
-      (given: unknown) => parseLatencyHistory("command", given),
+      (input: unknown) => parseLatencyHistory("command", input),
     ];
     fc.assert(
-      fc.property(reply, (given) => {
-        for (const read of readers) read(given);
+      fc.property(reply, (input) => {
+        for (const parse of parsers) parse(input);
       }),
       { numRuns: 500 },
     );
@@ -119,7 +120,7 @@ describe("replies of anybody", () => {
   it("that come as lines or events are read, or left out", () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (channel, text) => {
-        parseEvent(channel, text);
+        parseSentinelEvent(channel, text);
         parseMonitorLine(text);
       }),
       { numRuns: 500 },

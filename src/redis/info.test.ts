@@ -1,18 +1,18 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
-  clientsInfo,
-  keyspaceInfo,
-  memoryInfo,
+  getClientsInfo,
+  getKeyspaceInfo,
+  getMemoryInfo,
   parseInfo,
-  persistenceInfo,
-  replicationInfo,
-  sentinelInfo,
-  serverInfo,
-  statsInfo,
+  getPersistenceInfo,
+  getReplicationInfo,
+  getSentinelInfo,
+  getServerInfo,
+  getStatsInfo,
 } from "./info.ts";
 
-const MASTER = [
+const MASTER_INFO = [
   "# Server",
   "redis_version:7.0.15",
   "redis_mode:standalone",
@@ -48,7 +48,7 @@ const MASTER = [
   "",
 ].join("\r\n");
 
-const REPLICA = [
+const REPLICA_INFO = [
   "# Replication",
   "role:slave",
   "master_host:10.0.0.1",
@@ -63,8 +63,8 @@ const REPLICA = [
 
 describe("parseInfo", () => {
   it("reads what a master says of itself and of its replicas", () => {
-    const info = parseInfo(MASTER);
-    expect(replicationInfo(info)).toMatchObject({
+    const info = parseInfo(MASTER_INFO);
+    expect(getReplicationInfo(info)).toMatchObject({
       role: "master",
       replId: "aaaa",
       masterOffset: 42,
@@ -75,7 +75,7 @@ describe("parseInfo", () => {
         { host: "::1", port: 6381, state: "wait_bgsave", lagSeconds: 0 },
       ],
     });
-    expect(serverInfo(info)).toEqual({
+    expect(getServerInfo(info)).toEqual({
       product: "Redis",
       version: "7.0.15",
       build: null,
@@ -84,14 +84,14 @@ describe("parseInfo", () => {
       uptimeSeconds: 12,
       mode: "standalone",
     });
-    expect(memoryInfo(info)).toEqual({
+    expect(getMemoryInfo(info)).toEqual({
       usedBytes: 1048576,
       rssBytes: null,
       maxBytes: 0,
       policy: "allkeys-lru",
       scriptBytes: null,
     });
-    expect(persistenceInfo(info)).toMatchObject({
+    expect(getPersistenceInfo(info)).toMatchObject({
       loading: false,
       aofEnabled: true,
       lastSaveOk: false,
@@ -99,11 +99,11 @@ describe("parseInfo", () => {
       lastAofRewriteOk: true,
       saveInProgress: null,
     });
-    expect(keyspaceInfo(info)).toEqual({ db0: 3, db9: 1 });
+    expect(getKeyspaceInfo(info)).toEqual({ db0: 3, db9: 1 });
   });
 
   it("reads a replica whose link is down: -1 is no number of seconds", () => {
-    expect(replicationInfo(parseInfo(REPLICA))).toMatchObject({
+    expect(getReplicationInfo(parseInfo(REPLICA_INFO))).toMatchObject({
       role: "replica",
       masterHost: "10.0.0.1",
       masterPort: 6379,
@@ -120,12 +120,12 @@ describe("parseInfo", () => {
     const info = parseInfo(
       "# Server\r\nredis_version:7.2.4\r\nvalkey_version:8.1.0\r\n# Sentinel\r\nsentinel_tilt:1\r\n",
     );
-    expect(serverInfo(info)).toMatchObject({ product: "Valkey", version: "8.1.0" });
-    expect(sentinelInfo(info).tilt).toBe(true);
+    expect(getServerInfo(info)).toMatchObject({ product: "Valkey", version: "8.1.0" });
+    expect(getSentinelInfo(info).tilt).toBe(true);
   });
 
   it("keeps a field in its own section: `loading` of another section is not persistence's", () => {
-    expect(persistenceInfo(parseInfo("# Modules\r\nloading:1\r\n")).loading).toBeNull();
+    expect(getPersistenceInfo(parseInfo("# Modules\r\nloading:1\r\n")).loading).toBeNull();
   });
 });
 
@@ -144,8 +144,8 @@ describe("parseInfo, whatever the text", () => {
             [`# ${section}`, ...Object.entries(fields).map(([k, v]) => `${k}:${v}`), ""].join("\r\n"),
           )
           .join("\r\n");
-        const back = Object.fromEntries([...parseInfo(text)].map(([k, v]) => [k, Object.fromEntries(v)]));
-        expect(back).toEqual(sections);
+        const parsed = Object.fromEntries([...parseInfo(text)].map(([k, v]) => [k, Object.fromEntries(v)]));
+        expect(parsed).toEqual(sections);
       }),
     );
   });
@@ -154,38 +154,39 @@ describe("parseInfo, whatever the text", () => {
     const line = fc.oneof(
       fc.string(),
       fc
-        .tuple(fc.constantFrom(...MASTER.split("\r\n"), ...REPLICA.split("\r\n")), fc.string())
+        .tuple(fc.constantFrom(...MASTER_INFO.split("\r\n"), ...REPLICA_INFO.split("\r\n")), fc.string())
         .map((p) => p.join("")),
     );
     fc.assert(
       fc.property(fc.array(line), (lines) => {
         const info = parseInfo(lines.join("\r\n"));
         const all = {
-          ...replicationInfo(info),
-          ...serverInfo(info),
-          ...memoryInfo(info),
-          ...clientsInfo(info),
-          ...statsInfo(info),
-          ...persistenceInfo(info),
+          ...getReplicationInfo(info),
+          ...getServerInfo(info),
+          ...getMemoryInfo(info),
+          ...getClientsInfo(info),
+          ...getStatsInfo(info),
+          ...getPersistenceInfo(info),
         };
-        for (const seen of Object.values(all)) {
-          if (typeof seen === "number") expect(seen).toBeGreaterThanOrEqual(0);
+        for (const fieldValue of Object.values(all)) {
+          if (typeof fieldValue === "number") expect(fieldValue).toBeGreaterThanOrEqual(0);
         }
-        for (const keys of Object.values(keyspaceInfo(info))) expect(Number.isSafeInteger(keys)).toBe(true);
+        for (const keys of Object.values(getKeyspaceInfo(info)))
+          expect(Number.isSafeInteger(keys)).toBe(true);
       }),
     );
   });
 
   it("says null for everything of an empty answer", () => {
     const info = parseInfo("");
-    const { replicas, ...replication } = replicationInfo(info);
+    const { replicas, ...replication } = getReplicationInfo(info);
     expect(replicas).toEqual([]);
     const rest = {
       ...replication,
-      ...serverInfo(info),
-      ...memoryInfo(info),
-      ...statsInfo(info),
-      ...clientsInfo(info),
+      ...getServerInfo(info),
+      ...getMemoryInfo(info),
+      ...getStatsInfo(info),
+      ...getClientsInfo(info),
     };
     expect(new Set(Object.values(rest))).toEqual(new Set([null]));
   });

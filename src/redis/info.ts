@@ -1,12 +1,12 @@
-import { toldHost } from "../topology/names.ts";
+import { parseReportedHost } from "../topology/names.ts";
 
 /** INFO as values. A field that is missing or unreadable is null: what a server says differs between versions, forks and roles. */
 
 /** Section name in lower case (`replication`) → field → value. Fields before any section are in `""`. */
-export type Info = Map<string, Map<string, string>>;
+export type ParsedInfo = Map<string, Map<string, string>>;
 
-export function parseInfo(text: string): Info {
-  const info: Info = new Map();
+export function parseInfo(text: string): ParsedInfo {
+  const info: ParsedInfo = new Map();
   let section = "";
   for (const line of text.split(/\r?\n/)) {
     if (line.startsWith("#")) {
@@ -22,12 +22,12 @@ export function parseInfo(text: string): Info {
   return info;
 }
 
-export type ReplicationInfo = ReturnType<typeof replicationInfo>;
+export type ReplicationInfo = ReturnType<typeof getReplicationInfo>;
 
-export function replicationInfo(info: Info) {
-  const field = reader(info, "replication");
+export function getReplicationInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "replication");
   return {
-    role: roleOf(field.text("role")),
+    role: parseRole(field.text("role")),
     replId: field.text("master_replid"),
     /** The previous history's id, which a partial resync may still use. */
     replId2: field.text("master_replid2"),
@@ -35,35 +35,35 @@ export function replicationInfo(info: Info) {
     masterOffset: field.count("master_repl_offset"),
     /** `slave_repl_offset`, bytes; null on a master. */
     replicaOffset: field.count("slave_repl_offset"),
-    masterHost: toldHost(field.text("master_host")),
+    masterHost: parseReportedHost(field.text("master_host")),
     masterPort: field.count("master_port"),
     linkUp: field.oneOf("master_link_status", "up", "down"),
     syncing: field.flag("master_sync_in_progress"),
     /** Of the copy that a replica receives: bytes. The whole is 0 when the master does not know it. */
-    copiedBytes: field.count("master_sync_read_bytes"),
-    copyBytes: field.count("master_sync_total_bytes"),
+    syncReadBytes: field.count("master_sync_read_bytes"),
+    syncTotalBytes: field.count("master_sync_total_bytes"),
     /** Seconds since the replica heard from its master; null while the link is down. */
     lastIoSeconds: field.count("master_last_io_seconds_ago"),
     linkDownSeconds: field.count("master_link_down_since_seconds"),
     priority: field.count("slave_priority"),
     /** Those that have acknowledged within `min-replicas-max-lag`; a master that demands none does not count them. */
     goodReplicas: field.count("min_slaves_good_slaves"),
-    replicas: listedReplicas(info.get("replication") ?? new Map()),
+    replicas: parseConnectedReplicas(info.get("replication") ?? new Map()),
   };
 }
 
-function roleOf(told: string | null): "master" | "replica" | null {
-  if (told === "master") return told;
-  return told === "slave" || told === "replica" ? "replica" : null;
+function parseRole(role: string | null): "master" | "replica" | null {
+  if (role === "master") return role;
+  return role === "slave" || role === "replica" ? "replica" : null;
 }
 
 /** Reads the master's `slave0:ip=127.0.0.1,port=6380,state=online,offset=42,lag=1` lines. */
-function listedReplicas(fields: ReadonlyMap<string, string>) {
+function parseConnectedReplicas(fields: ReadonlyMap<string, string>) {
   return [...fields].flatMap(([name, value]) => {
     if (!/^slave\d+$/.test(name)) return [];
-    const parts = new Map(value.split(",").map((part) => split(part, "=")));
-    const host = toldHost(parts.get("ip"));
-    const port = count(parts.get("port"));
+    const parts = new Map(value.split(",").map((part) => splitOnce(part, "=")));
+    const host = parseReportedHost(parts.get("ip"));
+    const port = parseCount(parts.get("port"));
     if (host === null || port === null) return [];
     return {
       host,
@@ -71,7 +71,7 @@ function listedReplicas(fields: ReadonlyMap<string, string>) {
       /** `online`, `wait_bgsave`, `send_bulk`, … */
       state: parts.get("state") ?? "",
       /** Seconds since its last acknowledgement. */
-      lagSeconds: count(parts.get("lag")),
+      lagSeconds: parseCount(parts.get("lag")),
     };
   });
 }
@@ -79,10 +79,10 @@ function listedReplicas(fields: ReadonlyMap<string, string>) {
 /** Valkey comes first, because it also reports a `redis_version`. */
 const PRODUCTS = ["Valkey", "Redis"] as const;
 
-export type ServerInfo = ReturnType<typeof serverInfo>;
+export type ServerInfo = ReturnType<typeof getServerInfo>;
 
-export function serverInfo(info: Info) {
-  const field = reader(info, "server");
+export function getServerInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "server");
   return {
     product: PRODUCTS.find((product) => field.text(`${product.toLowerCase()}_version`) !== null) ?? null,
     // Valkey reports the Redis version it is compatible with beside its own.
@@ -97,10 +97,10 @@ export function serverInfo(info: Info) {
   };
 }
 
-export type MemoryInfo = ReturnType<typeof memoryInfo>;
+export type MemoryInfo = ReturnType<typeof getMemoryInfo>;
 
-export function memoryInfo(info: Info) {
-  const field = reader(info, "memory");
+export function getMemoryInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "memory");
   return {
     usedBytes: field.count("used_memory"),
     rssBytes: field.count("used_memory_rss"),
@@ -111,8 +111,8 @@ export function memoryInfo(info: Info) {
   };
 }
 
-export function clientsInfo(info: Info) {
-  const field = reader(info, "clients");
+export function getClientsInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "clients");
   return {
     connected: field.count("connected_clients"),
     /** `maxclients`; null where the server does not tell, as before Redis 6.2. */
@@ -120,8 +120,8 @@ export function clientsInfo(info: Info) {
   };
 }
 
-export function statsInfo(info: Info) {
-  const field = reader(info, "stats");
+export function getStatsInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "stats");
   return {
     opsPerSecond: field.count("instantaneous_ops_per_sec"),
     evictedKeys: field.count("evicted_keys"),
@@ -130,20 +130,20 @@ export function statsInfo(info: Info) {
   };
 }
 
-export type PersistenceInfo = ReturnType<typeof persistenceInfo>;
+export type PersistenceInfo = ReturnType<typeof getPersistenceInfo>;
 
-export function persistenceInfo(info: Info) {
-  const field = reader(info, "persistence");
+export function getPersistenceInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "persistence");
   return {
     loading: field.flag("loading"),
     /** While it loads, and of how many: bytes. */
     loadedBytes: field.count("loading_loaded_bytes"),
-    loadBytes: field.count("loading_total_bytes"),
+    loadTotalBytes: field.count("loading_total_bytes"),
     aofEnabled: field.flag("aof_enabled"),
     saveInProgress: field.flag("rdb_bgsave_in_progress"),
     /** While it saves in the background, and of how many: keys. */
     savedKeys: field.count("current_save_keys_processed"),
-    saveKeys: field.count("current_save_keys_total"),
+    saveTotalKeys: field.count("current_save_keys_total"),
     lastSaveOk: field.oneOf("rdb_last_bgsave_status", "ok", "err"),
     /** Seconds since the epoch. */
     lastSaveTime: field.count("rdb_last_save_time"),
@@ -154,33 +154,33 @@ export function persistenceInfo(info: Info) {
     lastAofWriteOk: field.oneOf("aof_last_write_status", "ok", "err"),
     lastAofRewriteOk: field.oneOf("aof_last_bgrewrite_status", "ok", "err"),
     /** Of the append-only files with what is about to be written to them: bytes. */
-    aofBytes: sum(field.count("aof_current_size"), field.count("aof_buffer_length")),
+    aofBytes: addOrNull(field.count("aof_current_size"), field.count("aof_buffer_length")),
     /** The same when they were last written anew, which tells one layout of theirs from the next. */
-    aofRewrittenBytes: field.count("aof_base_size"),
+    aofBaseBytes: field.count("aof_base_size"),
   };
 }
 
-function sum(one: number | null, other: number | null): number | null {
+function addOrNull(one: number | null, other: number | null): number | null {
   return one === null || other === null ? null : one + other;
 }
 
 /** Keys per database, `db0` → n, from `db0:keys=1,expires=0,avg_ttl=0`. Empty databases are not listed. */
-export function keyspaceInfo(info: Info): Record<string, number> {
+export function getKeyspaceInfo(info: ParsedInfo): Record<string, number> {
   const keys: Record<string, number> = {};
   for (const [name, value] of info.get("keyspace") ?? []) {
-    const found = /^db\d+$/.test(name) ? count(/(?:^|,)keys=(\d+)/.exec(value)?.[1]) : null;
-    if (found !== null) keys[name] = found;
+    const keyCount = /^db\d+$/.test(name) ? parseCount(/(?:^|,)keys=(\d+)/.exec(value)?.[1]) : null;
+    if (keyCount !== null) keys[name] = keyCount;
   }
   return keys;
 }
 
 /** The state that a Sentinel reports for itself. In TILT it acts on nothing. */
-export function sentinelInfo(info: Info) {
-  const field = reader(info, "sentinel");
+export function getSentinelInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "sentinel");
   return { tilt: field.flag("sentinel_tilt") };
 }
 
-function reader(info: Info, section: string) {
+function createFieldReader(info: ParsedInfo, section: string) {
   const fields = info.get(section);
   const text = (name: string): string | null => {
     const value = fields?.get(name);
@@ -188,25 +188,25 @@ function reader(info: Info, section: string) {
   };
   return {
     text,
-    count: (name: string) => count(text(name)),
-    flag: (name: string) => either(text(name), "1", "0"),
-    oneOf: (name: string, yes: string, no: string) => either(text(name), yes, no),
+    count: (name: string) => parseCount(text(name)),
+    flag: (name: string) => parseBoolean(text(name), "1", "0"),
+    oneOf: (name: string, yes: string, no: string) => parseBoolean(text(name), yes, no),
   };
 }
 
-function either(value: string | null, yes: string, no: string): boolean | null {
+function parseBoolean(value: string | null, yes: string, no: string): boolean | null {
   if (value === yes) return true;
   return value === no ? false : null;
 }
 
 /** A whole number ≥ 0. Redis writes -1 for "never" and "not now", which is null here. */
-function count(value: string | null | undefined): number | null {
+function parseCount(value: string | null | undefined): number | null {
   if (value === null || value === undefined || !/^\d+$/.test(value)) return null;
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : null;
 }
 
-function split(text: string, separator: string): [string, string] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text, ""] : [text.slice(0, at), text.slice(at + 1)];
+function splitOnce(text: string, separator: string): [string, string] {
+  const index = text.indexOf(separator);
+  return index < 0 ? [text, ""] : [text.slice(0, index), text.slice(index + 1)];
 }

@@ -10,38 +10,38 @@ import { RedisError } from "./redis-error.ts";
  *
  * @throws RedisError of the kind `stranger`
  */
-export async function assertOurs(
+export async function assertTrustedListener(
   stream: unknown,
   { host, port, owners }: { host: string; port: number; owners?: readonly number[] },
 ): Promise<void> {
   if (owners === undefined) return;
   if (!(stream instanceof Socket)) return;
-  const uid = await userOf(stream);
+  const uid = await findPeerUid(stream);
   if (uid === null || owners.includes(uid)) return;
-  const why = `a server of another user (uid ${uid}) listens there, and was told no password`;
-  throw new RedisError("stranger", `logging in to ${host}:${port}`, why);
+  const reason = `a server of another user (uid ${uid}) listens there, and was told no password`;
+  throw new RedisError("stranger", `logging in to ${host}:${port}`, reason);
 }
 
 /** The user of this machine whose server listens there; null for one of another machine, and where nobody can tell. */
-export async function userBehind(server: { host: string; port: number }): Promise<number | null> {
+export async function findServerUid(server: { host: string; port: number }): Promise<number | null> {
   const socket = connect(server);
   try {
     await once(socket, "connect");
-    return await userOf(socket);
+    return await findPeerUid(socket);
   } finally {
     socket.destroy();
   }
 }
 
 /** Of a table that is read: enough for some hundred connections. */
-const FIRST_BYTES = 128 * 1024;
+const INITIAL_BUFFER_BYTES = 128 * 1024;
 const NEWLINE = 0x0a;
 
 /**
  * A table costs the kernel a walk over all places that it has for connections, free or not: a millisecond or two, which was the dearest
  * part of a connection. So it is read as far as that connection, and the second one for those whom the first does not have.
  */
-async function userOf({
+async function findPeerUid({
   localAddress,
   localPort,
   remoteAddress,
@@ -49,44 +49,50 @@ async function userOf({
 }: Socket): Promise<number | null> {
   // A Unix socket has no addresses.
   if (!localAddress || !localPort || !remoteAddress || !remotePort) return null;
-  const here = { address: localAddress, port: localPort };
-  const there = { address: remoteAddress, port: remotePort };
-  const isThere: IsEnough = (table, page) =>
-    page.includes(`:${hex(localPort)} `) && userAt(table, here, there) !== null;
-  const v4 = await ipv4(isThere);
-  return userAt(v4, here, there) ?? userAt(Buffer.concat([v4, await ipv6(isThere)]), here, there);
+  const client = { address: localAddress, port: localPort };
+  const server = { address: remoteAddress, port: remotePort };
+  const hasPeerRow: StopCondition = (table, page) =>
+    page.includes(`:${formatHexPort(localPort)} `) && findUidInTables(table, client, server) !== null;
+  const v4 = await readIpv4Table(hasPeerRow);
+  return (
+    findUidInTables(v4, client, server) ??
+    findUidInTables(Buffer.concat([v4, await readIpv6Table(hasPeerRow)]), client, server)
+  );
 }
 
 /** The sockets that listen at a port of this machine, whatever their address. */
-export function listenersAt(port: number): Pick<Row, "uid" | "inode">[] {
-  const listenersIn = (table: Buffer) =>
-    linesOf(table, hex(port), "0000")
-      .flatMap((line) => rowOf(line) ?? [])
-      .filter(({ listens }) => listens);
+export function listPortListeners(port: number): Pick<SocketRow, "uid" | "inode">[] {
+  const findListeners = (table: Buffer) =>
+    findSocketLines(table, formatHexPort(port), "0000")
+      .flatMap((line) => parseSocketRow(line) ?? [])
+      .filter(({ isListening }) => isListening);
   // Linux has all listeners before the first connection.
-  const isBeyond: IsEnough = (table, page) => !page.includes(` ${LISTEN} `) && listenersIn(table).length > 0;
-  return [IPV4, IPV6].flatMap((file) => listenersIn(readTable(file, isBeyond)));
+  const isPastListeners: StopCondition = (table, page) =>
+    !page.includes(` ${LISTEN_STATE} `) && findListeners(table).length > 0;
+  return [IPV4_TABLE_PATH, IPV6_TABLE_PATH].flatMap((file) =>
+    findListeners(readSocketTable(file, isPastListeners)),
+  );
 }
 
 /** Whether what is read of a table so far tells it; `page` is the part that came last. */
-type IsEnough = (table: Buffer, page: Buffer) => boolean;
+type StopCondition = (table: Buffer, page: Buffer) => boolean;
 
-const [IPV4, IPV6] = ["/proc/net/tcp", "/proc/net/tcp6"];
-const ipv4 = readTogether(IPV4);
-const ipv6 = readTogether(IPV6);
+const [IPV4_TABLE_PATH, IPV6_TABLE_PATH] = ["/proc/net/tcp", "/proc/net/tcp6"];
+const readIpv4Table = createBatchedTableReader(IPV4_TABLE_PATH);
+const readIpv6Table = createBatchedTableReader(IPV6_TABLE_PATH);
 
 /** Reads once for all who ask in the same moment, and never before they asked: the rows of their connections must be there. */
-function readTogether(file: string): (isEnough: IsEnough) => Promise<Buffer> {
-  let next: Promise<Buffer> | null = null;
-  let waiting: IsEnough[] = [];
-  return (isEnough) => {
-    waiting.push(isEnough);
-    return (next ??= new Promise<void>((resolve) => setImmediate(resolve)).then(() => {
-      let open = waiting;
-      [next, waiting] = [null, []];
-      return readTable(
+function createBatchedTableReader(file: string): (shouldStop: StopCondition) => Promise<Buffer> {
+  let nextRead: Promise<Buffer> | null = null;
+  let waiting: StopCondition[] = [];
+  return (shouldStop) => {
+    waiting.push(shouldStop);
+    return (nextRead ??= new Promise<void>((resolve) => setImmediate(resolve)).then(() => {
+      let unsatisfied = waiting;
+      [nextRead, waiting] = [null, []];
+      return readSocketTable(
         file,
-        (table, page) => (open = open.filter((each) => !each(table, page))).length === 0,
+        (table, page) => (unsatisfied = unsatisfied.filter((each) => !each(table, page))).length === 0,
       );
     }));
   };
@@ -96,19 +102,20 @@ function readTogether(file: string): (isEnough: IsEnough) => Promise<Buffer> {
  * At once and into one buffer, since the kernel gives a page a time. Anybody can open and close tens of thousands of connections: then
  * `readFile`, which waits for each page or has a buffer for each, took longer than a node has to answer.
  */
-export function readTable(file: string, isEnough: IsEnough): Buffer {
-  let table = Buffer.allocUnsafe(FIRST_BYTES);
+export function readSocketTable(file: string, shouldStop: StopCondition): Buffer {
+  let table = Buffer.allocUnsafe(INITIAL_BUFFER_BYTES);
   let length = 0;
   try {
     const fd = openSync(file, "r");
     try {
       for (;;) {
-        const got = readSync(fd, table, length, table.length - length, null);
-        length += got;
-        const soFar = table.subarray(0, length);
-        if (got === 0) return soFar;
+        const bytesRead = readSync(fd, table, length, table.length - length, null);
+        length += bytesRead;
+        const content = table.subarray(0, length);
+        if (bytesRead === 0) return content;
         // At the end of the buffer a row may be cut, and one without its inode is taken for a listener's.
-        if (soFar.at(-1) === NEWLINE && isEnough(soFar, soFar.subarray(length - got))) return soFar;
+        if (content.at(-1) === NEWLINE && shouldStop(content, content.subarray(length - bytesRead)))
+          return content;
         if (length === table.length) table = Buffer.concat([table], 2 * length);
       }
     } finally {
@@ -120,22 +127,22 @@ export function readTable(file: string, isEnough: IsEnough): Buffer {
 }
 
 /** One end of a TCP connection, as node:net names it. */
-export interface End {
+export interface TcpEndpoint {
   address: string;
   port: number;
 }
 
 /** A row of /proc/net/tcp or tcp6. */
-interface Row {
-  local: End;
-  remote: End;
-  listens: boolean;
+interface SocketRow {
+  local: TcpEndpoint;
+  remote: TcpEndpoint;
+  isListening: boolean;
   uid: number;
   /** 0 for a connection that nobody has accepted yet: it belongs to the listener, and has no user. */
   inode: string;
 }
 
-const LISTEN = "0A";
+const LISTEN_STATE = "0A";
 /** Of `:18EB `, and of an address in IPv4 and IPv6. */
 const PORT_LENGTH = 6;
 const ADDRESS_LENGTHS = [8, 32];
@@ -147,21 +154,28 @@ const WILDCARDS = ["0.0.0.0", "::"];
  *
  * @param tables /proc/net/tcp and tcp6
  */
-export function userAt(tables: Buffer, here: End, there: End): number | null {
-  const rows = linesOf(tables, hex(there.port), hex(here.port)).flatMap((line) => rowOf(line) ?? []);
-  const [wanted, asker] = [canonical(there.address), canonical(here.address)];
-  const end = rows.find(
-    ({ local, remote, listens }) =>
-      !listens &&
-      local.port === there.port &&
-      local.address === wanted &&
-      remote.port === here.port &&
-      remote.address === asker,
+export function findUidInTables(tables: Buffer, client: TcpEndpoint, server: TcpEndpoint): number | null {
+  const rows = findSocketLines(tables, formatHexPort(server.port), formatHexPort(client.port)).flatMap(
+    (line) => parseSocketRow(line) ?? [],
   );
-  if (end === undefined || end.inode !== "0") return end?.uid ?? null;
-  const listeners = rows.filter(({ local, listens }) => listens && local.port === there.port);
-  const places = [wanted, ...WILDCARDS];
-  const [first] = places.flatMap((place) => listeners.filter(({ local }) => local.address === place));
+  const [serverAddress, clientAddress] = [
+    normalizeIpAddress(server.address),
+    normalizeIpAddress(client.address),
+  ];
+  const serverRow = rows.find(
+    ({ local, remote, isListening }) =>
+      !isListening &&
+      local.port === server.port &&
+      local.address === serverAddress &&
+      remote.port === client.port &&
+      remote.address === clientAddress,
+  );
+  if (serverRow === undefined || serverRow.inode !== "0") return serverRow?.uid ?? null;
+  const listeners = rows.filter(({ local, isListening }) => isListening && local.port === server.port);
+  const bindAddresses = [serverAddress, ...WILDCARDS];
+  const [first] = bindAddresses.flatMap((bindAddress) =>
+    listeners.filter(({ local }) => local.address === bindAddress),
+  );
   return first?.uid ?? null;
 }
 
@@ -169,47 +183,59 @@ export function userAt(tables: Buffer, here: End, there: End): number | null {
  * Lines of sockets at a port that listen, or are connected with the other one. As bytes: whoever opens enough connections makes the
  * tables larger than the heap of the steward.
  */
-function linesOf(tables: Buffer, local: string, remote: string): string[] {
-  const found: string[] = [];
-  for (let at = tables.indexOf(`:${local} `); at !== -1; at = tables.indexOf(`:${local} `, at + 1)) {
+function findSocketLines(tables: Buffer, local: string, remote: string): string[] {
+  const lines: string[] = [];
+  for (
+    let offset = tables.indexOf(`:${local} `);
+    offset !== -1;
+    offset = tables.indexOf(`:${local} `, offset + 1)
+  ) {
     // In the column of the other end something else follows.
-    const colon = tables.indexOf(":", at + 1);
-    if (!ADDRESS_LENGTHS.includes(colon - at - PORT_LENGTH)) continue;
-    const other = tables.toString("latin1", colon + 1, colon + 5);
-    if (other !== remote && other !== "0000") continue;
-    const end = tables.indexOf("\n", at);
-    found.push(tables.toString("latin1", tables.lastIndexOf("\n", at) + 1, end === -1 ? tables.length : end));
+    const colon = tables.indexOf(":", offset + 1);
+    if (!ADDRESS_LENGTHS.includes(colon - offset - PORT_LENGTH)) continue;
+    const remotePort = tables.toString("latin1", colon + 1, colon + 5);
+    if (remotePort !== remote && remotePort !== "0000") continue;
+    const end = tables.indexOf("\n", offset);
+    lines.push(
+      tables.toString("latin1", tables.lastIndexOf("\n", offset) + 1, end === -1 ? tables.length : end),
+    );
   }
-  return found;
+  return lines;
 }
 
-function rowOf(line: string): Row | null {
+function parseSocketRow(line: string): SocketRow | null {
   const [, local = "", remote = "", state, , , , uid, , inode = "0"] = line.trim().split(/\s+/);
   if (!/^[\dA-F]+:[\dA-F]{4}$/.test(local)) return null;
-  return { local: endOf(local), remote: endOf(remote), listens: state === LISTEN, uid: Number(uid), inode };
+  return {
+    local: parseEndpoint(local),
+    remote: parseEndpoint(remote),
+    isListening: state === LISTEN_STATE,
+    uid: Number(uid),
+    inode,
+  };
 }
 
-function endOf(text: string): End {
+function parseEndpoint(text: string): TcpEndpoint {
   const [address = "", port = ""] = text.split(":");
-  return { address: addressOf(address), port: parseInt(port, 16) };
+  return { address: parseHexAddress(address), port: parseInt(port, 16) };
 }
 
 /** Words of four bytes, each as this machine keeps numbers. */
-function addressOf(text: string): string {
-  const words = text.match(/.{8}/g) ?? [];
-  const bytes = words.flatMap((word) => {
-    const four = [...Buffer.from(word, "hex")];
-    return endianness() === "LE" ? four.toReversed() : four;
+function parseHexAddress(text: string): string {
+  const hexGroups = text.match(/.{8}/g) ?? [];
+  const bytes = hexGroups.flatMap((hexGroup) => {
+    const groupBytes = [...Buffer.from(hexGroup, "hex")];
+    return endianness() === "LE" ? groupBytes.toReversed() : groupBytes;
   });
   if (bytes.length === 4) return bytes.join(".");
-  const groups = bytes.flatMap((byte, at) =>
-    at % 2 === 0 ? ((byte << 8) | (bytes[at + 1] ?? 0)).toString(16) : [],
+  const groups = bytes.flatMap((byte, index) =>
+    index % 2 === 0 ? ((byte << 8) | (bytes[index + 1] ?? 0)).toString(16) : [],
   );
-  return canonical(groups.join(":"));
+  return normalizeIpAddress(groups.join(":"));
 }
 
 /** One spelling for each: without a zone, and IPv4 as such. */
-function canonical(address: string): string {
+function normalizeIpAddress(address: string): string {
   if (!address.includes(":")) return address;
   const [bare = ""] = address.split("%");
   const short = new URL(`http://[${bare}]`).hostname.slice(1, -1);
@@ -219,6 +245,6 @@ function canonical(address: string): string {
   return bytes.join(".");
 }
 
-function hex(port: number): string {
+function formatHexPort(port: number): string {
   return port.toString(16).toUpperCase().padStart(4, "0");
 }

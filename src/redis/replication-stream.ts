@@ -3,13 +3,13 @@ import { connect as connectPlain, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { VedetteError } from "../errors.ts";
 import type { ConnectOptions } from "./client.ts";
-import { assertOurs } from "./peer.ts";
+import { assertTrustedListener } from "./peer.ts";
 
 /** Of an answer to what comes before the history: bytes. */
-const LONGEST_LINE = 64 * 1024;
+const MAX_HANDSHAKE_LINE_BYTES = 64 * 1024;
 
 /** A part of a history of writes, as replicas get it: offsets of its first byte and of the one behind its last. */
-export interface HistoryPart {
+export interface ReplicationRange {
   replId: string;
   from: number;
   until: number;
@@ -22,79 +22,81 @@ export interface HistoryPart {
  * @param announced the address under which the server lists the reader in `INFO replication`; null lists it at port 0
  * @throws VedetteError when the server has that part no more, or never had it
  */
-export async function* readHistory(
+export async function* readReplicationBacklog(
   options: ConnectOptions,
-  { replId, from, until }: HistoryPart,
+  { replId, from, until }: ReplicationRange,
   announced: { host: string; port: number } | null = null,
 ): AsyncGenerator<Buffer> {
   if (until <= from) return;
-  const doing = `reading the writes of ${options.host}:${options.port} from offset ${from}`;
-  const socket = open(options);
+  const action = `reading the writes of ${options.host}:${options.port} from offset ${from}`;
+  const socket = openSocket(options);
   // Each wait here hears of an error by itself; between two waits nobody does, and it would end the process.
   socket.on("error", () => {});
-  socket.setTimeout(options.deadlineMs, () => socket.destroy(new Error("it does not answer")));
+  socket.setTimeout(options.timeoutMs, () => socket.destroy(new Error("it does not answer")));
   // One after the other: PSYNC is refused while an answer is on its way (syncCommand).
   const address =
     announced === null ? [] : ["ip-address", announced.host, "listening-port", String(announced.port)];
-  const questions = [
-    ...login(options),
+  const handshake = [
+    ...buildAuthCommands(options),
     ["REPLCONF", ...address, "capa", "psync2"],
     ["PSYNC", replId, String(from)],
   ];
-  const ask = () => socket.write(encoded(questions[0] ?? []));
-  let answer = Buffer.alloc(0);
-  let left = until - from;
+  const sendNextCommand = () => socket.write(encodeRespCommand(handshake[0] ?? []));
+  let reply = Buffer.alloc(0);
+  let remainingBytes = until - from;
   try {
     await once(socket, options.tls ? "secureConnect" : "connect");
-    if (options.password) await assertOurs(socket, options);
-    ask();
+    if (options.password) await assertTrustedListener(socket, options);
+    sendNextCommand();
     for await (const chunk of socket as AsyncIterable<Buffer>) {
       let rest = chunk;
-      if (questions.length > 0) {
-        answer = Buffer.concat([answer, chunk]);
-        const end = answer.indexOf("\n");
-        if (end === -1 && answer.length > LONGEST_LINE)
+      if (handshake.length > 0) {
+        reply = Buffer.concat([reply, chunk]);
+        const end = reply.indexOf("\n");
+        if (end === -1 && reply.length > MAX_HANDSHAKE_LINE_BYTES)
           throw new Error("the server that answers there is not Redis");
         if (end === -1) continue;
-        refuse(doing, answer.toString("latin1", 0, end).trim(), questions.length === 1);
-        rest = answer.subarray(end + 1);
-        answer = Buffer.alloc(0);
-        questions.shift();
-        if (questions.length > 0) ask();
+        assertHandshakeReply(action, reply.toString("latin1", 0, end).trim(), handshake.length === 1);
+        rest = reply.subarray(end + 1);
+        reply = Buffer.alloc(0);
+        handshake.shift();
+        if (handshake.length > 0) sendNextCommand();
       }
       if (rest.length === 0) continue;
-      yield rest.subarray(0, left);
-      left -= rest.length;
-      if (left <= 0) return;
+      yield rest.subarray(0, remainingBytes);
+      remainingBytes -= rest.length;
+      if (remainingBytes <= 0) return;
     }
-    throw new VedetteError(`${doing}: it hung up`);
+    throw new VedetteError(`${action}: it hung up`);
   } catch (cause) {
-    throw cause instanceof VedetteError ? cause : new VedetteError(doing, { cause });
+    throw cause instanceof VedetteError ? cause : new VedetteError(action, { cause });
   } finally {
     socket.destroy();
   }
 }
 
-function login({ username, password }: ConnectOptions): string[][] {
+function buildAuthCommands({ username, password }: ConnectOptions): string[][] {
   return password ? [["AUTH", ...(username ? [username] : []), password]] : [];
 }
 
-function open({ host, port, via, tls }: ConnectOptions): Socket {
-  const at = via ?? { host, port };
-  return tls ? connectTls({ ...at, ...tls }) : connectPlain(at);
+function openSocket({ host, port, via, tls }: ConnectOptions): Socket {
+  const target = via ?? { host, port };
+  return tls ? connectTls({ ...target, ...tls }) : connectPlain(target);
 }
 
 /** A server without a password says so, and lets us in; one that would send a copy of all data is asked for none. */
-function refuse(doing: string, answer: string, isLast: boolean): void {
-  const fine = isLast ? answer.startsWith("+CONTINUE") : !/^-(?!ERR .*without any password)/.test(answer);
-  if (fine) return;
-  const why = answer.startsWith("+FULLRESYNC") ? "it has that part no more" : answer.slice(1);
-  throw new VedetteError(`${doing}: ${why}`);
+function assertHandshakeReply(action: string, reply: string, isPsync: boolean): void {
+  const isAccepted = isPsync
+    ? reply.startsWith("+CONTINUE")
+    : !/^-(?!ERR .*without any password)/.test(reply);
+  if (isAccepted) return;
+  const reason = reply.startsWith("+FULLRESYNC") ? "it has that part no more" : reply.slice(1);
+  throw new VedetteError(`${action}: ${reason}`);
 }
 
 /** A command as it goes over the wire, and as an append-only file has it. */
-export function encoded(words: readonly (string | Buffer)[]): Buffer {
-  const parts = words.flatMap((word) => [`$${Buffer.byteLength(word)}\r\n`, word, "\r\n"]);
-  const all = [`*${words.length}\r\n`, ...parts];
+export function encodeRespCommand(argv: readonly (string | Buffer)[]): Buffer {
+  const parts = argv.flatMap((arg) => [`$${Buffer.byteLength(arg)}\r\n`, arg, "\r\n"]);
+  const all = [`*${argv.length}\r\n`, ...parts];
   return Buffer.concat(all.map((part) => (typeof part === "string" ? Buffer.from(part) : part)));
 }

@@ -1,30 +1,30 @@
 import { describe, expect, it } from "vitest";
 import { RedisError } from "./redis-error.ts";
 import {
-  parseAddress,
-  parseMaster,
-  parsePeers,
-  parsePeriods,
-  parseQuorum,
-  parseReplicas,
+  parseMasterAddress,
+  parseSentinelMaster,
+  parseSentinelPeers,
+  parseSentinelPeriods,
+  parseQuorumCheck,
+  parseSentinelReplicas,
 } from "./sentinel-replies.ts";
 
-const flat = (fields: Record<string, string>) => Object.entries(fields).flat();
+const flattenFields = (fields: Record<string, string>) => Object.entries(fields).flat();
 
 describe("SENTINEL replies", () => {
   it("believes no address with which a stranger would have people type or read something else", () => {
     for (const host of ["1.1.1.1\nmymaster is up", "$(reboot)", "a b", "-h", "", "\u001b[2J"]) {
-      expect(parseAddress([host, "6379"])).toBeNull();
-      expect(parseReplicas([["ip", host, "port", "6380"]])).toEqual([]);
-      expect(parseMaster(["name", "x", "ip", host])?.host).toBeNull();
+      expect(parseMasterAddress([host, "6379"])).toBeNull();
+      expect(parseSentinelReplicas([["ip", host, "port", "6380"]])).toEqual([]);
+      expect(parseSentinelMaster(["name", "x", "ip", host])?.host).toBeNull();
     }
-    expect(parseAddress(["redis_master-1.example", "6379"])?.host).toBe("redis_master-1.example");
-    expect(parseAddress(["fe80::1%eth0", "6379"])?.host).toBe("fe80::1%eth0");
-    expect(parseQuorum(new Error("NOQUORUM a\nb"))).toEqual({ ok: false, message: "NOQUORUM a b" });
+    expect(parseMasterAddress(["redis_master-1.example", "6379"])?.host).toBe("redis_master-1.example");
+    expect(parseMasterAddress(["fe80::1%eth0", "6379"])?.host).toBe("fe80::1%eth0");
+    expect(parseQuorumCheck(new Error("NOQUORUM a\nb"))).toEqual({ ok: false, message: "NOQUORUM a b" });
   });
 
   it("reads a master", () => {
-    const reply = flat({
+    const reply = flattenFields({
       name: "mymaster",
       ip: "127.0.0.1",
       port: "6379",
@@ -37,7 +37,7 @@ describe("SENTINEL replies", () => {
       "down-after-milliseconds": "5000",
       "invented-later": "x",
     });
-    expect(parseMaster(reply)).toEqual({
+    expect(parseSentinelMaster(reply)).toEqual({
       name: "mymaster",
       host: "127.0.0.1",
       port: 6379,
@@ -50,13 +50,13 @@ describe("SENTINEL replies", () => {
       downAfterMs: 5000,
       failoverTimeoutMs: null,
       parallelSyncs: null,
-      silentMs: null,
-      pendingMs: null,
+      lastPingReplyMs: null,
+      pendingPingMs: null,
     });
   });
 
   it("reads the periods, and nothing where there are none to read", () => {
-    const reply = flat({
+    const reply = flattenFields({
       "INFO-PERIOD": "10000",
       "PING-PERIOD": "250",
       "ASK-PERIOD": "1000",
@@ -64,14 +64,20 @@ describe("SENTINEL replies", () => {
       "DEFAULT-DOWN-AFTER": "30000",
       "TILT-PERIOD": "30000",
     });
-    expect(parsePeriods(reply)).toEqual({ ping: 250, info: 10_000, ask: 1000, publish: 2000, tilt: 30_000 });
-    expect(parsePeriods(flat({ "INFO-PERIOD": "10000" }))).toBeNull();
-    expect(parsePeriods(new Error("ERR Unknown sentinel subcommand 'DEBUG'"))).toBeNull();
+    expect(parseSentinelPeriods(reply)).toEqual({
+      ping: 250,
+      info: 10_000,
+      ask: 1000,
+      publish: 2000,
+      tilt: 30_000,
+    });
+    expect(parseSentinelPeriods(flattenFields({ "INFO-PERIOD": "10000" }))).toBeNull();
+    expect(parseSentinelPeriods(new Error("ERR Unknown sentinel subcommand 'DEBUG'"))).toBeNull();
   });
 
   it("reads replicas, also one that has never answered", () => {
-    const replicas = parseReplicas([
-      flat({
+    const replicas = parseSentinelReplicas([
+      flattenFields({
         ip: "127.0.0.1",
         port: "6380",
         flags: "slave",
@@ -81,14 +87,14 @@ describe("SENTINEL replies", () => {
         "master-host": "127.0.0.1",
         "master-port": "6379",
       }),
-      flat({
+      flattenFields({
         ip: "127.0.0.1",
         port: "6381",
         flags: "s_down,slave,disconnected",
         "master-host": "?",
         "master-port": "0",
       }),
-      flat({ port: "6382" }),
+      flattenFields({ port: "6382" }),
     ]);
     expect(replicas).toMatchObject([
       { port: 6380, linkUp: true, priority: 100, offset: 42 },
@@ -102,35 +108,40 @@ describe("SENTINEL replies", () => {
   });
 
   it("reads peers and addresses", () => {
-    expect(parsePeers([flat({ ip: "::1", port: "26380", runid: "ab", flags: "sentinel" })])).toEqual([
-      { host: "::1", port: 26380, runId: "ab", flags: ["sentinel"], silentMs: null },
-    ]);
-    expect(parseAddress(["127.0.0.1", "6379"])).toEqual({ host: "127.0.0.1", port: 6379 });
-    expect(parseAddress(null)).toBeNull();
-    expect(parseAddress(["127.0.0.1", "nonsense"])).toBeNull();
+    expect(
+      parseSentinelPeers([flattenFields({ ip: "::1", port: "26380", runid: "ab", flags: "sentinel" })]),
+    ).toEqual([{ host: "::1", port: 26380, runId: "ab", flags: ["sentinel"], lastPingReplyMs: null }]);
+    expect(parseMasterAddress(["127.0.0.1", "6379"])).toEqual({ host: "127.0.0.1", port: 6379 });
+    expect(parseMasterAddress(null)).toBeNull();
+    expect(parseMasterAddress(["127.0.0.1", "nonsense"])).toBeNull();
   });
 
   it("tells a quorum's yes, no and no answer apart", () => {
-    const no = "NOQUORUM 1 usable Sentinels. Not enough available Sentinels to reach the majority";
-    expect(parseQuorum("OK 3 usable Sentinels.")).toEqual({ ok: true, message: "OK 3 usable Sentinels." });
-    expect(parseQuorum(new RedisError("reply", "SENTINEL CKQUORUM h:1", no, new Error(no)))).toEqual({
-      ok: false,
-      message: no,
+    const noQuorum = "NOQUORUM 1 usable Sentinels. Not enough available Sentinels to reach the majority";
+    expect(parseQuorumCheck("OK 3 usable Sentinels.")).toEqual({
+      ok: true,
+      message: "OK 3 usable Sentinels.",
     });
-    expect(parseQuorum(new Error("ERR No such master with that name")).ok).toBe(false);
-    expect(parseQuorum(new Error("NOPERM this user has no permissions")).ok).toBeNull();
+    expect(
+      parseQuorumCheck(new RedisError("reply", "SENTINEL CKQUORUM h:1", noQuorum, new Error(noQuorum))),
+    ).toEqual({
+      ok: false,
+      message: noQuorum,
+    });
+    expect(parseQuorumCheck(new Error("ERR No such master with that name")).ok).toBe(false);
+    expect(parseQuorumCheck(new Error("NOPERM this user has no permissions")).ok).toBeNull();
   });
 
   it.each([[null], [new Error("ERR")], [[]], ["OK"], [[1, 2, 3]], [[["ip"]]]])(
     "is not upset by %j",
     (reply) => {
       expect(() => [
-        parseMaster(reply),
-        parseReplicas(reply),
-        parsePeers(reply),
-        parseAddress(reply),
+        parseSentinelMaster(reply),
+        parseSentinelReplicas(reply),
+        parseSentinelPeers(reply),
+        parseMasterAddress(reply),
       ]).not.toThrow();
-      expect(parseReplicas(reply)).toEqual([]);
+      expect(parseSentinelReplicas(reply)).toEqual([]);
     },
   );
 });

@@ -13,7 +13,7 @@ describe("the slow log", () => {
       {
         id: 14,
         time: 1_700_000_000_000,
-        micros: 12_345,
+        durationMicros: 12_345,
         command: ["KEYS", "*"],
         client: "127.0.0.1:50000",
         clientName: "worker",
@@ -21,7 +21,7 @@ describe("the slow log", () => {
       {
         id: 13,
         time: 1_700_000_000_000,
-        micros: 1,
+        durationMicros: 1,
         command: ["GET", "a"],
         client: "127.0.0.1:50001",
         clientName: null,
@@ -29,7 +29,7 @@ describe("the slow log", () => {
       {
         id: 12,
         time: 1_600_000_000_000,
-        micros: 1,
+        durationMicros: 1,
         command: ["GET", "before 4.0"],
         client: null,
         clientName: null,

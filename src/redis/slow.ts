@@ -1,12 +1,12 @@
 /** SLOWLOG, LATENCY and MONITOR as values. Whatever has another form than expected is passed over. */
 
 /** One entry of the slow log. */
-export interface SlowEntry {
+export interface SlowlogEntry {
   /** Grows by one with every entry, also over SLOWLOG RESET; begins anew when the server restarts. */
   id: number;
   /** Wall clock of the server, ms (it keeps whole seconds). */
   time: number;
-  micros: number;
+  durationMicros: number;
   /** The command with its arguments; Redis shortens long ones. */
   command: string[];
   /** `127.0.0.1:50000`, null before Redis 4. */
@@ -16,13 +16,20 @@ export interface SlowEntry {
 }
 
 /** `SLOWLOG GET`, newest first, as Redis gives it. */
-export function parseSlowlog(reply: unknown): SlowEntry[] {
-  return list(reply).flatMap((entry) => {
-    const [id, seconds, micros, command, client, name] = list(entry);
+export function parseSlowlog(reply: unknown): SlowlogEntry[] {
+  return toReplyArray(reply).flatMap((entry) => {
+    const [id, seconds, micros, command, client, name] = toReplyArray(entry);
     if (typeof id !== "number" || typeof seconds !== "number" || typeof micros !== "number") return [];
-    const words = list(command).map(String);
+    const args = toReplyArray(command).map(String);
     return [
-      { id, time: seconds * 1000, micros, command: words, client: text(client), clientName: text(name) },
+      {
+        id,
+        time: seconds * 1000,
+        durationMicros: micros,
+        command: args,
+        client: toNonEmptyString(client),
+        clientName: toNonEmptyString(name),
+      },
     ];
   });
 }
@@ -37,8 +44,8 @@ export interface LatencySample {
 
 /** `LATENCY LATEST`: one sample an event. */
 export function parseLatencyLatest(reply: unknown): LatencySample[] {
-  return list(reply).flatMap((entry) => {
-    const [event, seconds, ms] = list(entry);
+  return toReplyArray(reply).flatMap((entry) => {
+    const [event, seconds, ms] = toReplyArray(entry);
     return typeof event === "string" && typeof seconds === "number" && typeof ms === "number"
       ? [{ event, time: seconds * 1000, ms }]
       : [];
@@ -47,8 +54,8 @@ export function parseLatencyLatest(reply: unknown): LatencySample[] {
 
 /** `LATENCY HISTORY event`: one sample a second in which it happened, oldest first. */
 export function parseLatencyHistory(event: string, reply: unknown): LatencySample[] {
-  return list(reply).flatMap((entry) => {
-    const [seconds, ms] = list(entry);
+  return toReplyArray(reply).flatMap((entry) => {
+    const [seconds, ms] = toReplyArray(entry);
     return typeof seconds === "number" && typeof ms === "number" ? [{ event, time: seconds * 1000, ms }] : [];
   });
 }
@@ -65,9 +72,9 @@ export interface MonitoredCommand {
 
 /** `1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "a \"quoted\" value"` */
 export function parseMonitorLine(line: string): MonitoredCommand | null {
-  const [, seconds, database, client = "", words = ""] = /^(\d+\.\d+) \[(\d+) (\S+)\] (.*)$/.exec(line) ?? [];
+  const [, seconds, database, client = "", args = ""] = /^(\d+\.\d+) \[(\d+) (\S+)\] (.*)$/.exec(line) ?? [];
   if (seconds === undefined) return null;
-  const command = [...words.matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(([, word = ""]) => unescape(word));
+  const command = [...args.matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(([, arg = ""]) => unescapeArgument(arg));
   return { time: Math.round(Number(seconds) * 1000), database: Number(database), client, command };
 }
 
@@ -80,18 +87,18 @@ const ESCAPES = new Map([
 ]);
 
 /** Undoes sdscatrepr(): every byte that is not printable ASCII stands as `\xHH`. */
-function unescape(word: string): string {
-  const bytes = word.replaceAll(/\\(x[0-9a-f]{2}|.)/g, (_, code: string) =>
+function unescapeArgument(arg: string): string {
+  const bytes = arg.replaceAll(/\\(x[0-9a-f]{2}|.)/g, (_, code: string) =>
     code.length === 3 ? String.fromCharCode(Number.parseInt(code.slice(1), 16)) : (ESCAPES.get(code) ?? code),
   );
   return Buffer.from(bytes, "latin1").toString("utf8");
 }
 
 /** A reply that is no list is taken as an empty one. */
-export function list(value: unknown): unknown[] {
+export function toReplyArray(value: unknown): unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-function text(value: unknown): string | null {
+function toNonEmptyString(value: unknown): string | null {
   return typeof value === "string" && value !== "" ? value : null;
 }

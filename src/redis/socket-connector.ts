@@ -8,7 +8,7 @@ import {
 import { AbstractConnector } from "ioredis";
 
 /** Where a connection leads. */
-export interface Destination {
+export interface ConnectionTarget {
   /** The address by which the node is known; the connection carries it. */
   host: string;
   port: number;
@@ -20,12 +20,12 @@ export interface Destination {
   tls?: ConnectionOptions | null;
 }
 
-const contexts = new WeakMap<ConnectionOptions, SecureContext>();
+const secureContextCache = new WeakMap<ConnectionOptions, SecureContext>();
 
 /** Node.js would read certificates and key anew for each connection, which takes longer than its handshake; clients wait for a dozen in a switchover. */
-export function withContext(tls: ConnectionOptions): ConnectionOptions {
-  const secureContext = tls.secureContext ?? contexts.get(tls) ?? createSecureContext(tls);
-  contexts.set(tls, secureContext);
+export function withCachedSecureContext(tls: ConnectionOptions): ConnectionOptions {
+  const secureContext = tls.secureContext ?? secureContextCache.get(tls) ?? createSecureContext(tls);
+  secureContextCache.set(tls, secureContext);
   return { ...tls, secureContext };
 }
 
@@ -35,16 +35,18 @@ export function withContext(tls: ConnectionOptions): ConnectionOptions {
  */
 export class SocketConnector extends AbstractConnector {
   constructor(
-    private readonly to: Destination,
+    private readonly target: ConnectionTarget,
     lingerMs: number,
   ) {
     super(lingerMs);
   }
 
   async connect(): Promise<Socket> {
-    const { host, port, via = { host, port }, path, tls } = this.to;
-    const at = path === undefined ? via : { path };
-    const socket = tls ? connectTls({ ...at, ...withContext(tls) }) : connectPlain(at);
+    const { host, port, via = { host, port }, path, tls } = this.target;
+    const endpoint = path === undefined ? via : { path };
+    const socket = tls
+      ? connectTls({ ...endpoint, ...withCachedSecureContext(tls) })
+      : connectPlain(endpoint);
     socket.on("error", (error) => (this.firstError ??= error));
     this.connecting = true;
     this.stream = socket;

@@ -1,19 +1,19 @@
-import type { Spans } from "./rule-spans.ts";
+import type { RuleWindows } from "./rule-spans.ts";
 
 /** The parts of an alert beside its settings. */
-export interface Recipe {
-  expr: (facts: Facts) => string;
+export interface AlertTemplate {
+  expr: (params: AlertTemplateParams) => string;
   summary: string;
   description: string;
 }
 
-export interface Facts extends Spans {
+export interface AlertTemplateParams extends RuleWindows {
   threshold: number;
   /** The threshold where it is a span of time, as PromQL writes one. */
-  span: string;
+  thresholdDuration: string;
   /** At least 1. */
   replicas: number;
   majority: number;
   /** A full Redis refuses writes and drops no keys: it holds what somebody wants to keep. */
-  keepsKeys: boolean;
+  retainsKeys: boolean;
 }

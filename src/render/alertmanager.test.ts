@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { bcrypt } from "./alertmanager.ts";
+import { hashWithBcrypt } from "./alertmanager.ts";
 
 it.each([
   ["secret", "$2b$04$KBCwKxOzLha2MUDgW0PjXe/hE/UCO9qF89dOydoHjSwxcHev5LRn."],
@@ -7,5 +7,5 @@ it.each([
   ["ä".repeat(60), "$2b$04$KBCwKxOzLha2MUDgW0PjXetXQT2c6ffuVtgwFBaF.qmnZtkBlJNVi"],
   ["", "$2b$04$KBCwKxOzLha2MUDgW0PjXeg/oaNzVlQFb3jg.67P.r1snBL8ZffHa"],
 ])("hashes %s as crypt(3) of libxcrypt does", (password, hash) => {
-  expect(bcrypt(password, Buffer.from("0123456789abcdef"))).toBe(hash);
+  expect(hashWithBcrypt(password, Buffer.from("0123456789abcdef"))).toBe(hash);
 });

@@ -3,16 +3,16 @@ import { Document } from "yaml";
 import { encodeBase64, hashSync } from "bcryptjs";
 import { isLoopback } from "../topology/names.ts";
 import type { AlertmanagerSettings } from "../topology/monitoring.ts";
-import { promDuration } from "./rule-spans.ts";
+import { formatPromDuration } from "./rule-spans.ts";
 
 /** Where Alertmanager finds files with secrets: on this machine where the topology says, elsewhere in a container. */
-export type SecretPath = (file: string) => string;
+export type SecretPathResolver = (file: string) => string;
 
 /** A link that is a secret. Alertmanager reads one from a file since 0.26; older ones must have it in their configuration. */
-export type SecretLink = (file: string) => { url: string } | { url_file: string };
+export type SecretUrlResolver = (file: string) => { url: string } | { url_file: string };
 
 /** The proxy on the way to a link, which is in a file where it is a secret: `http_config` of who is told there. */
-export type Through = (to: { link: string } | { file: string }) => {
+export type HttpProxyResolver = (target: { url: string } | { file: string }) => {
   http_config?: { proxy_url: string };
 };
 
@@ -27,34 +27,54 @@ export const TEST_RECEIVER = "test";
  * The web configuration of Alertmanager. Whoever may ask it may silence every alert, and reads in its configuration where alerts
  * go: on a machine with other users that is not for all who can reach the port.
  */
-export function renderAlertmanagerWeb(password: string): string {
+export function renderAlertmanagerWebConfig(password: string): string {
   const salt = createHash("sha256").update(`salt ${password}`).digest().subarray(0, 16);
-  return new Document({ basic_auth_users: { [ALERTMANAGER_USER]: bcrypt(password, salt) } }).toString();
+  return new Document({
+    basic_auth_users: { [ALERTMANAGER_USER]: hashWithBcrypt(password, salt) },
+  }).toString();
 }
 
 /**
  * alertmanager.yml: everything but information goes to everybody that the topology names; what is grave is repeated every hour,
  * the rest twice a day. Secrets stay in their files.
  */
-export function renderAlertmanager(
+export function renderAlertmanagerConfig(
   settings: AlertmanagerSettings,
-  pace: number,
-  { secret, link, through }: { secret: SecretPath; link: SecretLink; through: Through },
+  timeScale: number,
+  {
+    resolveSecretPath,
+    resolveSecretUrl,
+    resolveHttpProxy,
+  }: {
+    resolveSecretPath: SecretPathResolver;
+    resolveSecretUrl: SecretUrlResolver;
+    resolveHttpProxy: HttpProxyResolver;
+  },
 ): string {
   const webhooks = [
-    ...(settings.webhook === null ? [] : [{ url: settings.webhook, ...through({ link: settings.webhook }) }]),
+    ...(settings.webhook === null
+      ? []
+      : [{ url: settings.webhook, ...resolveHttpProxy({ url: settings.webhook }) }]),
     ...(settings.webhookFile === null
       ? []
-      : [{ ...link(settings.webhookFile), ...through({ file: settings.webhookFile }) }]),
+      : [{ ...resolveSecretUrl(settings.webhookFile), ...resolveHttpProxy({ file: settings.webhookFile }) }]),
   ];
   // In the order of `waysOf`.
-  const people = (name: string, told: { send_resolved: boolean }) => ({
+  const createReceiver = (name: string, notifyOptions: { send_resolved: boolean }) => ({
     name,
-    ...(webhooks.length > 0 && { webhook_configs: webhooks.map((each) => ({ ...each, ...told })) }),
-    ...(settings.email !== null && { email_configs: [{ ...email(settings.email, secret), ...told }] }),
+    ...(webhooks.length > 0 && {
+      webhook_configs: webhooks.map((webhook) => ({ ...webhook, ...notifyOptions })),
+    }),
+    ...(settings.email !== null && {
+      email_configs: [{ ...createEmailConfig(settings.email, resolveSecretPath), ...notifyOptions }],
+    }),
     ...(settings.slack !== null && {
       slack_configs: [
-        { ...slack(settings.slack, secret), ...through({ file: settings.slack.urlFile }), ...told },
+        {
+          ...createSlackConfig(settings.slack, resolveSecretPath),
+          ...resolveHttpProxy({ file: settings.slack.urlFile }),
+          ...notifyOptions,
+        },
       ],
     }),
   });
@@ -62,8 +82,8 @@ export function renderAlertmanager(
     route: {
       receiver: "people",
       group_by: ["cluster", "alertname"],
-      group_wait: promDuration(10_000 * pace),
-      group_interval: promDuration(60_000 * pace),
+      group_wait: formatPromDuration(10_000 * timeScale),
+      group_interval: formatPromDuration(60_000 * timeScale),
       repeat_interval: "12h",
       routes: [
         {
@@ -88,17 +108,17 @@ export function renderAlertmanager(
     ],
     receivers: [
       { name: "nobody" },
-      people("people", { send_resolved: true }),
-      people(TEST_RECEIVER, { send_resolved: false }),
+      createReceiver("people", { send_resolved: true }),
+      createReceiver(TEST_RECEIVER, { send_resolved: false }),
     ],
   });
   doc.commentBefore = " Rendered from the topology file: changes are made there.";
   return doc.toString({ lineWidth: 0 });
 }
 
-function email(
+function createEmailConfig(
   { to, from, smarthost, username, passwordFile }: NonNullable<AlertmanagerSettings["email"]>,
-  secret: SecretPath,
+  resolveSecretPath: SecretPathResolver,
 ) {
   return {
     to,
@@ -107,26 +127,29 @@ function email(
     // A relay of this machine has no certificate, and nobody listens on the way to it.
     ...(isLoopback(smarthost.replace(/:\d+$/, "")) && { require_tls: false }),
     ...(username !== null && { auth_username: username }),
-    ...(passwordFile !== null && { auth_password_file: secret(passwordFile) }),
+    ...(passwordFile !== null && { auth_password_file: resolveSecretPath(passwordFile) }),
   };
 }
 
-function slack({ channel, urlFile }: NonNullable<AlertmanagerSettings["slack"]>, secret: SecretPath) {
+function createSlackConfig(
+  { channel, urlFile }: NonNullable<AlertmanagerSettings["slack"]>,
+  resolveSecretPath: SecretPathResolver,
+) {
   return {
     channel,
-    api_url_file: secret(urlFile),
+    api_url_file: resolveSecretPath(urlFile),
     title: "{{ .CommonLabels.alertname }} ({{ .CommonLabels.cluster }}, {{ .Status }})",
     text: "{{ range .Alerts }}{{ .Annotations.summary }}\n{{ .Annotations.runbook_url }}\n{{ end }}",
   };
 }
 
 /** 16 rounds, for long passwords that are generated: too little for one that a person has thought of. */
-const COST = "04";
+const BCRYPT_COST = "04";
 
 /**
  * A password as Prometheus' programs want it in their web configuration. The salt (16 bytes) comes from the caller, so that the same
  * password gives the same file.
  */
-export function bcrypt(password: string, salt: Uint8Array): string {
-  return hashSync(password, `$2b$${COST}$${encodeBase64([...salt], salt.length)}`);
+export function hashWithBcrypt(password: string, salt: Uint8Array): string {
+  return hashSync(password, `$2b$${BCRYPT_COST}$${encodeBase64([...salt], salt.length)}`);
 }

@@ -2,29 +2,31 @@ import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { loadTopology, parseTopology } from "../topology/load.ts";
-import { renderBundle, renderMonitoring } from "./bundle.ts";
-import { parseConf } from "../topology/conf-lines.ts";
-import { redisConfLines, renderRedisConf } from "./redis-conf.ts";
-import { renderSentinelConf, sentinelConfLines } from "./sentinel-conf.ts";
+import { renderNodeConfigFiles, renderMonitoringFiles } from "./bundle.ts";
+import { parseRedisConf } from "../topology/conf-lines.ts";
+import { listRedisConfLines, renderRedisConf } from "./redis-conf.ts";
+import { renderSentinelConf, listSentinelConfLines } from "./sentinel-conf.ts";
 
-const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
-const CONFIG = fileURLToPath(new URL("../../config", import.meta.url));
+const parseTestTopology = (text: string) =>
+  parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
+const CONFIG_DIR = fileURLToPath(new URL("../../config", import.meta.url));
 
 /** The lines of a rendered file that are not comments. */
-const bare = (text: string) => parseConf(text).map(({ name, args }) => [name, ...args].join(" "));
+const listDirectives = (text: string) =>
+  parseRedisConf(text).map(({ name, args }) => [name, ...args].join(" "));
 
 describe("the rendered defaults", () => {
-  const bundle = renderBundle(loadTopology(null, "/srv/app").topology);
+  const bundle = renderNodeConfigFiles(loadTopology(null, "/srv/app").topology);
 
   it("stand in config/, and nothing else does", async () => {
-    for (const file of bundle) await expect(file.content).toMatchFileSnapshot(`${CONFIG}/${file.path}`);
-    const conf = readdirSync(CONFIG).filter((name) => name.endsWith(".conf"));
+    for (const file of bundle) await expect(file.content).toMatchFileSnapshot(`${CONFIG_DIR}/${file.path}`);
+    const conf = readdirSync(CONFIG_DIR).filter((name) => name.endsWith(".conf"));
     expect(conf.toSorted()).toEqual(bundle.map((file) => file.path).toSorted());
   });
 
   it("stand there with what watches the nodes", async () => {
-    const files = await renderMonitoring(loadTopology(null, "/srv/app").topology);
-    for (const file of files) await expect(file.content).toMatchFileSnapshot(`${CONFIG}/${file.path}`);
+    const files = await renderMonitoringFiles(loadTopology(null, "/srv/app").topology);
+    for (const file of files) await expect(file.content).toMatchFileSnapshot(`${CONFIG_DIR}/${file.path}`);
     expect(files.map(({ path }) => path)).toContain("prometheus.yml");
     expect(files.map(({ path }) => path)).toContain("rules.yml");
     expect(files.map(({ content }) => content).join("")).not.toContain("/srv");
@@ -46,57 +48,63 @@ describe("the rendered defaults", () => {
   });
 
   it("are the same whether the file is there or not", () => {
-    expect(renderBundle(load(""))).toEqual(bundle);
+    expect(renderNodeConfigFiles(parseTestTopology(""))).toEqual(bundle);
   });
 });
 
 describe("redis.conf", () => {
   it("makes every node but the first a replica of it", () => {
-    const { nodes } = load("redis: { replicas: 2, port: 7000 }").redis;
-    const topology = load("redis: { replicas: 2, port: 7000 }");
+    const { nodes } = parseTestTopology("redis: { replicas: 2, port: 7000 }").redis;
+    const topology = parseTestTopology("redis: { replicas: 2, port: 7000 }");
     const masters = nodes.map((node) =>
-      bare(renderRedisConf(topology, node)).filter((line) => line.startsWith("replicaof")),
+      listDirectives(renderRedisConf(topology, node)).filter((line) => line.startsWith("replicaof")),
     );
     expect(masters).toEqual([[], ["replicaof 127.0.0.1 7000"], ["replicaof 127.0.0.1 7000"]]);
   });
 
   it("announces an address that was announced, and that only", () => {
     const text = "security: { passwordFile: p }\nbind: 0.0.0.0\nannounce: 10.0.0.5\n";
-    const lines = bare(renderRedisConf(load(text), load(text).redis.nodes[1]!));
+    const lines = listDirectives(
+      renderRedisConf(parseTestTopology(text), parseTestTopology(text).redis.nodes[1]!),
+    );
     expect(lines).toContain("replica-announce-ip 10.0.0.5");
     expect(lines).toContain("replica-announce-port 6380");
     expect(lines).toContain("replicaof 10.0.0.5 6379");
-    expect(renderRedisConf(load(""), load("").redis.nodes[1]!)).not.toContain("announce");
+    expect(renderRedisConf(parseTestTopology(""), parseTestTopology("").redis.nodes[1]!)).not.toContain(
+      "announce",
+    );
   });
 
   it("writes every directive of the node, quoted, also those nobody knows", () => {
     const text = `redis: { config: { proc-title-template: "{title} # x", new-thing: 'a "b"', save: "" } }`;
-    const topology = load(text);
+    const topology = parseTestTopology(text);
     const file = renderRedisConf(topology, topology.redis.nodes[0]);
     expect(file).toContain('\nproc-title-template "{title} # x"\n');
     expect(file).toContain('\nnew-thing "a \\"b\\""\n');
     expect(file).toContain('\nsave ""\n');
-    const written = bare(file).toSorted();
+    const written = listDirectives(file).toSorted();
     expect(written).toEqual(
-      redisConfLines(topology, topology.redis.nodes[0])
+      listRedisConfLines(topology, topology.redis.nodes[0])
         .map((l) => [l.name, ...l.args].join(" "))
         .toSorted(),
     );
   });
 
   it("uses relative paths for people and absolute ones for processes", () => {
-    const topology = load("redis: { nodes: { redis-slave-1: { dataDir: /mnt/x } } }");
-    const dir = (index: number, paths: "relative" | "absolute") => {
+    const topology = parseTestTopology("redis: { nodes: { redis-slave-1: { dataDir: /mnt/x } } }");
+    const getDirDirective = (index: number, paths: "relative" | "absolute") => {
       const node = topology.redis.nodes[index];
-      return node && redisConfLines(topology, node, { paths }).find((line) => line.name === "dir")?.args[0];
+      return (
+        node && listRedisConfLines(topology, node, { paths }).find((line) => line.name === "dir")?.args[0]
+      );
     };
-    expect(dir(0, "relative")).toBe(".vedette/mymaster/redis/redis-master/data");
-    expect(dir(0, "absolute")).toBe("/srv/app/.vedette/mymaster/redis/redis-master/data");
-    expect(dir(1, "relative")).toBe("/mnt/x");
+    expect(getDirDirective(0, "relative")).toBe(".vedette/mymaster/redis/redis-master/data");
+    expect(getDirDirective(0, "absolute")).toBe("/srv/app/.vedette/mymaster/redis/redis-master/data");
+    expect(getDirDirective(1, "relative")).toBe("/mnt/x");
   });
 
   it("never mentions the password file", () => {
-    const text = renderBundle(load("security: { passwordFile: hunter2 }"))
+    const text = renderNodeConfigFiles(parseTestTopology("security: { passwordFile: hunter2 }"))
       .map((file) => file.content)
       .join("");
     expect(text).not.toMatch(/hunter2|requirepass|masterauth|auth-pass/);
@@ -105,10 +113,10 @@ describe("redis.conf", () => {
 
 describe("sentinel.conf", () => {
   it("watches the initial master with the timings of the topology", () => {
-    const topology = load(
+    const topology = parseTestTopology(
       "name: shop\nredis: { port: 7000 }\nsentinel: { count: 5, downAfter: 1500ms, failoverTimeout: 3s, parallelSyncs: 3 }",
     );
-    const lines = bare(renderSentinelConf(topology, topology.sentinel.nodes[1]!));
+    const lines = listDirectives(renderSentinelConf(topology, topology.sentinel.nodes[1]!));
     expect(lines).toEqual([
       "bind 127.0.0.1",
       "port 26380",
@@ -129,8 +137,8 @@ describe("sentinel.conf", () => {
   it("puts what concerns all masters before monitor and what concerns one after it", () => {
     const text =
       "security: { passwordFile: p }\nbind: 0.0.0.0\nannounce: db.example\nsentinel: { config: { notification-script: /bin/x, maxclients: 50 } }";
-    const topology = load(text);
-    const lines = sentinelConfLines(topology, topology.sentinel.nodes[0]).map((l) =>
+    const topology = parseTestTopology(text);
+    const lines = listSentinelConfLines(topology, topology.sentinel.nodes[0]).map((l) =>
       [l.name, ...l.args].join(" "),
     );
     const monitor = lines.indexOf("sentinel monitor mymaster db.example 6379 2");

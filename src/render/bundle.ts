@@ -1,15 +1,19 @@
 import { join } from "node:path";
 import type { Topology } from "../topology/model.ts";
-import { watchers } from "../topology/companions.ts";
-import { companionFiles, grafanaHere, type RenderedFile } from "./companion-files.ts";
-import { ON_THIS_MACHINE } from "./prometheus.ts";
-import { proxyFiles, proxyHere } from "./proxy-files.ts";
+import { listMonitoringServices } from "../topology/companions.ts";
+import { renderMonitoringServiceFiles, getLocalGrafanaLayout, type RenderedFile } from "./companion-files.ts";
+import { LOCAL_PROMETHEUS_TARGETS } from "./prometheus.ts";
+import { renderProxyFiles, getLocalProxyLayout } from "./proxy-files.ts";
 import { renderRedisConf } from "./redis-conf.ts";
 import { renderSentinelConf } from "./sentinel-conf.ts";
 
 /** The files that `vedette render` writes for a cluster of processes. */
-export async function renderHere(topology: Topology): Promise<RenderedFile[]> {
-  return [...renderBundle(topology), ...renderProxy(topology), ...(await renderMonitoring(topology))];
+export async function renderLocalFiles(topology: Topology): Promise<RenderedFile[]> {
+  return [
+    ...renderNodeConfigFiles(topology),
+    ...renderLocalProxyFiles(topology),
+    ...(await renderMonitoringFiles(topology)),
+  ];
 }
 
 /**
@@ -18,7 +22,7 @@ export async function renderHere(topology: Topology): Promise<RenderedFile[]> {
  * One file a replica, though the seed has one for all: as real processes they share neither port nor directory,
  * and any directive may be set for one of them alone.
  */
-export function renderBundle(topology: Topology): RenderedFile[] {
+export function renderNodeConfigFiles(topology: Topology): RenderedFile[] {
   return [
     ...topology.redis.nodes.map((node) => ({
       path: `${node.id}.conf`,
@@ -32,22 +36,22 @@ export function renderBundle(topology: Topology): RenderedFile[] {
 }
 
 /** And for what watches them: `prometheus.yml`, `rules.yml`, `alertmanager.yml`, and Grafana's files in `grafana/`. */
-export async function renderMonitoring(topology: Topology): Promise<RenderedFile[]> {
+export async function renderMonitoringFiles(topology: Topology): Promise<RenderedFile[]> {
   const { monitoring } = topology;
   if (monitoring === null) return [];
   const view = {
-    reach: ON_THIS_MACHINE,
-    secret: (file: string) => file,
-    link: (file: string) => ({ url_file: file }),
-    through: () => ({}),
+    targets: LOCAL_PROMETHEUS_TARGETS,
+    resolveSecretPath: (file: string) => file,
+    resolveSecretUrl: (file: string) => ({ url_file: file }),
+    resolveHttpProxy: () => ({}),
     // Relative to where Grafana is started: only `vedette up` knows a place on this machine.
-    grafana: grafanaHere(monitoring, "", null),
+    grafana: getLocalGrafanaLayout(monitoring, "", null),
   };
-  const files = watchers(topology).map(async ({ kind }) => {
-    const all = await companionFiles(topology, monitoring, kind, view);
+  const files = listMonitoringServices(topology).map(async ({ kind }) => {
+    const serviceFiles = await renderMonitoringServiceFiles(topology, monitoring, kind, view);
     // Grafana's own settings name places of this machine.
-    const worthReading = all.filter(({ path }) => path !== "grafana.ini");
-    return worthReading.map(({ path, content }) => ({
+    const portableFiles = serviceFiles.filter(({ path }) => path !== "grafana.ini");
+    return portableFiles.map(({ path, content }) => ({
       path: kind === "grafana" ? join(kind, path) : path,
       content,
     }));
@@ -59,6 +63,6 @@ export async function renderMonitoring(topology: Topology): Promise<RenderedFile
  * And for the proxy: `haproxy.cfg`, and `servers.state`, which it needs. Paths are relative to where it is started, except those
  * of certificates; its certificate has the key behind it, in one file.
  */
-function renderProxy(topology: Topology): RenderedFile[] {
-  return proxyFiles(topology, proxyHere(topology.security.tls, ""));
+function renderLocalProxyFiles(topology: Topology): RenderedFile[] {
+  return renderProxyFiles(topology, getLocalProxyLayout(topology.security.tls, ""));
 }

@@ -5,26 +5,29 @@ import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { parseTopology } from "../topology/load.ts";
-import { renderCompose } from "./compose.ts";
+import { renderComposeFile } from "./compose.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-exporter-"));
-const secret = join(dir, "secret");
-writeFileSync(secret, "a/b@c:%d$e\n");
+const passwordFile = join(dir, "secret");
+writeFileSync(passwordFile, "a/b@c:%d$e\n");
 afterAll(() => rmSync(dir, { recursive: true }));
 
-interface Exporter {
+interface ExporterService {
   entrypoint?: [string, string, string];
   command: string[];
   secrets?: [string];
 }
 
-function exporter(security: string): Exporter {
+function renderExporterService(security: string): ExporterService {
   const text = `runtime: docker\nsecurity: ${security}`;
   const { topology } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml");
-  const file = parse(renderCompose(topology, { secret: "./s" }), { version: "1.1", merge: true }) as {
-    services: Record<string, Exporter>;
+  const file = parse(renderComposeFile(topology, { passwordFile: "./s" }), {
+    version: "1.1",
+    merge: true,
+  }) as {
+    services: Record<string, ExporterService>;
   };
-  return file.services["redis-exporter-master"] as Exporter;
+  return file.services["redis-exporter-master"] as ExporterService;
 }
 
 describe("an exporter in a container", () => {
@@ -32,20 +35,20 @@ describe("an exporter in a container", () => {
     ["{ auth: password }", "redis://:a%2fb%40c%3a%25d%24e@172.28.0.10:6379"],
     ["{ auth: acl, tls: on }", "rediss://exporter:a%2fb%40c%3a%25d%24e@172.28.0.10:6379"],
   ])("has a password for its own node alone, where nobody outside sees it: %s", (security, address) => {
-    const { entrypoint, command, secrets } = exporter(security);
+    const { entrypoint, command, secrets } = renderExporterService(security);
     expect(command.join(" ")).not.toMatch(/-redis\./);
     const script = String(entrypoint?.[2])
       .replaceAll("$$", "$")
-      .replace(`/run/secrets/${secrets?.[0]}`, secret)
+      .replace(`/run/secrets/${secrets?.[0]}`, passwordFile)
       .replace("/redis_exporter", "env");
     const lines = execFileSync("sh", ["-c", script], { encoding: "utf8" }).split("\n");
-    const told = lines.filter((line) => line.startsWith("REDIS_")).map(decodeURIComponent);
-    expect(told).toEqual([`REDIS_ADDR=${decodeURIComponent(address)}`]);
+    const redisEnv = lines.filter((line) => line.startsWith("REDIS_")).map(decodeURIComponent);
+    expect(redisEnv).toEqual([`REDIS_ADDR=${decodeURIComponent(address)}`]);
     expect(lines.join()).not.toContain("a/b@c");
   });
 
   it("needs no shell where nobody asks for a password", () => {
-    const { entrypoint, command } = exporter("{ auth: off }");
+    const { entrypoint, command } = renderExporterService("{ auth: off }");
     expect([entrypoint, command[0]]).toEqual([undefined, "-redis.addr=redis://172.28.0.10:6379"]);
   });
 });

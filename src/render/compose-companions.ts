@@ -1,41 +1,41 @@
 import { relative } from "node:path";
-import { TLS_INSIDE } from "../topology/container-view.ts";
-import { containerName, volumeName } from "../topology/docker.ts";
-import { isBridged, type Topology } from "../topology/model.ts";
-import type { Monitoring } from "../topology/monitoring.ts";
+import { CONTAINER_TLS_FILES } from "../topology/container-view.ts";
+import { getContainerName, getVolumeName } from "../topology/docker.ts";
+import { usesBridgeNetwork, type Topology } from "../topology/model.ts";
+import type { MonitoringSettings } from "../topology/monitoring.ts";
 import {
-  companions,
-  companionUrl,
-  COMPANION_HOST,
-  watchers,
-  type Companion,
-  type Contained,
-  type Watcher,
+  listAuxServices,
+  getMonitoringUrl,
+  MONITORING_HOST,
+  listMonitoringServices,
+  type AuxService,
+  type ContainerAuxService,
+  type MonitoringService,
 } from "../topology/companions.ts";
 import {
-  companionArgs,
-  EXPORTER_ADDRESS,
-  exporterAddress,
-  exporterUser,
-  askedBy,
+  buildMonitoringServiceArgs,
+  EXPORTER_ADDRESS_ENV,
+  formatExporterRedisUrl,
+  getExporterUserName,
+  getExporterTarget,
 } from "./companion-command.ts";
 import {
-  CONFIG_DIR,
-  confined,
-  escaped,
-  hasPassword,
-  hasUsers,
-  LABELS,
-  logging,
-  SECRET,
+  COMPOSE_CONFIG_DIR,
+  createHardeningSettings,
+  escapeComposeValue,
+  isAuthEnabled,
+  hasAclUsers,
+  DOCKER_LABELS,
+  createComposeLogging,
+  REDIS_PASSWORD_SECRET,
   SERVER_USER,
-  tlsMount,
-  type Mapping,
+  listTlsMounts,
+  type ComposeMapping,
 } from "./compose-service.ts";
-import { ON_THIS_MACHINE, type Reach } from "./prometheus.ts";
+import { LOCAL_PROMETHEUS_TARGETS, type PrometheusTargets } from "./prometheus.ts";
 
 /** Where a companion's container has its configuration, and what it keeps. */
-const INSIDE: Record<Watcher["kind"], { config: string; data: string; user: string }> = {
+const CONTAINER_LAYOUTS: Record<MonitoringService["kind"], { config: string; data: string; user: string }> = {
   exporter: { config: "", data: "", user: SERVER_USER }, // whom the password's file must let in anyway
   prometheus: { config: "/etc/vedette", data: "/prometheus", user: "65534:65534" },
   alertmanager: { config: "/etc/vedette", data: "/alertmanager", user: "65534:65534" },
@@ -46,41 +46,49 @@ const INSIDE: Record<Watcher["kind"], { config: string; data: string; user: stri
 export const EXPORTER_SECRET = {
   name: "exporter_password",
   file: "/run/secrets/exporter_password",
-  beside: "exporter-secret",
+  sourceFile: "exporter-secret",
 } as const;
 
 /** The same of who may ask Alertmanager, for itself and for Prometheus. */
 export const ALERTMANAGER_SECRETS = {
-  web: { name: "alertmanager_web", file: "/run/secrets/alertmanager_web", beside: "alertmanager-web.yml" },
+  web: {
+    name: "alertmanager_web",
+    file: "/run/secrets/alertmanager_web",
+    sourceFile: "alertmanager-web.yml",
+  },
   password: {
     name: "alertmanager_password",
     file: "/run/secrets/alertmanager_password",
-    beside: "alertmanager-password",
+    sourceFile: "alertmanager-password",
   },
 } as const;
 
 /** The exporter takes its login with the address alone: made in its container, from the mounted password, each byte as %XX. */
-export function exporterStart(topology: Topology, exporter: Companion): string {
-  const { file } = hasUsers(topology) ? EXPORTER_SECRET : SECRET;
-  const login = `${exporterUser(topology)}:${encoded(file)}`;
-  const address = exporterAddress(askedBy(exporter), topology.security.tls !== null, login);
-  return `${EXPORTER_ADDRESS}="${address}" exec /redis_exporter "$@"`;
+export function buildExporterStartCommand(topology: Topology, exporter: AuxService): string {
+  const { file } = hasAclUsers(topology) ? EXPORTER_SECRET : REDIS_PASSWORD_SECRET;
+  const credentials = `${getExporterUserName(topology)}:${buildUrlEncodeExpression(file)}`;
+  const address = formatExporterRedisUrl(
+    getExporterTarget(exporter),
+    topology.security.tls !== null,
+    credentials,
+  );
+  return `${EXPORTER_ADDRESS_ENV}="${address}" exec /redis_exporter "$@"`;
 }
 
 /** For a shell: what a file has in its first line, as it may stand in an address. */
-export function encoded(file: string): string {
+export function buildUrlEncodeExpression(file: string): string {
   return `$(tr -d '\\r\\n' <${file} | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')`;
 }
 
 /** Dashboards are the same everywhere, so one copy serves both ways to run Grafana. */
 export const DASHBOARDS_DIR = "config/grafana/dashboards";
-const DASHBOARDS_INSIDE = "/etc/vedette-dashboards";
+const CONTAINER_DASHBOARDS_DIR = "/etc/vedette-dashboards";
 
-export const GRAFANA_SECRET = "/run/secrets/grafana_password";
+export const GRAFANA_SECRET_PATH = "/run/secrets/grafana_password";
 
 /** Grafana refuses an empty password and would take `admin` without one: where none is given, the first start makes one. */
-const GRAFANA_START =
-  `file=${GRAFANA_SECRET}; ` +
+const GRAFANA_START_COMMAND =
+  `file=${GRAFANA_SECRET_PATH}; ` +
   'if [ ! -s "$file" ]; then file=/var/lib/grafana/admin-password; ' +
   '[ -s "$file" ] || (umask 077; head -c 18 /dev/urandom | base64 >"$file"); fi; ' +
   'export GF_SECURITY_ADMIN_PASSWORD__FILE="$file"; exec /run.sh';
@@ -90,70 +98,78 @@ const GRAFANA_START =
  *
  * @param stewardHost this machine as seen from the nodes' network; null for a steward in a container of its own
  */
-export function reachInside(topology: Topology, stewardHost: string | null): Reach {
+export function getContainerScrapeTargets(
+  topology: Topology,
+  supervisorHost: string | null,
+): PrometheusTargets {
   const alertmanagerPassword = ALERTMANAGER_SECRETS.password.file;
-  if (!isBridged(topology)) return { ...ON_THIS_MACHINE, alertmanagerPassword };
+  if (!usesBridgeNetwork(topology))
+    return { ...LOCAL_PROMETHEUS_TARGETS, alertmanagerPasswordFile: alertmanagerPassword };
   return {
-    alertmanagerPassword,
-    of: (companion) => `${companion.id}:${companion.port}`,
-    steward: ({ stewardPort }) =>
-      stewardHost === null
+    alertmanagerPasswordFile: alertmanagerPassword,
+    getAddress: (service) => `${service.id}:${service.port}`,
+    getSupervisorTargets: ({ stewardPort: supervisorPort }) =>
+      supervisorHost === null
         ? // Its name resolves only while it runs: who does without it has no target that is down.
-          { dns_sd_configs: [{ names: ["steward"], type: "A", port: stewardPort }] }
-        : { static_configs: [{ targets: [`${stewardHost}:${stewardPort}`] }] },
+          { dns_sd_configs: [{ names: ["steward"], type: "A", port: supervisorPort }] }
+        : { static_configs: [{ targets: [`${supervisorHost}:${supervisorPort}`] }] },
   };
 }
 
 /** The service of one companion. */
-export function companionService(
+export function createMonitoringComposeService(
   topology: Topology,
-  monitoring: Monitoring,
-  companion: Watcher,
+  monitoring: MonitoringSettings,
+  service: MonitoringService,
   dir: string,
-): Mapping {
-  const { id, kind, port } = companion;
-  const bridged = isBridged(topology);
-  const { config, data, user } = INSIDE[kind];
-  const args = companionArgs(topology, monitoring, companion, {
-    listen: bridged ? `0.0.0.0:${port}` : `${COMPANION_HOST}:${port}`,
-    config,
-    data,
-    web: ALERTMANAGER_SECRETS.web.file,
-    tls: topology.security.tls === null ? null : TLS_INSIDE,
+): ComposeMapping {
+  const { id, kind, port } = service;
+  const bridged = usesBridgeNetwork(topology);
+  const { config, data, user } = CONTAINER_LAYOUTS[kind];
+  const args = buildMonitoringServiceArgs(topology, monitoring, service, {
+    listen: bridged ? `0.0.0.0:${port}` : `${MONITORING_HOST}:${port}`,
+    configDir: config,
+    dataDir: data,
+    webConfigFile: ALERTMANAGER_SECRETS.web.file,
+    tls: topology.security.tls === null ? null : CONTAINER_TLS_FILES,
   });
-  const volumes = kind === "exporter" ? tlsMount(topology, "client", dir) : mounts(id, kind);
-  const authenticates = kind === "exporter" && hasPassword(topology);
-  const password = (hasUsers(topology) ? EXPORTER_SECRET : SECRET).name;
-  const secrets = authenticates ? [password] : alertSecrets(monitoring, kind);
+  const volumes = kind === "exporter" ? listTlsMounts(topology, "client", dir) : listMounts(id, kind);
+  const authenticates = kind === "exporter" && isAuthEnabled(topology);
+  const passwordSecret = (hasAclUsers(topology) ? EXPORTER_SECRET : REDIS_PASSWORD_SECRET).name;
+  const secrets = authenticates ? [passwordSecret] : listAlertingSecrets(monitoring, kind);
   return {
-    ...besideNodes(topology, companion, user),
+    ...createAuxServiceDefaults(topology, service, user),
     ...(authenticates && {
-      entrypoint: ["sh", "-c", escaped(exporterStart(topology, companion)), "exporter"],
+      entrypoint: ["sh", "-c", escapeComposeValue(buildExporterStartCommand(topology, service)), "exporter"],
     }),
-    ...(kind === "grafana" ? grafanaStart() : { command: args.map(escaped) }),
+    ...(kind === "grafana" ? createGrafanaEntrypoint() : { command: args.map(escapeComposeValue) }),
     ...(secrets.length > 0 && { secrets }),
-    ...(bridged && { ports: [`${COMPANION_HOST}:${port}:${port}`] }),
+    ...(bridged && { ports: [`${MONITORING_HOST}:${port}:${port}`] }),
     ...(volumes.length > 0 && { volumes }),
   };
 }
 
 /** The settings that all services beside the nodes have. */
-export function besideNodes(topology: Topology, { id, kind }: Contained, user: string): Mapping {
+export function createAuxServiceDefaults(
+  topology: Topology,
+  { id, kind }: ContainerAuxService,
+  user: string,
+): ComposeMapping {
   return {
     image: topology.docker.images[kind],
-    container_name: containerName(topology.name, id),
+    container_name: getContainerName(topology.name, id),
     user,
     restart: "unless-stopped",
-    ...confined(),
-    ...(isBridged(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
-    logging: logging(topology),
-    labels: { [LABELS.cluster]: topology.name, [LABELS.node]: id },
+    ...createHardeningSettings(),
+    ...(usesBridgeNetwork(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
+    logging: createComposeLogging(topology),
+    labels: { [DOCKER_LABELS.cluster]: topology.name, [DOCKER_LABELS.node]: id },
   };
 }
 
-function grafanaStart(): Mapping {
+function createGrafanaEntrypoint(): ComposeMapping {
   return {
-    entrypoint: ["sh", "-c", escaped(GRAFANA_START)],
+    entrypoint: ["sh", "-c", escapeComposeValue(GRAFANA_START_COMMAND)],
     environment: {
       GF_PATHS_CONFIG: "/etc/vedette/grafana.ini",
       GF_PATHS_PROVISIONING: "/etc/vedette/provisioning",
@@ -161,80 +177,91 @@ function grafanaStart(): Mapping {
   };
 }
 
-function mounts(id: string, kind: Watcher["kind"]): string[] {
-  const { config, data } = INSIDE[kind];
+function listMounts(id: string, kind: MonitoringService["kind"]): string[] {
+  const { config, data } = CONTAINER_LAYOUTS[kind];
   return [
-    `./${CONFIG_DIR}/${kind}:${config}:ro,z`,
+    `./${COMPOSE_CONFIG_DIR}/${kind}:${config}:ro,z`,
     `${id}-data:${data}`,
-    ...(kind === "grafana" ? [`./${DASHBOARDS_DIR}:${DASHBOARDS_INSIDE}:ro,z`] : []),
+    ...(kind === "grafana" ? [`./${DASHBOARDS_DIR}:${CONTAINER_DASHBOARDS_DIR}:ro,z`] : []),
   ];
 }
 
 /** Volumes of what keeps something. */
-export function companionVolumes(topology: Topology): Mapping {
-  const keepers = watchers(topology).filter(({ kind }) => INSIDE[kind].data !== "");
+export function createMonitoringVolumes(topology: Topology): ComposeMapping {
+  const statefulServices = listMonitoringServices(topology).filter(
+    ({ kind }) => CONTAINER_LAYOUTS[kind].data !== "",
+  );
   return Object.fromEntries(
-    keepers.map(({ id }) => [
+    statefulServices.map(({ id }) => [
       `${id}-data`,
-      { name: volumeName(topology.name, id), labels: { [LABELS.cluster]: topology.name } },
+      { name: getVolumeName(topology.name, id), labels: { [DOCKER_LABELS.cluster]: topology.name } },
     ]),
   );
 }
 
-const ALERT_SECRETS = { webhook: "webhook_url", smtp: "smtp_password", slack: "slack_url" } as const;
+const RECEIVER_SECRET_NAMES = { webhook: "webhook_url", smtp: "smtp_password", slack: "slack_url" } as const;
 
-function alertSecrets({ alertmanager }: Monitoring, kind: Watcher["kind"]): string[] {
+function listAlertingSecrets(
+  { alertmanager }: MonitoringSettings,
+  kind: MonitoringService["kind"],
+): string[] {
   if (alertmanager !== null && kind === "prometheus") return [ALERTMANAGER_SECRETS.password.name];
   if (kind !== "alertmanager" || alertmanager === null) return [];
   return [
     ALERTMANAGER_SECRETS.web.name,
-    ...(alertmanager.webhookFile === null ? [] : [ALERT_SECRETS.webhook]),
-    ...(alertmanager.email?.passwordFile == null ? [] : [ALERT_SECRETS.smtp]),
-    ...(alertmanager.slack === null ? [] : [ALERT_SECRETS.slack]),
+    ...(alertmanager.webhookFile === null ? [] : [RECEIVER_SECRET_NAMES.webhook]),
+    ...(alertmanager.email?.passwordFile == null ? [] : [RECEIVER_SECRET_NAMES.smtp]),
+    ...(alertmanager.slack === null ? [] : [RECEIVER_SECRET_NAMES.slack]),
   ];
 }
 
 /** The secrets that companions alone mount. */
-export function companionSecrets(topology: Topology, dir: string): Mapping {
+export function createMonitoringSecrets(topology: Topology, dir: string): ComposeMapping {
   const { monitoring, baseDir } = topology;
   const alertmanager = monitoring?.alertmanager ?? null;
   const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
-  const fromHere = (file: string) => {
-    const way = relative(baseDir, file);
-    return way.startsWith("..") ? file : `./${way}`;
+  const toComposePath = (file: string) => {
+    const relativePath = relative(baseDir, file);
+    return relativePath.startsWith("..") ? file : `./${relativePath}`;
   };
-  const exports = monitoring !== null && hasUsers(topology);
+  const hasExporterUser = monitoring !== null && hasAclUsers(topology);
   return {
-    ...(exports && { [EXPORTER_SECRET.name]: { file: `${dir}/${EXPORTER_SECRET.beside}` } }),
+    ...(hasExporterUser && { [EXPORTER_SECRET.name]: { file: `${dir}/${EXPORTER_SECRET.sourceFile}` } }),
     ...(alertmanager !== null &&
       Object.fromEntries(
-        Object.values(ALERTMANAGER_SECRETS).map(({ name, beside }) => [name, { file: `${dir}/${beside}` }]),
+        Object.values(ALERTMANAGER_SECRETS).map(({ name, sourceFile }) => [
+          name,
+          { file: `${dir}/${sourceFile}` },
+        ]),
       )),
-    ...(webhookFile !== null && { [ALERT_SECRETS.webhook]: { file: fromHere(webhookFile) } }),
-    ...(email?.passwordFile != null && { [ALERT_SECRETS.smtp]: { file: fromHere(email.passwordFile) } }),
-    ...(slack !== null && { [ALERT_SECRETS.slack]: { file: fromHere(slack.urlFile) } }),
+    ...(webhookFile !== null && { [RECEIVER_SECRET_NAMES.webhook]: { file: toComposePath(webhookFile) } }),
+    ...(email?.passwordFile != null && {
+      [RECEIVER_SECRET_NAMES.smtp]: { file: toComposePath(email.passwordFile) },
+    }),
+    ...(slack !== null && { [RECEIVER_SECRET_NAMES.slack]: { file: toComposePath(slack.urlFile) } }),
   };
 }
 
 /** Where Alertmanager finds a secret of the topology, in its container. */
-export function alertSecretInside({ alertmanager }: Monitoring, file: string): string {
-  if (file === alertmanager?.webhookFile) return `/run/secrets/${ALERT_SECRETS.webhook}`;
-  const name = file === alertmanager?.slack?.urlFile ? ALERT_SECRETS.slack : ALERT_SECRETS.smtp;
+export function getAlertSecretMountPath({ alertmanager }: MonitoringSettings, file: string): string {
+  if (file === alertmanager?.webhookFile) return `/run/secrets/${RECEIVER_SECRET_NAMES.webhook}`;
+  const name =
+    file === alertmanager?.slack?.urlFile ? RECEIVER_SECRET_NAMES.slack : RECEIVER_SECRET_NAMES.smtp;
   return `/run/secrets/${name}`;
 }
 
 /** Grafana as its container has it. */
-export function grafanaInside(topology: Topology, { grafana }: Monitoring) {
-  const bridged = isBridged(topology);
-  const prometheus = companions(topology).find(({ kind }) => kind === "prometheus");
+export function getContainerGrafanaLayout(topology: Topology, { grafana }: MonitoringSettings) {
+  const bridged = usesBridgeNetwork(topology);
+  const prometheus = listAuxServices(topology).find(({ kind }) => kind === "prometheus");
   return {
-    host: bridged ? "0.0.0.0" : COMPANION_HOST,
+    host: bridged ? "0.0.0.0" : MONITORING_HOST,
     port: grafana?.port ?? 0,
-    data: INSIDE.grafana.data,
+    data: CONTAINER_LAYOUTS.grafana.data,
     provisioning: "/etc/vedette/provisioning",
-    dashboards: DASHBOARDS_INSIDE,
+    dashboards: CONTAINER_DASHBOARDS_DIR,
     passwordFile: null,
     prometheusUrl:
-      prometheus === undefined ? "" : companionUrl(prometheus, bridged ? prometheus.id : COMPANION_HOST),
+      prometheus === undefined ? "" : getMonitoringUrl(prometheus, bridged ? prometheus.id : MONITORING_HOST),
   };
 }

@@ -1,84 +1,89 @@
-import { containerName, memoryFor, volumeName, type DockerSettings } from "../topology/docker.ts";
 import {
-  INSIDE_CONFIG,
-  INSIDE_NODE,
-  INSIDE_TLS,
-  PLACES_INSIDE,
-  TLS_INSIDE,
+  getContainerName,
+  getDefaultMemoryLimit,
+  getVolumeName,
+  type DockerSettings,
+} from "../topology/docker.ts";
+import {
+  CONTAINER_CONFIG_DIR,
+  CONTAINER_NODE_DIR,
+  CONTAINER_TLS_DIR,
+  CONTAINER_PEERS_FILE,
+  CONTAINER_TLS_FILES,
 } from "../topology/container-view.ts";
 import {
-  isBridged,
-  maxMemoryOf,
+  usesBridgeNetwork,
+  getMaxMemory,
   type ClusterNode,
   type RedisNode,
   type Topology,
 } from "../topology/model.ts";
-import { authority, bindAddress, isWildcard } from "../topology/names.ts";
-import { addressOf } from "../topology/subnet.ts";
+import { formatHostPort, parseBindEntry, isWildcardAddress } from "../topology/names.ts";
+import { getNodeSubnetAddress } from "../topology/subnet.ts";
 import { formatSize } from "../topology/units.ts";
 import {
-  reachableBind,
-  tlsArguments,
-  tlsFacts,
-  factsInside,
-  programName,
-  PID_INSIDE,
-  RESTART_GRACE,
+  getLocalConnectHost,
+  buildRedisCliTlsArgs,
+  buildTlsEnv,
+  buildContainerStartEnv,
+  getEngineBinaryName,
+  CONTAINER_PID_FILE,
+  RESTART_GRACE_SECONDS,
 } from "./start-facts.ts";
 
-export type Mapping = Record<string, unknown>;
+export type ComposeMapping = Record<string, unknown>;
 
 /** Labels by which the cluster's containers and volumes are found; `owner` has only what `vedette up` has made. */
-export const LABELS = {
+export const DOCKER_LABELS = {
   cluster: "io.vedette.cluster",
   node: "io.vedette.node",
   owner: "io.vedette.owner",
 } as const;
 
 /** Where the templates and the start script lie, relative to the Compose file. */
-export const CONFIG_DIR = "config/docker";
+export const COMPOSE_CONFIG_DIR = "config/docker";
 
 /** The password, as Docker mounts it into a container, and the name that the Compose file has for it. */
-export const SECRET = { name: "redis_password", file: "/run/secrets/redis_password" } as const;
+export const REDIS_PASSWORD_SECRET = { name: "redis_password", file: "/run/secrets/redis_password" } as const;
 
 /** With ACL users: what a node's configuration says of them, which its start script adds to the template. */
-const USERS_OF = { redis: "redis_users", sentinel: "sentinel_users" } as const;
+const ACL_SECRET_NAMES = { redis: "redis_users", sentinel: "sentinel_users" } as const;
 
 /** Beside a node's certificate, for containers that read at each start how they log in. */
-export const OWN_FILES = { password: "password", users: "users.conf" } as const;
+export const NODE_CREDENTIAL_FILES = { password: "password", users: "users.conf" } as const;
 
 /** The user that the official images of Redis and Valkey have for the server, and that owns their /data. */
 export const SERVER_USER = "999:999";
 
 /** After that the engine kills, which costs nothing where an append-only file is kept. */
-const STOP_GRACE = "2m";
+const STOP_GRACE_PERIOD = "2m";
 /** Without one it costs what was not saved, and saving much data takes long. */
-const SAVE_GRACE = "20m";
+const RDB_STOP_GRACE_PERIOD = "20m";
 
 /** The settings that the containers of all nodes have in common. */
-export function commonService(topology: Topology): Mapping {
+export function createNodeServiceDefaults(topology: Topology): ComposeMapping {
   return {
     image: topology.docker.images.redis,
-    entrypoint: ["sh", `${INSIDE_CONFIG}/node-start.sh`, INSIDE_NODE],
+    entrypoint: ["sh", `${CONTAINER_CONFIG_DIR}/node-start.sh`, CONTAINER_NODE_DIR],
     user: SERVER_USER,
     init: true,
     restart: "unless-stopped",
     stop_signal: "SIGTERM",
-    stop_grace_period: STOP_GRACE,
-    ...confined(),
-    ...(hasPassword(topology) && { secrets: [SECRET.name] }),
-    ...(!isBridged(topology) && { network_mode: "host" }),
-    logging: logging(topology),
+    stop_grace_period: STOP_GRACE_PERIOD,
+    ...createHardeningSettings(),
+    ...(isAuthEnabled(topology) && { secrets: [REDIS_PASSWORD_SECRET.name] }),
+    ...(!usesBridgeNetwork(topology) && { network_mode: "host" }),
+    logging: createComposeLogging(topology),
   };
 }
 
 /** Of each container. Made anew each time: lists that are shared would be written as aliases. */
-export function confined(): Mapping {
+export function createHardeningSettings(): ComposeMapping {
   return { read_only: true, tmpfs: ["/tmp"], cap_drop: ["ALL"], security_opt: ["no-new-privileges:true"] };
 }
 
 /** Rotated by the engine. */
-export function logging({ logs }: Topology): Mapping {
+export function createComposeLogging({ logs }: Topology): ComposeMapping {
   return {
     driver: "json-file",
     options: {
@@ -89,125 +94,146 @@ export function logging({ logs }: Topology): Mapping {
 }
 
 /** The environment that all nodes of a kind have in common; `nodes` as they are inside. */
-export function sharedFacts(topology: Topology, nodes: readonly ClusterNode[]): Mapping {
-  const [first = {}, ...others] = nodes.map((node) => environment(topology, node));
-  const same = Object.entries(first).filter(([name, value]) => others.every((each) => each[name] === value));
-  return Object.fromEntries(same);
+export function getSharedNodeEnv(topology: Topology, nodes: readonly ClusterNode[]): ComposeMapping {
+  const [first = {}, ...others] = nodes.map((node) => buildNodeEnv(topology, node));
+  const sharedEntries = Object.entries(first).filter(([name, value]) =>
+    others.every((env) => env[name] === value),
+  );
+  return Object.fromEntries(sharedEntries);
 }
 
 /** One node's service. `index` counts the nodes of its kind; `node` is as it is inside. */
-export function nodeService(
+export function createNodeComposeService(
   topology: Topology,
   { node, index, bind, dir }: { node: ClusterNode; index: number; bind: readonly string[]; dir: string },
-  shared: Mapping,
-): Mapping {
-  const own = Object.entries(environment(topology, node)).filter(([name]) => !(name in shared));
+  shared: ComposeMapping,
+): ComposeMapping {
+  const nodeEnv = Object.entries(buildNodeEnv(topology, node)).filter(([name]) => !(name in shared));
   return {
-    container_name: containerName(topology.name, node.id),
-    ...(isBridged(topology) && {
+    container_name: getContainerName(topology.name, node.id),
+    ...(usesBridgeNetwork(topology) && {
       hostname: node.id,
-      networks: { "redis-network": { ipv4_address: addressOf(topology.docker.subnet, node.kind, index) } },
-      ports: bind.map((entry) => publish(entry, node.port)),
+      networks: {
+        "redis-network": { ipv4_address: getNodeSubnetAddress(topology.docker.subnet, node.kind, index) },
+      },
+      ports: bind.map((entry) => formatPublishedPort(entry, node.port)),
     }),
-    environment: { "<<": shared, ...Object.fromEntries(own) },
-    ...(hasUsers(topology) && { secrets: [SECRET.name, USERS_OF[node.kind]] }),
+    environment: { "<<": shared, ...Object.fromEntries(nodeEnv) },
+    ...(hasAclUsers(topology) && { secrets: [REDIS_PASSWORD_SECRET.name, ACL_SECRET_NAMES[node.kind]] }),
     volumes: [
-      `${volumeKey(node)}:/data`,
-      `./${CONFIG_DIR}:${INSIDE_CONFIG}:ro,z`,
-      ...tlsMount(topology, node.id, dir),
+      `${getVolumeKey(node)}:/data`,
+      `./${COMPOSE_CONFIG_DIR}:${CONTAINER_CONFIG_DIR}:ro,z`,
+      ...listTlsMounts(topology, node.id, dir),
     ],
-    healthcheck: healthcheck(topology, node),
-    ...(node.kind === "redis" && limits(topology.docker, node)),
-    ...(node.kind === "redis" && !node.appendOnly && { stop_grace_period: SAVE_GRACE }),
-    labels: labels(topology, node),
+    healthcheck: createHealthcheck(topology, node),
+    ...(node.kind === "redis" && createResourceLimits(topology.docker, node)),
+    ...(node.kind === "redis" && !node.appendOnly && { stop_grace_period: RDB_STOP_GRACE_PERIOD }),
+    labels: createNodeLabels(topology, node),
   };
 }
 
 /** The Compose secrets of nodes: the password, and with ACL users theirs. `dir` is where `vedette` writes them. */
-export function nodeSecrets(topology: Topology, secret: string | null, dir: string): Mapping {
+export function createNodeSecrets(
+  topology: Topology,
+  passwordFile: string | null,
+  dir: string,
+): ComposeMapping {
   // All of a kind have the same.
-  const first = hasUsers(topology) ? [topology.redis.nodes[0], topology.sentinel.nodes[0]] : [];
+  const firstOfEachKind = hasAclUsers(topology) ? [topology.redis.nodes[0], topology.sentinel.nodes[0]] : [];
   return {
-    ...(secret !== null && { [SECRET.name]: { file: secret } }),
+    ...(passwordFile !== null && { [REDIS_PASSWORD_SECRET.name]: { file: passwordFile } }),
     ...Object.fromEntries(
-      first.map(({ id, kind }) => [USERS_OF[kind], { file: `${dir}/tls/${id}/${OWN_FILES.users}` }]),
+      firstOfEachKind.map(({ id, kind }) => [
+        ACL_SECRET_NAMES[kind],
+        { file: `${dir}/tls/${id}/${NODE_CREDENTIAL_FILES.users}` },
+      ]),
     ),
   };
 }
 
-export function hasPassword({ security }: Topology): boolean {
+export function isAuthEnabled({ security }: Topology): boolean {
   return security.auth !== "off";
 }
 
-export function hasUsers({ security }: Topology): boolean {
+export function hasAclUsers({ security }: Topology): boolean {
   return security.auth === "acl";
 }
 
 /** The directory with a node's certificate, or with `client`, Vedette's own. */
-export function tlsMount({ security }: Topology, who: string, dir: string): string[] {
-  return security.tls === null ? [] : [`${dir}/tls/${who}:${INSIDE_TLS}:ro,z`];
+export function listTlsMounts({ security }: Topology, certName: string, dir: string): string[] {
+  return security.tls === null ? [] : [`${dir}/tls/${certName}:${CONTAINER_TLS_DIR}:ro,z`];
 }
 
 /** As whom, and with what, the programs of a container go to nodes. */
-export function loginFacts(topology: Topology): Record<string, string> {
+export function buildAccessEnv(topology: Topology): Record<string, string> {
   return {
-    ...(hasPassword(topology) && { SECRET_FILE: SECRET.file }),
-    ...(topology.security.tls !== null && tlsFacts(TLS_INSIDE)),
+    ...(isAuthEnabled(topology) && { SECRET_FILE: REDIS_PASSWORD_SECRET.file }),
+    ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
   };
 }
 
 /** The same for containers that read it from a file, with those that are not theirs now empty. */
-export function loginInFile(topology: Topology): Record<string, string> {
-  const nothing = { SECRET_FILE: "", USERS_FILE: "", CLI_USER: "", TLS_CA: "", TLS_CERT: "", TLS_KEY: "" };
+export function buildAccessFileEnv(topology: Topology): Record<string, string> {
+  const emptyValues = {
+    SECRET_FILE: "",
+    USERS_FILE: "",
+    CLI_USER: "",
+    TLS_CA: "",
+    TLS_CERT: "",
+    TLS_KEY: "",
+  };
   return {
-    ...nothing,
-    ...loginFacts(topology),
-    ...(hasPassword(topology) && { SECRET_FILE: `${INSIDE_TLS}/${OWN_FILES.password}` }),
-    ...(hasUsers(topology) && { USERS_FILE: `${INSIDE_TLS}/${OWN_FILES.users}`, CLI_USER: "operator" }),
+    ...emptyValues,
+    ...buildAccessEnv(topology),
+    ...(isAuthEnabled(topology) && { SECRET_FILE: `${CONTAINER_TLS_DIR}/${NODE_CREDENTIAL_FILES.password}` }),
+    ...(hasAclUsers(topology) && {
+      USERS_FILE: `${CONTAINER_TLS_DIR}/${NODE_CREDENTIAL_FILES.users}`,
+      CLI_USER: "operator",
+    }),
   };
 }
 
-export function volumeKey(node: ClusterNode): string {
+export function getVolumeKey(node: ClusterNode): string {
   return `${node.id}-data`;
 }
 
-export function volumeOf(topology: Topology, node: ClusterNode): Mapping {
-  return { name: volumeName(topology.name, node.id), labels: labels(topology, node) };
+export function createNodeVolume(topology: Topology, node: ClusterNode): ComposeMapping {
+  return { name: getVolumeName(topology.name, node.id), labels: createNodeLabels(topology, node) };
 }
 
-export function configName(node: ClusterNode): string {
+export function getNodeConfigFileName(node: ClusterNode): string {
   return `${node.id.replace(/^redis-sentinel/, "sentinel")}.conf`;
 }
 
 /** The variables that a file other than `vedette up`'s own passes to the start script. Compose takes `$` for a variable. */
-function environment(topology: Topology, node: ClusterNode): Record<string, string> {
+function buildNodeEnv(topology: Topology, node: ClusterNode): Record<string, string> {
   const values = {
-    ...factsInside(topology, node),
-    TEMPLATE: `${INSIDE_CONFIG}/${configName(node)}`,
-    ...loginFacts(topology),
-    ...(hasUsers(topology) && { USERS_FILE: `/run/secrets/${USERS_OF[node.kind]}` }),
-    ...(node.kind === "redis" && { RESTART_GRACE }),
+    ...buildContainerStartEnv(topology, node),
+    TEMPLATE: `${CONTAINER_CONFIG_DIR}/${getNodeConfigFileName(node)}`,
+    ...buildAccessEnv(topology),
+    ...(hasAclUsers(topology) && { USERS_FILE: `/run/secrets/${ACL_SECRET_NAMES[node.kind]}` }),
+    ...(node.kind === "redis" && { RESTART_GRACE: RESTART_GRACE_SECONDS }),
   };
-  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, escaped(value)]));
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, escapeComposeValue(value)]));
 }
 
 /** A port of a container, published where a `bind` says. */
-export function publish(entry: string, port: number): string {
-  const address = bindAddress(entry);
-  const host = isWildcard(address) ? (address.includes(":") ? "::" : "0.0.0.0") : address;
-  return `${authority({ host, port })}:${port}`;
+export function formatPublishedPort(bindEntry: string, port: number): string {
+  const address = parseBindEntry(bindEntry);
+  const host = isWildcardAddress(address) ? (address.includes(":") ? "::" : "0.0.0.0") : address;
+  return `${formatHostPort({ host, port })}:${port}`;
 }
 
 /** The password of redis-cli is in its environment: everybody may read arguments. */
-function healthcheck(topology: Topology, node: ClusterNode): Mapping {
+function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMapping {
   const options = [
-    ...(hasUsers(topology) ? ["--user", "operator"] : []),
-    ...(topology.security.tls === null ? [] : tlsArguments(TLS_INSIDE)),
+    ...(hasAclUsers(topology) ? ["--user", "operator"] : []),
+    ...(topology.security.tls === null ? [] : buildRedisCliTlsArgs(CONTAINER_TLS_FILES)),
   ];
-  const auth = hasPassword(topology) ? `REDISCLI_AUTH=$$(cat ${SECRET.file}) ` : "";
+  const auth = isAuthEnabled(topology) ? `REDISCLI_AUTH=$$(cat ${REDIS_PASSWORD_SECRET.file}) ` : "";
   return {
-    test: healthTest(topology, node, {
-      before: hasPassword(topology) ? afterStart(topology) : "",
+    test: buildHealthTest(topology, node, {
+      prelude: isAuthEnabled(topology) ? buildServerStartedGuard(topology) : "",
       auth,
       options,
     }),
@@ -220,10 +246,10 @@ function healthcheck(topology: Topology, node: ClusterNode): Mapping {
 }
 
 /** The same for a node that reads at each start how it logs in. */
-export function healthByFile(topology: Topology, node: ClusterNode): string[] {
-  return healthTest(topology, node, {
-    before:
-      `${afterStart(topology)}. ${PLACES_INSIDE} && ` +
+export function buildFileBasedHealthTest(topology: Topology, node: ClusterNode): string[] {
+  return buildHealthTest(topology, node, {
+    prelude:
+      `${buildServerStartedGuard(topology)}. ${CONTAINER_PEERS_FILE} && ` +
       `{ test -z "$$SECRET_FILE" || export REDISCLI_AUTH="$$(cat "$$SECRET_FILE")"; } && `,
     auth: "",
     options: [
@@ -234,15 +260,15 @@ export function healthByFile(topology: Topology, node: ClusterNode): string[] {
 }
 
 /** Fails on NOAUTH, on LOADING and without a server: the exit code of redis-cli does not tell them from PONG. */
-function healthTest(
+function buildHealthTest(
   topology: Topology,
   node: ClusterNode,
-  { before, auth, options }: { before: string; auth: string; options: string[] },
+  { prelude, auth, options }: { prelude: string; auth: string; options: string[] },
 ): string[] {
-  const cli = [programName(topology.docker.engine, "redis-cli"), ...options].join(" ");
+  const cli = [getEngineBinaryName(topology.docker.engine, "redis-cli"), ...options].join(" ");
   return [
     "CMD-SHELL",
-    `${before}test "$$(${auth}${cli} -h ${reachableBind(node)} -p ${node.port} ping)" = PONG`,
+    `${prelude}test "$$(${auth}${cli} -h ${getLocalConnectHost(node)} -p ${node.port} ping)" = PONG`,
   ];
 }
 
@@ -250,24 +276,26 @@ function healthTest(
  * In the machine's own network somebody else may have the port while the start script still waits: he would be told the password. The
  * container's first process does not tell, which is the engine's init.
  */
-function afterStart(topology: Topology): string {
-  return isBridged(topology) ? "" : `grep -qvx sh "/proc/$$(cut -d' ' -f1 ${PID_INSIDE})/comm" && `;
+function buildServerStartedGuard(topology: Topology): string {
+  return usesBridgeNetwork(topology)
+    ? ""
+    : `grep -qvx sh "/proc/$$(cut -d' ' -f1 ${CONTAINER_PID_FILE})/comm" && `;
 }
 
 /** Above maxmemory by what a save and the buffers need: at the container's own limit the kernel kills it. */
-function limits({ memoryBytes, cpus }: DockerSettings, node: RedisNode): Mapping {
-  const memory = memoryBytes ?? memoryFor(maxMemoryOf(node));
+function createResourceLimits({ memoryBytes, cpus }: DockerSettings, node: RedisNode): ComposeMapping {
+  const memory = memoryBytes ?? getDefaultMemoryLimit(getMaxMemory(node));
   return {
     ...(memory !== null && { mem_limit: formatSize(memory) }),
     ...(cpus !== null && { cpus }),
   };
 }
 
-function labels(topology: Topology, node: ClusterNode): Mapping {
-  return { [LABELS.cluster]: topology.name, [LABELS.node]: node.id };
+function createNodeLabels(topology: Topology, node: ClusterNode): ComposeMapping {
+  return { [DOCKER_LABELS.cluster]: topology.name, [DOCKER_LABELS.node]: node.id };
 }
 
 /** Compose takes a dollar for its own variables. */
-export function escaped(text: string): string {
+export function escapeComposeValue(text: string): string {
   return text.replaceAll("$", "$$$$");
 }

@@ -1,48 +1,48 @@
 import { basename } from "node:path";
-import { containerName } from "../topology/docker.ts";
-import { INSIDE_STATE } from "../topology/container-view.ts";
-import { isBridged, type Topology } from "../topology/model.ts";
+import { getContainerName } from "../topology/docker.ts";
+import { CONTAINER_STATE_DIR } from "../topology/container-view.ts";
+import { usesBridgeNetwork, type Topology } from "../topology/model.ts";
 import {
-  confined,
-  hasPassword,
-  LABELS,
-  logging,
-  loginFacts,
-  SECRET,
-  tlsMount,
-  type Mapping,
+  createHardeningSettings,
+  isAuthEnabled,
+  DOCKER_LABELS,
+  createComposeLogging,
+  buildAccessEnv,
+  REDIS_PASSWORD_SECRET,
+  listTlsMounts,
+  type ComposeMapping,
 } from "./compose-service.ts";
 
 /** Of our own making: `docker build -t vedette-steward:local .` in a checkout. */
-export const STEWARD_IMAGE = "vedette-steward:local";
+export const SUPERVISOR_IMAGE = "vedette-steward:local";
 
 /** The user that the official images of Node.js have. */
-const STEWARD_USER = "1000:1000";
+const SUPERVISOR_USER = "1000:1000";
 
 /**
  * A steward for those who use Compose alone, started by `docker compose --profile steward up -d`. It has no socket of the
  * engine, so it cannot see a process end: it watches, repairs settings, spreads decisions and records.
  */
-export function stewardService(topology: Topology, dir: string): Mapping {
+export function createSupervisorComposeService(topology: Topology, dir: string): ComposeMapping {
   const { name, file } = topology;
-  const environment = loginFacts(topology);
+  const environment = buildAccessEnv(topology);
   return {
     profiles: ["steward"],
-    image: STEWARD_IMAGE,
-    container_name: containerName(name, "redis-steward"),
-    user: STEWARD_USER,
+    image: SUPERVISOR_IMAGE,
+    container_name: getContainerName(name, "redis-steward"),
+    user: SUPERVISOR_USER,
     init: true,
     restart: "unless-stopped",
-    ...confined(),
-    ...(isBridged(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
-    ...(hasPassword(topology) && { secrets: [SECRET.name] }),
+    ...createHardeningSettings(),
+    ...(usesBridgeNetwork(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
+    ...(isAuthEnabled(topology) && { secrets: [REDIS_PASSWORD_SECRET.name] }),
     ...(Object.keys(environment).length > 0 && { environment }),
     volumes: [
-      `steward-state:${INSIDE_STATE}`,
+      `steward-state:${CONTAINER_STATE_DIR}`,
       ...(file === null ? [] : [`./${basename(file)}:/cluster/vedette.yaml:ro,z`]),
-      ...tlsMount(topology, "client", dir),
+      ...listTlsMounts(topology, "client", dir),
     ],
-    logging: logging(topology),
-    labels: { [LABELS.cluster]: name },
+    logging: createComposeLogging(topology),
+    labels: { [DOCKER_LABELS.cluster]: name },
   };
 }

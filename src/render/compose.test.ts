@@ -3,10 +3,10 @@ import { Ajv, type AnySchemaObject } from "ajv";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { loadTopology, parseTopology } from "../topology/load.ts";
-import { networkName } from "../topology/docker.ts";
+import { getDockerNetworkName } from "../topology/docker.ts";
 import type { Topology } from "../topology/model.ts";
-import { renderCompose, renderComposeOverride } from "./compose.ts";
-import { renderDockerBundle } from "./docker-bundle.ts";
+import { renderComposeFile, renderComposeOverride } from "./compose.ts";
+import { renderDockerFiles } from "./docker-bundle.ts";
 import { ENGINE_IMAGES } from "../topology/images.ts";
 
 interface Service {
@@ -33,22 +33,22 @@ interface ComposeFile {
   secrets?: Record<string, { file: string }>;
 }
 
-const topologyOf = (text: string) =>
+const parseDockerTopology = (text: string) =>
   parseTopology(`runtime: docker\n${text}`, "/x/vedette.yaml", "vedette.yaml").topology;
 /** As docker-compose 1.29 reads it. */
-const read = (text: string) => parse(text, { version: "1.1", merge: true }) as ComposeFile;
-const rendered = (text = "", secret: string | null = null) =>
-  read(renderCompose(topologyOf(text), { secret }));
+const parseCompose = (text: string) => parse(text, { version: "1.1", merge: true }) as ComposeFile;
+const renderAndParse = (text = "", secret: string | null = null) =>
+  parseCompose(renderComposeFile(parseDockerTopology(text), { passwordFile: secret }));
 /** All services that take part in the cluster: not the steward, and not what watches. */
-const nodesOf = ({ services }: ComposeFile) =>
+const getNodeServices = ({ services }: ComposeFile) =>
   Object.fromEntries(Object.entries(services).filter(([name]) => NODE_NAME.test(name)));
 const NODE_NAME = /^redis-(?:master|slave-\d+|sentinel-\d+)$/;
-const override = (topology: Topology, runDir: string, owner: string) =>
+const renderOverride = (topology: Topology, runDir: string, owner: string) =>
   renderComposeOverride(topology, runDir, owner, "/run/grafana-password");
-const service = (file: ComposeFile, name: string): Service => {
-  const found = file.services[name];
-  if (found === undefined) throw new Error(`no service ${name}`);
-  return found;
+const getService = (file: ComposeFile, name: string): Service => {
+  const service = file.services[name];
+  if (service === undefined) throw new Error(`no service ${name}`);
+  return service;
 };
 
 const ajv = new Ajv({ strict: false, validateFormats: false });
@@ -63,14 +63,14 @@ describe("the Compose file of the defaults", () => {
   it("stands in the repository, with all that it mounts", async () => {
     const { topology } = loadTopology(null, process.cwd(), "docker");
     const script = readFileSync("assets/node-start.sh", "utf8");
-    const parts = { script, secret: null, dir: ".", stewardHost: null };
-    for (const { path, content } of await renderDockerBundle(topology, parts))
+    const parts = { script, passwordFile: null, dir: ".", supervisorHost: null };
+    for (const { path, content } of await renderDockerFiles(topology, parts))
       await expect(content).toMatchFileSnapshot(`../../${path}`);
   });
 
   it("has the seed's names, ports and network", () => {
-    const file = rendered();
-    expect(Object.keys(nodesOf(file))).toEqual([
+    const file = renderAndParse();
+    expect(Object.keys(getNodeServices(file))).toEqual([
       "redis-master",
       "redis-slave-1",
       "redis-slave-2",
@@ -79,7 +79,7 @@ describe("the Compose file of the defaults", () => {
       "redis-sentinel-2",
       "redis-sentinel-3",
     ]);
-    expect(Object.values(nodesOf(file)).flatMap(({ ports }) => ports)).toEqual([
+    expect(Object.values(getNodeServices(file)).flatMap(({ ports }) => ports)).toEqual([
       ...[6379, 6380, 6381, 6382].map((port) => `127.0.0.1:${port}:${port}`),
       ...[26379, 26380, 26381].map((port) => `127.0.0.1:${port}:${port}`),
     ]);
@@ -88,20 +88,20 @@ describe("the Compose file of the defaults", () => {
   });
 
   it("lets no service wait for another", () => {
-    for (const each of Object.values(nodesOf(rendered()))) {
-      expect(each.depends_on).toBeUndefined();
-      expect(each).toMatchObject({ restart: "unless-stopped", stop_grace_period: "2m" });
+    for (const nodeService of Object.values(getNodeServices(renderAndParse()))) {
+      expect(nodeService.depends_on).toBeUndefined();
+      expect(nodeService).toMatchObject({ restart: "unless-stopped", stop_grace_period: "2m" });
     }
   });
 
   it("gives nodes that have all to save more time for it", () => {
-    const file = rendered("redis: { config: { appendonly: no } }");
-    expect(service(file, "redis-master").stop_grace_period).toBe("20m");
-    expect(service(file, "redis-sentinel-1").stop_grace_period).toBe("2m");
+    const file = renderAndParse("redis: { config: { appendonly: no } }");
+    expect(getService(file, "redis-master").stop_grace_period).toBe("20m");
+    expect(getService(file, "redis-sentinel-1").stop_grace_period).toBe("2m");
   });
 });
 
-const WORTH_CHECKING: [what: string, text: string, secret: string | null][] = [
+const CONFIG_VARIANTS: [what: string, text: string, secret: string | null][] = [
   ["the defaults", "", null],
   ["a password", "security: { passwordFile: ./secret }", "./secret"],
   ["the machine's own network", "docker: { network: host }", null],
@@ -114,18 +114,21 @@ const WORTH_CHECKING: [what: string, text: string, secret: string | null][] = [
 ];
 
 describe("every Compose file", () => {
-  it.each(WORTH_CHECKING)("is one by the current schema: %s", (_, text, secret) => {
-    const topology = topologyOf(text);
-    for (const file of [renderCompose(topology, { secret }), override(topology, "/run dir/$x", "id")]) {
-      const ok = isCompose(read(file));
+  it.each(CONFIG_VARIANTS)("is one by the current schema: %s", (_, text, secret) => {
+    const topology = parseDockerTopology(text);
+    for (const file of [
+      renderComposeFile(topology, { passwordFile: secret }),
+      renderOverride(topology, "/run dir/$x", "id"),
+    ]) {
+      const ok = isCompose(parseCompose(file));
       expect(ok ? [] : isCompose.errors).toEqual([]);
     }
   });
 
-  it.each(WORTH_CHECKING)(
+  it.each(CONFIG_VARIANTS)(
     "says yes, no and numbers as text, for YAML 1.1 reads more into them: %s",
     (_, text, secret) => {
-      for (const { environment } of Object.values(nodesOf(rendered(text, secret))))
+      for (const { environment } of Object.values(getNodeServices(renderAndParse(text, secret))))
         for (const value of Object.values(environment)) expect(typeof value).toBe("string");
     },
   );
@@ -133,8 +136,8 @@ describe("every Compose file", () => {
 
 describe("a service", () => {
   it("has the same address in every role, which is what its peers are told", () => {
-    const file = rendered("redis: { replicas: 2 }");
-    const replica = service(file, "redis-slave-2");
+    const file = renderAndParse("redis: { replicas: 2 }");
+    const replica = getService(file, "redis-slave-2");
     expect(replica.networks).toEqual({ "redis-network": { ipv4_address: "172.28.0.12" } });
     expect(replica.environment).toMatchObject({
       NODE: "redis-slave-2",
@@ -148,18 +151,18 @@ describe("a service", () => {
   });
 
   it("keeps its address in the network when another is announced", () => {
-    const file = rendered(
+    const file = renderAndParse(
       "announce: 10.0.0.5\nbind: [127.0.0.1, 10.0.0.5]\nsecurity: { passwordFile: s }",
       "./s",
     );
-    const master = service(file, "redis-master");
+    const master = getService(file, "redis-master");
     expect(master.networks?.["redis-network"]?.ipv4_address).toBe("172.28.0.10");
     expect(master.environment["ADDRESS"]).toBe("10.0.0.5 6379");
     expect(master.ports).toEqual(["127.0.0.1:6379:6379", "10.0.0.5:6379:6379"]);
   });
 
   it("has no ports and no network of its own on the machine's", () => {
-    const master = service(rendered("docker: { network: host }"), "redis-master");
+    const master = getService(renderAndParse("docker: { network: host }"), "redis-master");
     expect(master).toMatchObject({ network_mode: "host" });
     expect(master.ports).toBeUndefined();
     expect(master.environment["LOCAL_HOST"]).toBe("127.0.0.1");
@@ -170,114 +173,122 @@ describe("a service", () => {
     ["docker: { memory: 1gb }\nredis: { config: { maxmemory: 512mb } }", "1gb"],
     ["redis: { config: { maxmemory: 0 } }", undefined],
   ])("is limited above its maxmemory: %j", (text, limit) => {
-    const file = rendered(text);
-    expect(service(file, "redis-slave-1").mem_limit).toBe(limit);
-    expect(service(file, "redis-sentinel-1").mem_limit).toBeUndefined();
+    const file = renderAndParse(text);
+    expect(getService(file, "redis-slave-1").mem_limit).toBe(limit);
+    expect(getService(file, "redis-sentinel-1").mem_limit).toBeUndefined();
   });
 
   it("is healthy only when the server says PONG: redis-cli exits with 0 on NOAUTH and LOADING, too", () => {
-    expect(service(rendered(), "redis-master").healthcheck.test).toEqual([
+    expect(getService(renderAndParse(), "redis-master").healthcheck.test).toEqual([
       "CMD-SHELL",
       'test "$$(redis-cli -h 127.0.0.1 -p 6379 ping)" = PONG',
     ]);
   });
 
   it("reads the password from a secret, and nothing else names it", () => {
-    const file = rendered("security: { passwordFile: /etc/pw }", "/etc/pw");
-    const master = service(file, "redis-master");
+    const file = renderAndParse("security: { passwordFile: /etc/pw }", "/etc/pw");
+    const master = getService(file, "redis-master");
     expect(file.secrets).toEqual({ redis_password: { file: "/etc/pw" } });
     expect(master.secrets).toEqual(["redis_password"]);
     expect(master.environment["SECRET_FILE"]).toBe("/run/secrets/redis_password");
     expect(master.healthcheck.test[1]).toMatch(
       /^test "\$\$\(REDISCLI_AUTH=\$\$\(cat \/run\/secrets\/redis_password\)/,
     );
-    const onHost = rendered("docker: { network: host }\nsecurity: { auth: password }", "./secret");
-    expect(service(onHost, "redis-master").healthcheck.test[1]).toMatch(
+    const onHost = renderAndParse("docker: { network: host }\nsecurity: { auth: password }", "./secret");
+    expect(getService(onHost, "redis-master").healthcheck.test[1]).toMatch(
       /^grep -qvx sh "\/proc\/.*\/comm" && test /,
     );
   });
 
   it("is the same container with and without users and TLS, where `vedette up` makes it: both change while it runs", () => {
-    const made = (security: string) => {
-      const topology = topologyOf(`security: ${security}`);
-      const file = read(renderCompose(topology, { secret: "./secret", loginByFile: true }));
-      return [nodesOf(file), nodesOf(read(override(topology, "/x", "id")))];
+    const renderNodeServices = (security: string) => {
+      const topology = parseDockerTopology(`security: ${security}`);
+      const file = parseCompose(
+        renderComposeFile(topology, { passwordFile: "./secret", accessFromFiles: true }),
+      );
+      return [getNodeServices(file), getNodeServices(parseCompose(renderOverride(topology, "/x", "id")))];
     };
     for (const security of ["on", "{ auth: acl }", "{ auth: password, tls: on }"])
-      expect(made(security), security).toEqual(made("off"));
+      expect(renderNodeServices(security), security).toEqual(renderNodeServices("off"));
   });
 
   it("calls the programs of Valkey by their names", () => {
-    const master = service(rendered("docker: { engine: valkey }"), "redis-master");
+    const master = getService(renderAndParse("docker: { engine: valkey }"), "redis-master");
     expect(master.image).toBe(ENGINE_IMAGES.valkey);
     expect(master.environment).toMatchObject({ REDIS_SERVER: "valkey-server", REDIS_CLI: "valkey-cli" });
   });
 
   it("hands a dollar sign on as it is", () => {
-    const file = renderCompose(topologyOf("redis: { config: { dbfilename: 'a$b.rdb' } }"), { secret: null });
-    expect(service(read(file), "redis-master").environment["RDB_FILE"]).toBe("a$$b.rdb");
+    const file = renderComposeFile(parseDockerTopology("redis: { config: { dbfilename: 'a$b.rdb' } }"), {
+      passwordFile: null,
+    });
+    expect(getService(parseCompose(file), "redis-master").environment["RDB_FILE"]).toBe("a$$b.rdb");
   });
 });
 
 describe("the services of what watches the cluster", () => {
   it("are reached from this machine alone, and gone where nothing is to watch", () => {
-    const { services } = rendered();
-    const beside = Object.keys(services).filter((name) => /exporter|prometheus|grafana/.test(name));
-    expect(beside).toHaveLength(9);
-    for (const name of beside)
+    const { services } = renderAndParse();
+    const monitoringServices = Object.keys(services).filter((name) =>
+      /exporter|prometheus|grafana/.test(name),
+    );
+    expect(monitoringServices).toHaveLength(9);
+    for (const name of monitoringServices)
       expect(services[name]?.ports).toEqual([expect.stringMatching(/^127\.0\.0\.1:(\d+):\1$/)]);
-    expect(Object.keys(rendered("monitoring: off").services)).toHaveLength(8);
+    expect(Object.keys(renderAndParse("monitoring: off").services)).toHaveLength(8);
   });
 });
 
 describe("the steward's service", () => {
   it("is started only when it is asked for, and has no hand on the engine", () => {
-    const { services } = rendered("", null);
+    const { services } = renderAndParse("", null);
     expect(services["steward"]).toMatchObject({ profiles: ["steward"], image: "vedette-steward:local" });
     expect(JSON.stringify(services["steward"])).not.toContain("docker.sock");
   });
 
   it("has the topology and the password, where there are any", () => {
-    const { services } = rendered("security: { passwordFile: s }", "./s");
+    const { services } = renderAndParse("security: { passwordFile: s }", "./s");
     expect(services["steward"]?.volumes).toContain("./vedette.yaml:/cluster/vedette.yaml:ro,z");
     expect(services["steward"]).toMatchObject({
       secrets: ["redis_password"],
       environment: { SECRET_FILE: "/run/secrets/redis_password" },
     });
     const { topology } = loadTopology(null, "/nowhere", "docker");
-    expect(read(renderCompose(topology, { secret: null })).services["steward"]?.volumes).toEqual([
-      "steward-state:/state",
-    ]);
+    expect(
+      parseCompose(renderComposeFile(topology, { passwordFile: null })).services["steward"]?.volumes,
+    ).toEqual(["steward-state:/state"]);
   });
 });
 
 describe("a cluster of another name", () => {
   it("has containers, volumes and a network of its own, since names are shared by the whole engine", () => {
-    const file = rendered("name: shop");
-    const topology: Topology = topologyOf("name: shop");
-    expect(service(file, "redis-master")).toMatchObject({ container_name: "shop-redis-master" });
+    const file = renderAndParse("name: shop");
+    const topology: Topology = parseDockerTopology("name: shop");
+    expect(getService(file, "redis-master")).toMatchObject({ container_name: "shop-redis-master" });
     expect(file.volumes["redis-master-data"]?.name).toBe("shop-redis-master-data");
     expect(file.networks?.["redis-network"]).toMatchObject({ name: "shop-redis-network" });
-    expect(override(topology, "/x", "id")).toContain("- /x/run/redis-master:/run/vedette:z\n");
-    expect(override(topology, "/a:b", "id")).toContain("source: /a:b/run/redis-master\n");
+    expect(renderOverride(topology, "/x", "id")).toContain("- /x/run/redis-master:/run/vedette:z\n");
+    expect(renderOverride(topology, "/a:b", "id")).toContain("source: /a:b/run/redis-master\n");
   });
 
   it("hands Grafana its password from any path, and lets it change nothing there", () => {
-    const mounts = (file: string) =>
-      read(renderComposeOverride(topologyOf(""), "/run", "id", file)).services["redis-grafana"]?.volumes;
-    expect(mounts("/a$b/password")).toEqual(["/a$$b/password:/run/secrets/grafana_password:ro,z"]);
+    const getGrafanaMounts = (file: string) =>
+      parseCompose(renderComposeOverride(parseDockerTopology(""), "/run", "id", file)).services[
+        "redis-grafana"
+      ]?.volumes;
+    expect(getGrafanaMounts("/a$b/password")).toEqual(["/a$$b/password:/run/secrets/grafana_password:ro,z"]);
     const target = "/run/secrets/grafana_password";
-    expect(mounts("/a:b/password")).toEqual([
+    expect(getGrafanaMounts("/a:b/password")).toEqual([
       { type: "bind", source: "/a:b/password", target, read_only: true },
     ]);
   });
 
   it("shares no network with the default one, whatever the name", () => {
-    expect(new Set(["mymaster", "redis", "Redis", "redis-redis"].map(networkName)).size).toBe(4);
+    expect(new Set(["mymaster", "redis", "Redis", "redis-redis"].map(getDockerNetworkName)).size).toBe(4);
   });
 
   it("says on every container of `vedette up` whose it is", () => {
-    const { services } = read(override(topologyOf("name: shop"), "/run", "b7e2"));
+    const { services } = parseCompose(renderOverride(parseDockerTopology("name: shop"), "/run", "b7e2"));
     expect(Object.keys(services)).toHaveLength(16);
     for (const service of Object.values(services))
       expect(service).toMatchObject({ labels: { "io.vedette.owner": "b7e2" } });

@@ -1,40 +1,45 @@
 import { Document, isMap, isScalar, visit } from "yaml";
-import { networkName, volumeName } from "../topology/docker.ts";
-import { dynamicRange } from "../topology/subnet.ts";
-import { containerView, INSIDE_RUN, INSIDE_TLS, PLACES_INSIDE } from "../topology/container-view.ts";
-import { allNodes, isBridged, type ClusterNode, type Topology } from "../topology/model.ts";
-import { contained, isWatcher } from "../topology/companions.ts";
+import { getDockerNetworkName, getVolumeName } from "../topology/docker.ts";
+import { getDynamicIpRange } from "../topology/subnet.ts";
 import {
-  companionSecrets,
-  companionService,
-  companionVolumes,
-  GRAFANA_SECRET,
+  toContainerView,
+  CONTAINER_RUN_DIR,
+  CONTAINER_TLS_DIR,
+  CONTAINER_PEERS_FILE,
+} from "../topology/container-view.ts";
+import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../topology/model.ts";
+import { listContainerAuxServices, isMonitoringService } from "../topology/companions.ts";
+import {
+  createMonitoringSecrets,
+  createMonitoringComposeService,
+  createMonitoringVolumes,
+  GRAFANA_SECRET_PATH,
 } from "./compose-companions.ts";
 import {
-  commonService,
-  escaped,
-  healthByFile,
-  LABELS,
-  nodeSecrets,
-  nodeService,
-  sharedFacts,
-  volumeKey,
-  volumeOf,
-  type Mapping,
+  createNodeServiceDefaults,
+  escapeComposeValue,
+  buildFileBasedHealthTest,
+  DOCKER_LABELS,
+  createNodeSecrets,
+  createNodeComposeService,
+  getSharedNodeEnv,
+  getVolumeKey,
+  createNodeVolume,
+  type ComposeMapping,
 } from "./compose-service.ts";
-import { proxyByFile, proxySecrets, proxyService } from "./compose-proxy.ts";
-import { stewardService } from "./compose-steward.ts";
+import { buildMountedAuthProxyArgs, createProxySecrets, createProxyComposeService } from "./compose-proxy.ts";
+import { createSupervisorComposeService } from "./compose-steward.ts";
 
-export interface ComposeParts {
+export interface ComposeRenderOptions {
   /** Where the password file lies, relative to the Compose file; null for a cluster without one. */
-  secret: string | null;
+  passwordFile: string | null;
   /** Where users and certificates lie, relative to it. */
   dir?: string;
   /**
    * Nodes learn at each start how they log in at others, from the files of `renderComposeOverride`: it may change while they run, and their
    * containers stay.
    */
-  loginByFile?: boolean;
+  accessFromFiles?: boolean;
 }
 
 /**
@@ -44,63 +49,78 @@ export interface ComposeParts {
  * There is no `version` (Compose 2 warns of it), no top-level `name` (1.29 refuses it), and no `depends_on` between
  * Redis and Sentinel: each waits for the others by itself, in whichever order an engine brings them back.
  */
-export function renderCompose(
+export function renderComposeFile(
   topology: Topology,
-  { secret, dir = ".", loginByFile = false }: ComposeParts,
+  { passwordFile, dir = ".", accessFromFiles = false }: ComposeRenderOptions,
 ): string {
-  const ofNodes = loginByFile ? withoutLogin(topology) : topology;
-  const within = containerView(ofNodes);
+  const nodeTopology = accessFromFiles ? withoutAccessSettings(topology) : topology;
+  const containerTopology = toContainerView(nodeTopology);
   const shared = {
-    "x-node": commonService(ofNodes),
-    "x-redis": sharedFacts(within, within.redis.nodes),
-    "x-sentinel": sharedFacts(within, within.sentinel.nodes),
+    "x-node": createNodeServiceDefaults(nodeTopology),
+    "x-redis": getSharedNodeEnv(containerTopology, containerTopology.redis.nodes),
+    "x-sentinel": getSharedNodeEnv(containerTopology, containerTopology.sentinel.nodes),
   };
-  const serviceOf = (node: ClusterNode, index: number, bind: readonly string[]): [string, Mapping] => {
-    const facts = node.kind === "redis" ? shared["x-redis"] : shared["x-sentinel"];
-    const own = nodeService(within, { node, index, bind, dir }, facts);
-    return [node.id, { "<<": shared["x-node"], ...own }];
+  const createNodeEntry = (
+    node: ClusterNode,
+    index: number,
+    bind: readonly string[],
+  ): [string, ComposeMapping] => {
+    const sharedEnv = node.kind === "redis" ? shared["x-redis"] : shared["x-sentinel"];
+    const service = createNodeComposeService(containerTopology, { node, index, bind, dir }, sharedEnv);
+    return [node.id, { "<<": shared["x-node"], ...service }];
   };
   const { redis, sentinel } = topology;
   const secrets = {
-    ...nodeSecrets(ofNodes, secret, dir),
-    ...companionSecrets(topology, dir),
-    ...proxySecrets(ofNodes, dir),
+    ...createNodeSecrets(nodeTopology, passwordFile, dir),
+    ...createMonitoringSecrets(topology, dir),
+    ...createProxySecrets(nodeTopology, dir),
   };
   const content = {
     ...shared,
     services: Object.fromEntries([
-      ...within.redis.nodes.map((node, i) => serviceOf(node, i, redis.nodes[i]?.bind ?? [])),
-      ...within.sentinel.nodes.map((node, i) => serviceOf(node, i, sentinel.nodes[i]?.bind ?? [])),
-      ...companionServices(topology, ofNodes, dir),
-      ["steward", stewardService(topology, dir)],
+      ...containerTopology.redis.nodes.map((node, i) => createNodeEntry(node, i, redis.nodes[i]?.bind ?? [])),
+      ...containerTopology.sentinel.nodes.map((node, i) =>
+        createNodeEntry(node, i, sentinel.nodes[i]?.bind ?? []),
+      ),
+      ...createAuxServiceEntries(topology, nodeTopology, dir),
+      ["steward", createSupervisorComposeService(topology, dir)],
     ]),
-    ...(isBridged(topology) && { networks: { "redis-network": network(topology) } }),
+    ...(usesBridgeNetwork(topology) && { networks: { "redis-network": createNetwork(topology) } }),
     volumes: {
-      ...Object.fromEntries(allNodes(topology).map((node) => [volumeKey(node), volumeOf(topology, node)])),
-      ...companionVolumes(topology),
+      ...Object.fromEntries(
+        listAllNodes(topology).map((node) => [getVolumeKey(node), createNodeVolume(topology, node)]),
+      ),
+      ...createMonitoringVolumes(topology),
       "steward-state": {
-        name: volumeName(topology.name, "redis-steward"),
-        labels: { [LABELS.cluster]: topology.name },
+        name: getVolumeName(topology.name, "redis-steward"),
+        labels: { [DOCKER_LABELS.cluster]: topology.name },
       },
     },
     ...(Object.keys(secrets).length > 0 && { secrets }),
   };
   const doc = new Document(content, YAML_1_1);
-  nameAnchors(doc, Object.keys(shared));
-  annotate(doc, topology);
+  renameAnchors(doc, Object.keys(shared));
+  addComments(doc, topology);
   return doc.toString({ lineWidth: 0 });
 }
 
 /** Whose containers are the same however one logs in. */
-export function withoutLogin(topology: Topology): Topology {
+export function withoutAccessSettings(topology: Topology): Topology {
   return { ...topology, security: { ...topology.security, auth: "off", password: null, tls: null } };
 }
 
-function companionServices(topology: Topology, ofProxy: Topology, dir: string): [string, Mapping][] {
+function createAuxServiceEntries(
+  topology: Topology,
+  proxyTopology: Topology,
+  dir: string,
+): [string, ComposeMapping][] {
   const { monitoring } = topology;
-  return contained(topology).flatMap((each): [string, Mapping][] => {
-    if (!isWatcher(each)) return [[each.id, proxyService(ofProxy, each, dir)]];
-    return monitoring === null ? [] : [[each.id, companionService(topology, monitoring, each, dir)]];
+  return listContainerAuxServices(topology).flatMap((service): [string, ComposeMapping][] => {
+    if (!isMonitoringService(service))
+      return [[service.id, createProxyComposeService(proxyTopology, service, dir)]];
+    return monitoring === null
+      ? []
+      : [[service.id, createMonitoringComposeService(topology, monitoring, service, dir)]];
   });
 }
 
@@ -116,44 +136,46 @@ export function renderComposeOverride(
   topology: Topology,
   dir: string,
   owner: string,
-  grafanaPassword: string,
+  grafanaPasswordFile: string,
 ): string {
-  const labels = { [LABELS.owner]: owner };
-  const within = containerView(topology);
-  const nodes = allNodes(within).map((node): [string, Mapping] => [
+  const labels = { [DOCKER_LABELS.owner]: owner };
+  const containerTopology = toContainerView(topology);
+  const nodes = listAllNodes(containerTopology).map((node): [string, ComposeMapping] => [
     node.id,
     {
       labels,
       environment: {
         ...(node.kind === "redis" && {
-          WAIT_FILE: `${INSIDE_RUN}/wait`,
-          HOLD_FILE: `${INSIDE_RUN}/hold`,
-          FORCE_FILE: `${INSIDE_RUN}/force`,
-          CLEAN_STOP_FILE: `${INSIDE_RUN}/clean-stop`,
+          WAIT_FILE: `${CONTAINER_RUN_DIR}/wait`,
+          HOLD_FILE: `${CONTAINER_RUN_DIR}/hold`,
+          FORCE_FILE: `${CONTAINER_RUN_DIR}/force`,
+          CLEAN_STOP_FILE: `${CONTAINER_RUN_DIR}/clean-stop`,
           COPIES_ON: "yes",
         }),
-        ...(node.kind === "sentinel" && { REST_FILE: `${INSIDE_RUN}/rest` }),
-        PLACES_FILE: PLACES_INSIDE,
+        ...(node.kind === "sentinel" && { REST_FILE: `${CONTAINER_RUN_DIR}/rest` }),
+        PLACES_FILE: CONTAINER_PEERS_FILE,
       },
-      healthcheck: { test: healthByFile(topology, node) },
+      healthcheck: { test: buildFileBasedHealthTest(topology, node) },
       volumes: [
-        bindMount(`${dir}/run/${node.id}`, INSIDE_RUN),
-        bindMount(`${dir}/tls/${node.id}`, INSIDE_TLS, true),
+        createBindMount(`${dir}/run/${node.id}`, CONTAINER_RUN_DIR),
+        createBindMount(`${dir}/tls/${node.id}`, CONTAINER_TLS_DIR, true),
       ],
     },
   ]);
-  const beside = contained(topology).map(({ id, kind }): [string, Mapping] => [
+  const auxEntries = listContainerAuxServices(topology).map(({ id, kind }): [string, ComposeMapping] => [
     id,
     {
       labels,
-      ...(kind === "grafana" && { volumes: [bindMount(grafanaPassword, GRAFANA_SECRET, true)] }),
+      ...(kind === "grafana" && {
+        volumes: [createBindMount(grafanaPasswordFile, GRAFANA_SECRET_PATH, true)],
+      }),
       ...(kind === "proxy" && {
-        command: proxyByFile(),
-        volumes: [bindMount(`${dir}/tls/${id}`, INSIDE_TLS, true)],
+        command: buildMountedAuthProxyArgs(),
+        volumes: [createBindMount(`${dir}/tls/${id}`, CONTAINER_TLS_DIR, true)],
       }),
     },
   ]);
-  const services = Object.fromEntries([...nodes, ...beside]);
+  const services = Object.fromEntries([...nodes, ...auxEntries]);
   return new Document({ services }, { ...YAML_1_1, aliasDuplicateObjects: false }).toString({ lineWidth: 0 });
 }
 
@@ -161,23 +183,23 @@ export function renderComposeOverride(
 const YAML_1_1 = { version: "1.1" } as const;
 
 /** The short form alone can have SELinux let the container in; it cannot tell colons in a path from its own. */
-function bindMount(file: string, target: string, readOnly = false): unknown {
-  const source = escaped(file);
+function createBindMount(file: string, target: string, readOnly = false): unknown {
+  const source = escapeComposeValue(file);
   if (source.includes(":")) return { type: "bind", source, target, ...(readOnly && { read_only: true }) };
   return `${source}:${target}:${readOnly ? "ro,z" : "z"}`;
 }
 
-function network(topology: Topology): Mapping {
+function createNetwork(topology: Topology): ComposeMapping {
   const { subnet } = topology.docker;
   return {
-    name: networkName(topology.name),
-    ipam: { config: [{ subnet, ip_range: dynamicRange(subnet) }] },
-    labels: { [LABELS.cluster]: topology.name },
+    name: getDockerNetworkName(topology.name),
+    ipam: { config: [{ subnet, ip_range: getDynamicIpRange(subnet) }] },
+    labels: { [DOCKER_LABELS.cluster]: topology.name },
   };
 }
 
 /** The library numbers its anchors; people read names. */
-function nameAnchors(doc: Document, keys: readonly string[]): void {
+function renameAnchors(doc: Document, keys: readonly string[]): void {
   const names = new Map<string, string>();
   for (const key of keys) {
     const node = doc.get(key, true);
@@ -192,11 +214,11 @@ function nameAnchors(doc: Document, keys: readonly string[]): void {
   });
 }
 
-const STEWARD_NOTE =
+const SUPERVISOR_COMMENT =
   " Not needed, and not started but by `docker compose --profile steward up -d`: watches, records, and keeps settings as\n" +
   " they should be. It has no socket of Docker's, so a failover takes as long as without it.";
 
-const NOTES: Record<string, string> = {
+const SECTION_COMMENTS: Record<string, string> = {
   "x-node":
     " What all containers have in common. node-start.sh asks the Sentinels who is master before it starts a Redis: a node\n" +
     " that was down while the others failed over comes back as a replica, whoever starts it.",
@@ -207,7 +229,7 @@ const NOTES: Record<string, string> = {
   volumes: " Data and working copies of the configuration, which Redis and Sentinel rewrite.",
 };
 
-function annotate(doc: Document, topology: Topology): void {
+function addComments(doc: Document, topology: Topology): void {
   doc.commentBefore =
     ` The Redis cluster ${topology.name} in containers: \`vedette up --runtime docker\`, or \`docker compose up -d\` alone.\n` +
     " Rendered from the topology file by `vedette render --runtime docker`, as is config/docker/: changes are made there.\n" +
@@ -216,13 +238,13 @@ function annotate(doc: Document, topology: Topology): void {
   for (const [index, { key }] of doc.contents.items.entries()) {
     if (!isScalar(key)) continue;
     key.spaceBefore = index > 0;
-    const note = NOTES[String(key.value)];
-    if (note !== undefined) key.commentBefore = note;
+    const comment = SECTION_COMMENTS[String(key.value)];
+    if (comment !== undefined) key.commentBefore = comment;
   }
   const services = doc.get("services", true);
   for (const { key } of isMap(services) ? services.items.slice(1) : []) {
     if (!isScalar(key)) continue;
     key.spaceBefore = true;
-    if (key.value === "steward") key.commentBefore = STEWARD_NOTE;
+    if (key.value === "steward") key.commentBefore = SUPERVISOR_COMMENT;
   }
 }

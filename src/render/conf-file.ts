@@ -1,34 +1,34 @@
 import path from "node:path";
 import type { ClusterNode, Topology } from "../topology/model.ts";
-import { formatLine } from "./conf-syntax.ts";
+import { formatConfLine } from "./conf-syntax.ts";
 import type { ConfLine } from "../topology/conf-lines.ts";
-import { TLS_INSIDE } from "../topology/container-view.ts";
-import { tlsFilesOf, type TlsFiles } from "../topology/security.ts";
+import { CONTAINER_TLS_FILES } from "../topology/container-view.ts";
+import { getTlsFiles, type TlsFiles } from "../topology/security.ts";
 
 /** The layout that redis.conf and sentinel.conf have in common: a header, then titled sections with notes above their lines; and their first lines. */
 
-export const line = (name: string, ...args: string[]): ConfLine => ({ name, args });
+export const createConfLine = (name: string, ...args: string[]): ConfLine => ({ name, args });
 
 /**
  * `absolute` for working copies, whose process may start anywhere; `relative` for files that people share;
  * `container` for a process that sees its volume alone.
  */
-export interface RenderOptions {
+export interface ConfRenderOptions {
   paths?: "relative" | "absolute" | "container";
 }
 
 /** A path as it is written: below the topology's directory it can be relative, elsewhere never. */
-export function renderedPath(topology: Topology, absolute: string, options: RenderOptions): string {
+export function formatConfPath(topology: Topology, absolute: string, options: ConfRenderOptions): string {
   if (options.paths === "absolute" || options.paths === "container") return absolute;
   const relative = path.relative(topology.baseDir, absolute);
   return relative === ".." || relative.startsWith("../") ? absolute : relative || ".";
 }
 
 /** Why the file is not to be edited, and what to edit instead. */
-export function header(topology: Topology, what: string, { paths }: RenderOptions): string[] {
+export function renderConfHeader(topology: Topology, title: string, { paths }: ConfRenderOptions): string[] {
   const file = topology.file === null ? "vedette.yaml" : path.basename(topology.file);
   return [
-    `# ${what}`,
+    `# ${title}`,
     "#",
     `# Rendered from ${file} by \`vedette render\`. Edit ${file} and render again: changes made here are lost.`,
     ...(paths === "container"
@@ -41,70 +41,85 @@ export function header(topology: Topology, what: string, { paths }: RenderOption
 }
 
 /** Puts lines into the sections that list their names; the rest goes to the one that lists none. */
-export function layOut(
-  head: string[],
+export function renderConfSections(
+  headerLines: string[],
   lines: ConfLine[],
   sections: readonly (readonly [title: string, names: string])[],
-  notes: Record<string, string>,
+  comments: Record<string, string>,
 ): string {
-  const owner = new Map<string, string>();
-  for (const [title, names] of sections) for (const name of names.split(/\s+/)) owner.set(name, title);
-  const rest = sections.find(([, names]) => names === "")?.[0];
-  const text = [...head];
+  const sectionByName = new Map<string, string>();
+  for (const [title, names] of sections)
+    for (const name of names.split(/\s+/)) sectionByName.set(name, title);
+  const fallbackSection = sections.find(([, names]) => names === "")?.[0];
+  const text = [...headerLines];
   for (const [title] of sections) {
-    const own = lines.filter(({ name }) => (owner.get(name) ?? rest) === title);
-    if (own.length > 0) text.push("", `# --- ${title} ---`);
-    let before = "";
-    for (const each of own) {
-      const key = each.name === "sentinel" ? `sentinel ${each.args[0] ?? ""}` : each.name;
-      const note = key === before ? undefined : (notes[key] ?? NOTES[key]);
-      if (note !== undefined) text.push(...note.split("\n").map((comment) => `# ${comment}`));
-      text.push(formatLine(each));
-      before = key;
+    const sectionLines = lines.filter(({ name }) => (sectionByName.get(name) ?? fallbackSection) === title);
+    if (sectionLines.length > 0) text.push("", `# --- ${title} ---`);
+    let previousKey = "";
+    for (const directive of sectionLines) {
+      const key = directive.name === "sentinel" ? `sentinel ${directive.args[0] ?? ""}` : directive.name;
+      const commentText = key === previousKey ? undefined : (comments[key] ?? COMMON_COMMENTS[key]);
+      if (commentText !== undefined) text.push(...commentText.split("\n").map((comment) => `# ${comment}`));
+      text.push(formatConfLine(directive));
+      previousKey = key;
     }
   }
   return `${text.join("\n")}\n`;
 }
 
-export const TLS_LINES =
+export const TLS_DIRECTIVE_NAMES =
   "tls-port tls-replication tls-cert-file tls-key-file tls-ca-cert-file tls-auth-clients";
 
 /** Of the opening. */
-const NOTES: Record<string, string> = {
+const COMMON_COMMENTS: Record<string, string> = {
   "tls-port":
     "Nothing is said in plain text: the plain port is 0, and replicas and Sentinels speak TLS as well.",
   daemonize: "Vedette starts and supervises the process.",
 };
 
 /** With what both begin: where a node listens, and that it stays in the foreground. */
-export function opening(topology: Topology, node: ClusterNode, options: RenderOptions): ConfLine[] {
-  return [line("bind", ...node.bind), ...portLines(topology, node, options), line("daemonize", "no")];
+export function listCommonConfLines(
+  topology: Topology,
+  node: ClusterNode,
+  options: ConfRenderOptions,
+): ConfLine[] {
+  return [
+    createConfLine("bind", ...node.bind),
+    ...listPortLines(topology, node, options),
+    createConfLine("daemonize", "no"),
+  ];
 }
 
 /** `tls-auth-clients`. */
-export const ASKED = { off: "no", optional: "optional", required: "yes" } as const;
+export const TLS_AUTH_CLIENTS_VALUES = { off: "no", optional: "optional", required: "yes" } as const;
 
 /**
  * Where a node listens. With TLS the plain port is 0: one that stayed open would be the way in for everybody (T15), and
  * without `tls-replication` replicas and Sentinels would look for it.
  */
-function portLines(topology: Topology, node: ClusterNode, options: RenderOptions): ConfLine[] {
+function listPortLines(topology: Topology, node: ClusterNode, options: ConfRenderOptions): ConfLine[] {
   const { tls } = topology.security;
-  if (tls === null) return [line("port", String(node.port))];
+  if (tls === null) return [createConfLine("port", String(node.port))];
   const { ca, cert, key } =
-    options.paths === "container" ? TLS_INSIDE : shown(topology, tlsFilesOf(tls, node.id), options);
+    options.paths === "container"
+      ? CONTAINER_TLS_FILES
+      : formatTlsPaths(topology, getTlsFiles(tls, node.id), options);
   return [
-    line("port", "0"),
-    line("tls-port", String(node.port)),
-    line("tls-replication", "yes"),
-    line("tls-cert-file", cert),
-    line("tls-key-file", key),
-    line("tls-ca-cert-file", ca),
-    line("tls-auth-clients", ASKED[tls.clients]),
+    createConfLine("port", "0"),
+    createConfLine("tls-port", String(node.port)),
+    createConfLine("tls-replication", "yes"),
+    createConfLine("tls-cert-file", cert),
+    createConfLine("tls-key-file", key),
+    createConfLine("tls-ca-cert-file", ca),
+    createConfLine("tls-auth-clients", TLS_AUTH_CLIENTS_VALUES[tls.clients]),
   ];
 }
 
-function shown(topology: Topology, { ca, cert, key }: TlsFiles, options: RenderOptions): TlsFiles {
-  const written = (file: string) => renderedPath(topology, file, options);
-  return { ca: written(ca), cert: written(cert), key: written(key) };
+function formatTlsPaths(
+  topology: Topology,
+  { ca, cert, key }: TlsFiles,
+  options: ConfRenderOptions,
+): TlsFiles {
+  const formatPath = (file: string) => formatConfPath(topology, file, options);
+  return { ca: formatPath(ca), cert: formatPath(cert), key: formatPath(key) };
 }

@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { VedetteError } from "../errors.ts";
-import { splitArguments, parseConf } from "../topology/conf-lines.ts";
-import { formatLine, quote } from "./conf-syntax.ts";
+import { splitArguments, parseRedisConf } from "../topology/conf-lines.ts";
+import { formatConfLine, quoteConfArgument } from "./conf-syntax.ts";
 
 /** Text with the characters that matter here far more often than by chance. NUL cannot stand in a C string. */
-const nasty = fc
+const trickyText = fc
   .array(
     fc.oneof(
       fc.constantFrom(
@@ -33,12 +33,12 @@ describe("quote", () => {
     ["two\nlines", '"two\\nlines"'],
     ["\u0001", '"\\x01"'],
     ["\u007f", '"\\x7f"'],
-  ])("%j", (arg, expected) => expect(quote(arg)).toBe(expected));
+  ])("%j", (arg, expected) => expect(quoteConfArgument(arg)).toBe(expected));
 
   it("is read back by Redis' splitting, whatever the arguments", () => {
     fc.assert(
-      fc.property(fc.array(nasty, { minLength: 1, maxLength: 5 }), (args) => {
-        const line = formatLine({ name: "user", args });
+      fc.property(fc.array(trickyText, { minLength: 1, maxLength: 5 }), (args) => {
+        const line = formatConfLine({ name: "user", args });
         expect(line).not.toMatch(/[\n\r]/);
         expect(splitArguments(line)).toEqual(["user", ...args]);
       }),
@@ -49,12 +49,12 @@ describe("quote", () => {
   it("is read back from a file of several lines", () => {
     const directive = fc.record({
       name: fc.constantFrom("save", "user", "sentinel"),
-      args: fc.array(nasty, { maxLength: 4 }),
+      args: fc.array(trickyText, { maxLength: 4 }),
     });
     fc.assert(
       fc.property(fc.array(directive), (directives) => {
-        const text = directives.map((line) => `# note\n${formatLine(line)}\n`).join("\n");
-        expect(parseConf(text).map(({ name, args }) => ({ name, args }))).toEqual(directives);
+        const text = directives.map((line) => `# note\n${formatConfLine(line)}\n`).join("\n");
+        expect(parseRedisConf(text).map(({ name, args }) => ({ name, args }))).toEqual(directives);
       }),
     );
   });
@@ -82,7 +82,7 @@ describe("splitArguments, as sdssplitargs", () => {
 describe("parseConf", () => {
   it("skips comments and blank lines, lowers names, keeps line numbers and trailing hashes", () => {
     expect(
-      parseConf('# c\r\n\n  PORT 6379\r\n\t# d\nappendfsync no # max\nsentinel monitor "m" ::1 1 2\n'),
+      parseRedisConf('# c\r\n\n  PORT 6379\r\n\t# d\nappendfsync no # max\nsentinel monitor "m" ::1 1 2\n'),
     ).toEqual([
       { name: "port", args: ["6379"], line: 3 },
       { name: "appendfsync", args: ["no", "#", "max"], line: 5 },
@@ -91,7 +91,7 @@ describe("parseConf", () => {
   });
 
   it("names the line that Redis would refuse", () => {
-    expect(() => parseConf('a b\nc "d\n')).toThrow(VedetteError);
-    expect(() => parseConf('a b\nc "d\n')).toThrow("line 2 has unbalanced quotes");
+    expect(() => parseRedisConf('a b\nc "d\n')).toThrow(VedetteError);
+    expect(() => parseRedisConf('a b\nc "d\n')).toThrow("line 2 has unbalanced quotes");
   });
 });

@@ -2,8 +2,9 @@ import type { ConfLine } from "../topology/conf-lines.ts";
 
 /** The syntax of redis.conf and sentinel.conf, written as Redis does. */
 
-const PLAIN = /^[A-Za-z0-9_.,:;/@%+=*~&|^$?!<>()[\]{}-][A-Za-z0-9_.,:;/@%+=*~&|^$?!<>()[\]{}#-]*$/;
-const SHORT: Record<string, string> = {
+const UNQUOTED_ARGUMENT =
+  /^[A-Za-z0-9_.,:;/@%+=*~&|^$?!<>()[\]{}-][A-Za-z0-9_.,:;/@%+=*~&|^$?!<>()[\]{}#-]*$/;
+const SHORT_ESCAPES: Record<string, string> = {
   "\\": "\\\\",
   '"': '\\"',
   "\n": "\\n",
@@ -14,19 +15,22 @@ const SHORT: Record<string, string> = {
 };
 
 /** `arg` as one word: plain where Redis reads it so, else in double quotes with escapes. */
-export function quote(arg: string): string {
-  if (PLAIN.test(arg)) return arg;
-  const escaped = arg.replaceAll(/[\\"\p{Cc}]/gu, (character) => SHORT[character] ?? hex(character));
+export function quoteConfArgument(arg: string): string {
+  if (UNQUOTED_ARGUMENT.test(arg)) return arg;
+  const escaped = arg.replaceAll(
+    /[\\"\p{Cc}]/gu,
+    (character) => SHORT_ESCAPES[character] ?? escapeAsHex(character),
+  );
   return `"${escaped}"`;
 }
 
 /** A byte as `\xHH`. Control characters beyond ASCII are several bytes, and harmless as they are. */
-function hex(character: string): string {
+function escapeAsHex(character: string): string {
   if (character > "\u007f") return character;
   return `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`;
 }
 
 /** A directive as a line of a configuration file, without the line end. */
-export function formatLine({ name, args }: ConfLine): string {
-  return [name, ...args.map(quote)].join(" ");
+export function formatConfLine({ name, args }: ConfLine): string {
+  return [name, ...args.map(quoteConfArgument)].join(" ");
 }

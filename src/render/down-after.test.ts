@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { downAfterNow, withDownAfter } from "./down-after.ts";
+import { getEffectiveDownAfterMs, withDownAfter } from "./down-after.ts";
 
 describe("the down-after that is wanted now", () => {
   const pause = { since: 1_000_000, until: 1_600_000 };
@@ -10,7 +10,7 @@ describe("the down-after that is wanted now", () => {
     ["after it", pause, 1_600_000, 5000],
     ["never less than without", { since: 1_000_000, until: 1_001_000 }, 1_000_500, 5000],
   ])("%s", (_, span, now, ms) => {
-    expect(downAfterNow(5000, span, now)).toBe(ms);
+    expect(getEffectiveDownAfterMs(5000, span, now)).toBe(ms);
   });
 });
 

@@ -1,7 +1,7 @@
 import { stringify } from "yaml";
 
 /** Where Grafana finds what, in its own words. */
-export interface GrafanaPlace {
+export interface GrafanaLayout {
   host: string;
   port: number;
   data: string;
@@ -13,26 +13,26 @@ export interface GrafanaPlace {
 }
 
 /** grafana.ini. Nothing is sent anywhere, and nobody looks without a password. */
-export function renderGrafanaIni(place: GrafanaPlace): string {
+export function renderGrafanaIni(layout: GrafanaLayout): string {
   return `; Rendered from the topology file: changes are made there.
 [server]
-http_addr = ${place.host}
-http_port = ${place.port}
+http_addr = ${layout.host}
+http_port = ${layout.port}
 [paths]
-data = ${place.data}
-logs = ${place.data}/log
-plugins = ${place.data}/plugins
-provisioning = ${place.provisioning}
+data = ${layout.data}
+logs = ${layout.data}/log
+plugins = ${layout.data}/plugins
+provisioning = ${layout.provisioning}
 [security]
 admin_user = admin
-${place.passwordFile === null ? "" : `admin_password = $__file{${place.passwordFile}}\n`}[users]
+${layout.passwordFile === null ? "" : `admin_password = $__file{${layout.passwordFile}}\n`}[users]
 allow_sign_up = false
 [analytics]
 reporting_enabled = false
 check_for_updates = false
 check_for_plugin_updates = false
 [dashboards]
-default_home_dashboard_path = ${place.dashboards}/redis-cluster.json
+default_home_dashboard_path = ${layout.dashboards}/redis-cluster.json
 [log]
 mode = console
 level = warn
@@ -40,13 +40,13 @@ level = warn
 }
 
 /** Where its figures and its dashboards come from. */
-export function renderProvisioning(place: GrafanaPlace): { path: string; content: string }[] {
+export function renderGrafanaProvisioning(layout: GrafanaLayout): { path: string; content: string }[] {
   const source = {
     name: "Prometheus",
     uid: "vedette-prometheus",
     type: "prometheus",
     access: "proxy",
-    url: place.prometheusUrl,
+    url: layout.prometheusUrl,
     isDefault: true,
     editable: false,
   };
@@ -55,11 +55,11 @@ export function renderProvisioning(place: GrafanaPlace): { path: string; content
     folder: "Redis",
     type: "file",
     allowUiUpdates: false,
-    options: { path: place.dashboards },
+    options: { path: layout.dashboards },
   };
-  const yaml = (content: object) => stringify({ apiVersion: 1, ...content }, { lineWidth: 0 });
+  const toYaml = (content: object) => stringify({ apiVersion: 1, ...content }, { lineWidth: 0 });
   return [
-    { path: "provisioning/datasources/prometheus.yml", content: yaml({ datasources: [source] }) },
-    { path: "provisioning/dashboards/vedette.yml", content: yaml({ providers: [provider] }) },
+    { path: "provisioning/datasources/prometheus.yml", content: toYaml({ datasources: [source] }) },
+    { path: "provisioning/dashboards/vedette.yml", content: toYaml({ providers: [provider] }) },
   ];
 }

@@ -3,19 +3,24 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { lookUp } from "../runtimes/state/binaries.ts";
+import { findOnPath } from "../runtimes/state/binaries.ts";
 import { parseTopology } from "../topology/load.ts";
 import type { Topology } from "../topology/model.ts";
-import { USERS, type Passwords } from "../topology/users.ts";
-import { renderHaproxy, type ProxyPlace } from "./haproxy.ts";
-import { lookedForAt, renderServerStates } from "./haproxy-checks.ts";
-import { renderProxyAuth, withOpenGate } from "./proxy-files.ts";
+import { ACL_USERS, type UserPasswords } from "../topology/users.ts";
+import { renderHaproxyConfig, type ProxyLayout } from "./haproxy.ts";
+import { addExternalMasterToProxy, renderHaproxyServerStates } from "./haproxy-checks.ts";
+import { renderProxyAuth, withoutSentinelVotes } from "./proxy-files.ts";
 
-const HAPROXY = lookUp("haproxy", process.env);
-const PLAIN: ProxyPlace = { bind: null, tls: null, gate: "gate.sock", states: "servers.state" };
-const TLS = { ca: "/t/ca.crt", own: "/t/own.pem" };
+const HAPROXY = findOnPath("haproxy", process.env);
+const PLAINTEXT_LAYOUT: ProxyLayout = {
+  bind: null,
+  tls: null,
+  admissionSocket: "gate.sock",
+  stateFile: "servers.state",
+};
+const TLS = { ca: "/t/ca.crt", cert: "/t/own.pem" };
 
-function cluster(yaml = ""): Topology {
+function createTopology(yaml = ""): Topology {
   return parseTopology(
     yaml.includes("proxy") ? yaml : `proxy: on\n${yaml}`,
     "/srv/vedette.yaml",
@@ -23,35 +28,35 @@ function cluster(yaml = ""): Topology {
   ).topology;
 }
 
-function adopting(yaml: string): Topology {
-  const topology = cluster(yaml);
-  return { ...topology, proxied: lookedForAt(topology, { host: "127.0.0.1", port: 7000 }) };
+function createAdoptingTopology(yaml: string): Topology {
+  const topology = createTopology(yaml);
+  return { ...topology, proxied: addExternalMasterToProxy(topology, { host: "127.0.0.1", port: 7000 }) };
 }
 
-function rendered(topology: Topology, place = PLAIN): string {
+function renderConfig(topology: Topology, layout = PLAINTEXT_LAYOUT): string {
   if (topology.proxy === null) throw new Error("no proxy");
-  return renderHaproxy(topology, topology.proxy, place, topology.security.auth !== "off");
+  return renderHaproxyConfig(topology, topology.proxy, layout, topology.security.auth !== "off");
 }
 
-function sectionOf(text: string, head: string): string[] {
-  const found = text.split("\n\n").find((each) => each.startsWith(`${head}\n`));
-  if (found === undefined) throw new Error(`no section ${head}`);
-  return found.split("\n  ").slice(1);
+function getSection(text: string, head: string): string[] {
+  const section = text.split("\n\n").find((each) => each.startsWith(`${head}\n`));
+  if (section === undefined) throw new Error(`no section ${head}`);
+  return section.split("\n  ").slice(1);
 }
 
-function rulesFor(text: string, master: string): string[] {
-  return sectionOf(text, "frontend gate").filter((rule) => rule.includes(`/master/${master} `));
+function getMasterRules(text: string, master: string): string[] {
+  return getSection(text, "frontend gate").filter((rule) => rule.includes(`/master/${master} `));
 }
 
-function passwords(all: string): Passwords {
-  return Object.fromEntries(USERS.map((user) => [user, all])) as Passwords;
+function createPasswords(password: string): UserPasswords {
+  return Object.fromEntries(ACL_USERS.map((user) => [user, password])) as UserPasswords;
 }
 
 describe("haproxy.cfg", () => {
   it("lets a node be master only with its own word and that of a majority of the Sentinels", () => {
-    const text = rendered(cluster("sentinel: { count: 5, quorum: 2 }"));
-    expect(sectionOf(text, "backend master")).toContain("tcp-check connect addr unix@gate.sock");
-    const rules = rulesFor(text, "redis-slave-1");
+    const text = renderConfig(createTopology("sentinel: { count: 5, quorum: 2 }"));
+    expect(getSection(text, "backend master")).toContain("tcp-check connect addr unix@gate.sock");
+    const rules = getMasterRules(text, "redis-slave-1");
     // Three of five: with the quorum, two nodes could be named at the same time.
     expect(rules.pop()).toMatch(/status 200 .*asks-redis-slave-1\) gt 0 .*"role:master" .* ge 3 }$/);
     expect(new Set(rules).size).toBe(5);
@@ -59,27 +64,29 @@ describe("haproxy.cfg", () => {
   });
 
   it("asks no Sentinel while none runs, and the nodes as ever", () => {
-    const text = rendered(cluster("sentinel: { count: 5 }"));
-    const open = withOpenGate(text);
-    expect(rulesFor(open, "redis-slave-1").pop()).toMatch(/"role:master" .* ge 0 }$/);
-    expect(sectionOf(open, "backend master")).toEqual(sectionOf(text, "backend master"));
+    const text = renderConfig(createTopology("sentinel: { count: 5 }"));
+    const withoutVotes = withoutSentinelVotes(text);
+    expect(getMasterRules(withoutVotes, "redis-slave-1").pop()).toMatch(/"role:master" .* ge 0 }$/);
+    expect(getSection(withoutVotes, "backend master")).toEqual(getSection(text, "backend master"));
   });
 
   it("never sends writes elsewhere, and ends the sessions of a server that is not up", () => {
-    const master = sectionOf(rendered(cluster()), "backend master");
+    const master = getSection(renderConfig(createTopology()), "backend master");
     expect(master.join("\n")).not.toContain("backup");
     expect(master.join("\n")).toContain("on-marked-down shutdown-sessions");
     expect(master).toContain("tcp-request content reject if { nbsrv(master) gt 1 }");
   });
 
   it("is as patient with a silent master as the Sentinels are", () => {
-    expect(rendered(cluster())).toContain("timeout check 2500ms");
-    expect(rendered(cluster("failover: fast"))).toContain("timeout check 500ms");
+    expect(renderConfig(createTopology())).toContain("timeout check 2500ms");
+    expect(renderConfig(createTopology("failover: fast"))).toContain("timeout check 500ms");
   });
 
   it("has the ports that are wanted", () => {
-    const text = rendered(cluster("proxy: { writePort: 7000, readPort: off, bind: [127.0.0.1, '::1'] }"));
-    expect(sectionOf(text, "frontend write")).toEqual([
+    const text = renderConfig(
+      createTopology("proxy: { writePort: 7000, readPort: off, bind: [127.0.0.1, '::1'] }"),
+    );
+    expect(getSection(text, "frontend write")).toEqual([
       "bind 127.0.0.1:7000",
       "bind [::1]:7000",
       ".if defined(VEDETTE_PLACES)",
@@ -91,23 +98,23 @@ describe("haproxy.cfg", () => {
   });
 
   it("asks of its clients the certificate that nodes would ask for", () => {
-    const bind = (clients: string) =>
-      sectionOf(
-        rendered(cluster(`security: { tls: on, auth: acl, clientCertificates: ${clients} }`), {
-          ...PLAIN,
+    const getBindLine = (clients: string) =>
+      getSection(
+        renderConfig(createTopology(`security: { tls: on, auth: acl, clientCertificates: ${clients} }`), {
+          ...PLAINTEXT_LAYOUT,
           tls: TLS,
         }),
         "frontend write",
       )[0];
-    expect(bind("required")).toBe(
+    expect(getBindLine("required")).toBe(
       'bind 127.0.0.1:6400 ssl crt "/t/own.pem" ca-file "/t/ca.crt" verify required',
     );
-    expect(bind("optional")).toContain("verify optional");
-    expect(bind("off")).toBe('bind 127.0.0.1:6400 ssl crt "/t/own.pem"');
+    expect(getBindLine("optional")).toContain("verify optional");
+    expect(getBindLine("off")).toBe('bind 127.0.0.1:6400 ssl crt "/t/own.pem"');
   });
 
   it("checks the certificate of every node and Sentinel against its name", () => {
-    const text = rendered(cluster("security: { tls: on }"), { ...PLAIN, tls: TLS });
+    const text = renderConfig(createTopology("security: { tls: on }"), { ...PLAINTEXT_LAYOUT, tls: TLS });
     const servers = text.split("\n").filter((line) => line.startsWith("  server "));
     expect(servers).toHaveLength(4 + 4 + 7 + 7);
     for (const line of servers)
@@ -115,10 +122,10 @@ describe("haproxy.cfg", () => {
   });
 
   it("holds no password", () => {
-    const topology = cluster("security: { auth: acl }");
-    const text = rendered(topology);
+    const topology = createTopology("security: { auth: acl }");
+    const text = renderConfig(topology);
     expect(text).toContain('tcp-check send-binary "${VEDETTE_AUTH}"');
-    const auth = renderProxyAuth(topology, passwords('a "b" $c \\d'));
+    const auth = renderProxyAuth(topology, createPasswords('a "b" $c \\d'));
     const hex = /setenv VEDETTE_AUTH ([0-9a-f]+)\n$/.exec(auth)?.[1] ?? "";
     expect(Buffer.from(hex, "hex").toString()).toBe(
       '*3\r\n$4\r\nAUTH\r\n$8\r\nexporter\r\n$11\r\na "b" $c \\d\r\n',
@@ -129,15 +136,19 @@ describe("haproxy.cfg", () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-haproxy-"));
     try {
       for (const topology of [
-        cluster("proxy: { statsPort: 6402, bind: '*' }\nsecurity: { auth: acl }"),
-        cluster("proxy: { readPort: off }\nredis: { replicas: 0 }\nsentinel: { count: 1 }"),
-        cluster("redis: { nodes: { redis-slave-1: { bind: '::1' } }, config: { maxclients: 100 } }"),
-        adopting("security: { auth: acl }"),
+        createTopology("proxy: { statsPort: 6402, bind: '*' }\nsecurity: { auth: acl }"),
+        createTopology("proxy: { readPort: off }\nredis: { replicas: 0 }\nsentinel: { count: 1 }"),
+        createTopology("redis: { nodes: { redis-slave-1: { bind: '::1' } }, config: { maxclients: 100 } }"),
+        createAdoptingTopology("security: { auth: acl }"),
       ]) {
         const states = join(dir, "servers.state");
-        writeFileSync(join(dir, "haproxy.cfg"), rendered(topology, { ...PLAIN, states }));
-        writeFileSync(join(dir, "auth.cfg"), renderProxyAuth(topology, passwords("secret")));
-        if (topology.proxy !== null) writeFileSync(states, renderServerStates(topology, topology.proxy));
+        writeFileSync(
+          join(dir, "haproxy.cfg"),
+          renderConfig(topology, { ...PLAINTEXT_LAYOUT, stateFile: states }),
+        );
+        writeFileSync(join(dir, "auth.cfg"), renderProxyAuth(topology, createPasswords("secret")));
+        if (topology.proxy !== null)
+          writeFileSync(states, renderHaproxyServerStates(topology, topology.proxy));
         const args = ["-c", "-f", "auth.cfg", "-f", "haproxy.cfg"];
         expect(
           execFileSync(HAPROXY ?? "", args, {
@@ -155,15 +166,17 @@ describe("haproxy.cfg", () => {
 
 describe("the state in which servers start", () => {
   it("is down for each, in every backend", () => {
-    const topology = cluster();
+    const topology = createTopology();
     if (topology.proxy === null) throw new Error("no proxy");
-    const rows = renderServerStates(topology, topology.proxy)
+    const rows = renderHaproxyServerStates(topology, topology.proxy)
       .split("\n")
       .filter((line) => line.startsWith("0 "))
       .map((line) => line.split(" "));
-    const servers = [...rendered(topology).matchAll(/^ {2}server /gm)];
+    const servers = [...renderConfig(topology).matchAll(/^ {2}server /gm)];
     expect(rows).toHaveLength(servers.length);
-    const fields = (renderServerStates(topology, topology.proxy).split("\n")[1] ?? "").split(" ").slice(1);
+    const fields = (renderHaproxyServerStates(topology, topology.proxy).split("\n")[1] ?? "")
+      .split(" ")
+      .slice(1);
     for (const row of rows) {
       expect(row).toHaveLength(fields.length);
       expect(row[fields.indexOf("srv_op_state")]).toBe("0");

@@ -1,26 +1,28 @@
 import { Document } from "yaml";
 import type { RedisNode, Topology } from "../topology/model.ts";
-import type { Monitoring } from "../topology/monitoring.ts";
-import { companions, COMPANION_HOST, type Companion } from "../topology/companions.ts";
-import { alertRules, type AlertRule } from "./alert-rules.ts";
+import type { MonitoringSettings } from "../topology/monitoring.ts";
+import { listAuxServices, MONITORING_HOST, type AuxService } from "../topology/companions.ts";
+import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
 import { ALERTMANAGER_USER, TEST_ALERT_NAME } from "./alertmanager.ts";
-import { recordingRules } from "./recording-rules.ts";
-import { promDuration, scrapeEveryMs, scrapeTimeoutMs } from "./rule-spans.ts";
+import { buildRecordingRules } from "./recording-rules.ts";
+import { formatPromDuration, getScrapeIntervalMs, getScrapeTimeoutMs } from "./rule-spans.ts";
 
 /** Where Prometheus finds what it asks: on this machine, or from inside a container. */
-export interface Reach {
+export interface PrometheusTargets {
   /** host:port of a companion. */
-  of: (companion: Companion) => string;
+  getAddress: (service: AuxService) => string;
   /** The scrape targets of the steward, in Prometheus' own form. */
-  steward: (monitoring: Monitoring) => Record<string, unknown>;
+  getSupervisorTargets: (monitoring: MonitoringSettings) => Record<string, unknown>;
   /** The file with Alertmanager's password, relative to its configuration. */
-  alertmanagerPassword: string;
+  alertmanagerPasswordFile: string;
 }
 
-export const ON_THIS_MACHINE: Reach = {
-  of: ({ port }) => `${COMPANION_HOST}:${port}`,
-  steward: ({ stewardPort }) => ({ static_configs: [{ targets: [`${COMPANION_HOST}:${stewardPort}`] }] }),
-  alertmanagerPassword: "alertmanager-password",
+export const LOCAL_PROMETHEUS_TARGETS: PrometheusTargets = {
+  getAddress: ({ port }) => `${MONITORING_HOST}:${port}`,
+  getSupervisorTargets: ({ stewardPort: supervisorPort }) => ({
+    static_configs: [{ targets: [`${MONITORING_HOST}:${supervisorPort}`] }],
+  }),
+  alertmanagerPasswordFile: "alertmanager-password",
 };
 
 const HEADER =
@@ -30,42 +32,52 @@ const HEADER =
  * prometheus.yml: one job for the Redis nodes, one for the Sentinels, one for the steward. `instance` is a node's name,
  * which is an address and never a role: who is master is in `redis_instance_info` and `redis:is_master`.
  */
-export function renderPrometheus(topology: Topology, monitoring: Monitoring, reach: Reach): string {
-  const scrape = promDuration(scrapeEveryMs(monitoring));
-  const all = companions(topology);
-  const ofNodes = (job: string, kind: "redis" | "sentinel", label: "replica" | "master_node") => ({
+export function renderPrometheusConfig(
+  topology: Topology,
+  monitoring: MonitoringSettings,
+  targets: PrometheusTargets,
+): string {
+  const scrapeInterval = formatPromDuration(getScrapeIntervalMs(monitoring));
+  const services = listAuxServices(topology);
+  const createNodeJob = (job: string, kind: "redis" | "sentinel", label: "replica" | "master_node") => ({
     job_name: job,
-    static_configs: all
-      .filter((each) => each.kind === "exporter" && each.of?.kind === kind)
-      .map((each) => ({ targets: [reach.of(each)], labels: { instance: each.of?.id ?? each.id } })),
-    relabel_configs: [cluster(topology)],
-    metric_relabel_configs: topology.redis.nodes.map((node) => named(node, label)),
+    static_configs: services
+      .filter((service) => service.kind === "exporter" && service.target?.kind === kind)
+      .map((service) => ({
+        targets: [targets.getAddress(service)],
+        labels: { instance: service.target?.id ?? service.id },
+      })),
+    relabel_configs: [createClusterLabelRule(topology)],
+    metric_relabel_configs: topology.redis.nodes.map((node) => createNodeNameRule(node, label)),
   });
-  const alertmanager = all.filter(({ kind }) => kind === "alertmanager");
-  return yaml({
+  const alertmanager = services.filter(({ kind }) => kind === "alertmanager");
+  return toYamlWithHeader({
     global: {
-      scrape_interval: scrape,
-      scrape_timeout: promDuration(scrapeTimeoutMs(monitoring)),
-      evaluation_interval: scrape,
+      scrape_interval: scrapeInterval,
+      scrape_timeout: formatPromDuration(getScrapeTimeoutMs(monitoring)),
+      evaluation_interval: scrapeInterval,
     },
     rule_files: ["rules.yml"],
     ...(alertmanager.length > 0 && {
       alerting: {
         alertmanagers: [
           {
-            static_configs: [{ targets: alertmanager.map(reach.of) }],
-            basic_auth: { username: ALERTMANAGER_USER, password_file: reach.alertmanagerPassword },
+            static_configs: [{ targets: alertmanager.map(targets.getAddress) }],
+            basic_auth: { username: ALERTMANAGER_USER, password_file: targets.alertmanagerPasswordFile },
           },
         ],
       },
     }),
     scrape_configs: [
-      ofNodes("redis", "redis", "replica"),
-      ofNodes("redis-sentinel", "sentinel", "master_node"),
+      createNodeJob("redis", "redis", "replica"),
+      createNodeJob("redis-sentinel", "sentinel", "master_node"),
       {
         job_name: "vedette",
-        ...reach.steward(monitoring),
-        relabel_configs: [cluster(topology), { target_label: "instance", replacement: "steward" }],
+        ...targets.getSupervisorTargets(monitoring),
+        relabel_configs: [
+          createClusterLabelRule(topology),
+          { target_label: "instance", replacement: "steward" },
+        ],
       },
       {
         job_name: "prometheus",
@@ -79,16 +91,16 @@ export function renderPrometheus(topology: Topology, monitoring: Monitoring, rea
 export const ALERT_GROUP = "redis-alerts";
 
 /** rules.yml: what is worked out, and what is told. */
-export function renderRules(topology: Topology, monitoring: Monitoring): string {
-  return yaml({
+export function renderPrometheusRules(topology: Topology, monitoring: MonitoringSettings): string {
+  return toYamlWithHeader({
     groups: [
       {
         name: "redis-recording",
-        rules: recordingRules(monitoring).map(({ record, expr }) => ({ record, expr })),
+        rules: buildRecordingRules(monitoring).map(({ record, expr }) => ({ record, expr })),
       },
       {
         name: ALERT_GROUP,
-        rules: alertRules(topology, monitoring).map((rule) => asPrometheusHas(rule, monitoring)),
+        rules: buildAlertRules(topology, monitoring).map((rule) => toPrometheusAlertRule(rule, monitoring)),
       },
       {
         name: "vedette-test",
@@ -108,7 +120,7 @@ export function renderRules(topology: Topology, monitoring: Monitoring): string 
   });
 }
 
-export function asPrometheusHas(rule: AlertRule, { runbooks }: Monitoring) {
+export function toPrometheusAlertRule(rule: AlertRule, { runbooks }: MonitoringSettings) {
   return {
     alert: rule.alert,
     expr: rule.expr,
@@ -122,21 +134,21 @@ export function asPrometheusHas(rule: AlertRule, { runbooks }: Monitoring) {
   };
 }
 
-function cluster({ name }: Topology) {
+function createClusterLabelRule({ name }: Topology) {
   return { target_label: "cluster", replacement: name };
 }
 
 /** Addresses are what Redis tells; people know nodes by name. Roles are nowhere written down. */
-function named({ id, host, port }: RedisNode, label: "replica" | "master_node") {
+function createNodeNameRule({ id, host, port }: RedisNode, label: "replica" | "master_node") {
   const address = host.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`);
-  const told =
+  const matcher =
     label === "replica"
       ? { source_labels: ["slave_ip", "slave_port"], regex: `${address};${port}` }
       : { source_labels: ["master_address"], regex: `\\[?${address}\\]?:${port}` };
-  return { ...told, target_label: label, replacement: id };
+  return { ...matcher, target_label: label, replacement: id };
 }
 
-function yaml(content: unknown): string {
+function toYamlWithHeader(content: unknown): string {
   const doc = new Document(content);
   doc.commentBefore = HEADER;
   return doc.toString({ lineWidth: 0 });

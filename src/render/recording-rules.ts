@@ -1,6 +1,6 @@
-import { spansOf } from "./rule-spans.ts";
-import type { Monitoring } from "../topology/monitoring.ts";
-import { replicatedCommands } from "./write-commands.ts";
+import { createRuleWindows } from "./rule-spans.ts";
+import type { MonitoringSettings } from "../topology/monitoring.ts";
+import { buildReplicatedCommandsRegex } from "./write-commands.ts";
 
 /** A series that Prometheus works out for everybody else. */
 export interface RecordingRule {
@@ -13,7 +13,7 @@ export interface RecordingRule {
 const JOBS = { redis: "redis", sentinel: "redis-sentinel" } as const;
 
 /** There is an exporter, and so `up`, for every node that the topology has. */
-function wanted(kind: keyof typeof JOBS): string {
+function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
   return (
     `(sum by (cluster) (vedette_node_wanted{job="vedette", kind="${kind}"})\n` +
     `  or count by (cluster) (up{job="${JOBS[kind]}"}))`
@@ -21,8 +21,8 @@ function wanted(kind: keyof typeof JOBS): string {
 }
 
 /** In the order in which they need each other. */
-export function recordingRules(monitoring: Monitoring): RecordingRule[] {
-  const { window } = spansOf(monitoring);
+export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRule[] {
+  const { window } = createRuleWindows(monitoring);
   const hits = `rate(redis_keyspace_hits_total{job="redis"}[${window(300)}])`;
   const misses = `rate(redis_keyspace_misses_total{job="redis"}[${window(300)}])`;
   return [
@@ -40,12 +40,12 @@ export function recordingRules(monitoring: Monitoring): RecordingRule[] {
     },
     {
       record: "cluster:redis_replicas:wanted",
-      expr: `${wanted("redis")} - 1`,
+      expr: `${buildDesiredCountExpr("redis")} - 1`,
       help: "Replicas that are meant to be up: without those that were stopped on request, as long as the steward tells of them.",
     },
     {
       record: "cluster:redis_sentinels:wanted",
-      expr: wanted("sentinel"),
+      expr: buildDesiredCountExpr("sentinel"),
       help: "Sentinels that are meant to be up, in the same way.",
     },
     {
@@ -84,7 +84,7 @@ export function recordingRules(monitoring: Monitoring): RecordingRule[] {
       record: "redis:client_commands:rate1m",
       expr:
         `(rate(redis_commands_processed_total{job="redis"}[${window(60)}]) and on (cluster, instance) redis:is_master == 1)\n` +
-        `or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"${replicatedCommands()}"}[${window(60)}]))\n` +
+        `or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"${buildReplicatedCommandsRegex()}"}[${window(60)}]))\n` +
         "  and on (cluster, instance) redis:is_master == 0)",
       help: "Commands per second that clients sent to a node. Of a replica those that came over the replication link are left out.",
     },
@@ -102,7 +102,7 @@ export function recordingRules(monitoring: Monitoring): RecordingRule[] {
  *
  * @param filter further label matchers of both, with a comma in front
  */
-export function maxClients(filter = ""): string {
-  const ofSteward = `label_replace(vedette_max_clients{job="vedette"${filter}}, "instance", "$1", "node", "(.+)")`;
-  return `max by (cluster, instance) (redis_config_maxclients{job="redis"${filter}} or ${ofSteward})`;
+export function buildMaxClientsExpr(filter = ""): string {
+  const fromSupervisor = `label_replace(vedette_max_clients{job="vedette"${filter}}, "instance", "$1", "node", "(.+)")`;
+  return `max by (cluster, instance) (redis_config_maxclients{job="redis"${filter}} or ${fromSupervisor})`;
 }

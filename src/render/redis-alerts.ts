@@ -1,17 +1,18 @@
 import type { AlertName } from "../topology/alerts.ts";
-import type { Recipe } from "./alert-recipe.ts";
-import { maxClients } from "./recording-rules.ts";
+import type { AlertTemplate } from "./alert-recipe.ts";
+import { buildMaxClientsExpr } from "./recording-rules.ts";
 
 /** Master moves that Sentinels tell of; a master that has another address, or a config epoch that grew. */
-const moved = (window: string): string =>
+const buildMasterChangedExpr = (window: string): string =>
   `(max by (cluster) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel"}[${window}])) > 0\n` +
   `  or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel"}[${window}]))) > 1)`;
 
 /** Series of nodes that were stopped on request. Without a steward nobody knows of any. */
-const STOPPED = 'label_replace(vedette_node_wanted{job="vedette"} == 0, "instance", "$1", "node", "(.+)")';
+const STOPPED_NODES_EXPR =
+  'label_replace(vedette_node_wanted{job="vedette"} == 0, "instance", "$1", "node", "(.+)")';
 
 /** Of what nodes and Sentinels tell of themselves. */
-export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, Recipe> = {
+export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTemplate> = {
   RedisNoMaster: {
     expr: () => '(max by (cluster) (up{job="redis"}) * 0) unless on (cluster) (redis:is_master == 1)',
     summary: "{{ $labels.cluster }} has no master: nothing can be written",
@@ -27,9 +28,9 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, Recipe> 
   RedisSentinelQuorumLost: {
     // The best opinion, not the worst: one Sentinel that is cut off says NOQUORUM while the others are well. And with no
     // Sentinel left there is no opinion at all.
-    expr: ({ majority: most }) =>
+    expr: ({ majority: majorityCount }) =>
       'max by (cluster) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0\n' +
-      `or sum by (cluster) (redis_up{job="redis-sentinel"}) < ${most}`,
+      `or sum by (cluster) (redis_up{job="redis-sentinel"}) < ${majorityCount}`,
     summary: "{{ $labels.cluster }}: the Sentinels cannot agree on a failover",
     description:
       "Too few Sentinels reach each other. The master goes on, but should it die nobody may promote a replica. Bring the Sentinels back: `vedette up`.",
@@ -51,13 +52,13 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, Recipe> 
       "The last save, rewrite or append failed: a restart would lose what came after. A master in this state refuses writes. Look for a full disk, then at the node's log: `vedette logs NODE`.",
   },
   RedisNodeDown: {
-    expr: () => `redis_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED}`,
+    expr: () => `redis_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer",
     description:
       "Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the steward tries one that keeps ending again and again, `vedette start NODE` at once.",
   },
   RedisSentinelDown: {
-    expr: () => `redis_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED}`,
+    expr: () => `redis_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer",
     description:
       "One Sentinel less to agree on a failover. Start it before a second one is lost: `vedette start NODE`.",
@@ -141,7 +142,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, Recipe> 
   },
   RedisClientsHigh: {
     expr: ({ threshold }) =>
-      `max by (cluster, instance) (redis_connected_clients{job="redis"})\n/ ${maxClients()} > ${threshold}`,
+      `max by (cluster, instance) (redis_connected_clients{job="redis"})\n/ ${buildMaxClientsExpr()} > ${threshold}`,
     summary:
       "{{ $labels.instance }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its clients",
     description:
@@ -160,7 +161,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, Recipe> 
     expr: ({ window, windowSeconds }) =>
       `sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(600)}])) > 0\n` +
       `or max by (cluster) (time() - vedette_last_move_timestamp_seconds{job="vedette", kind="failover"}) < ${windowSeconds(600)}\n` +
-      `or ${moved(window(600))}\n  unless on (cluster) up{job="vedette"} == 1`,
+      `or ${buildMasterChangedExpr(window(600))}\n  unless on (cluster) up{job="vedette"} == 1`,
     summary: "{{ $labels.cluster }} has a new master that nobody asked for",
     description:
       "The old master failed and the Sentinels moved on. Nothing is to be done for the service; find out what happened: `vedette history`.",

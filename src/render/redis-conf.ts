@@ -1,6 +1,14 @@
 import type { RedisNode, Topology } from "../topology/model.ts";
 import type { ConfLine } from "../topology/conf-lines.ts";
-import { header, layOut, line, opening, renderedPath, TLS_LINES, type RenderOptions } from "./conf-file.ts";
+import {
+  renderConfHeader,
+  renderConfSections,
+  createConfLine,
+  listCommonConfLines,
+  formatConfPath,
+  TLS_DIRECTIVE_NAMES,
+  type ConfRenderOptions,
+} from "./conf-file.ts";
 
 /**
  * The redis.conf of a node, for its first start.
@@ -8,33 +16,41 @@ import { header, layOut, line, opening, renderedPath, TLS_LINES, type RenderOpti
  * It has no password (the runtime adds that to working copies), no `logfile` and no `pidfile` (the runtime
  * knows the process), and names the initial master; who is master later is decided at each start.
  */
-export function renderRedisConf(topology: Topology, node: RedisNode, options: RenderOptions = {}): string {
-  const initial = topology.redis.nodes[0].id === node.id;
-  const what = `${node.id}: redis.conf of ${initial ? "the initial master" : "a replica"} of cluster ${topology.name}`;
-  const lines = redisConfLines(topology, node, options);
-  return layOut(header(topology, what, options), lines, SECTIONS, NOTES);
+export function renderRedisConf(
+  topology: Topology,
+  node: RedisNode,
+  options: ConfRenderOptions = {},
+): string {
+  const isInitialMaster = topology.redis.nodes[0].id === node.id;
+  const title = `${node.id}: redis.conf of ${isInitialMaster ? "the initial master" : "a replica"} of cluster ${topology.name}`;
+  const lines = listRedisConfLines(topology, node, options);
+  return renderConfSections(renderConfHeader(topology, title, options), lines, SECTIONS, DIRECTIVE_COMMENTS);
 }
 
 /** The same as plain directives, in the order of the file. */
-export function redisConfLines(topology: Topology, node: RedisNode, options: RenderOptions = {}): ConfLine[] {
+export function listRedisConfLines(
+  topology: Topology,
+  node: RedisNode,
+  options: ConfRenderOptions = {},
+): ConfLine[] {
   const [master] = topology.redis.nodes;
   const announcement = [
-    line("replica-announce-ip", node.host),
-    line("replica-announce-port", String(node.port)),
+    createConfLine("replica-announce-ip", node.host),
+    createConfLine("replica-announce-port", String(node.port)),
   ];
   return [
-    ...opening(topology, node, options),
-    line("dir", renderedPath(topology, node.dataDir, options)),
-    ...(node.id === master.id ? [] : [line("replicaof", master.host, String(master.port))]),
+    ...listCommonConfLines(topology, node, options),
+    createConfLine("dir", formatConfPath(topology, node.dataDir, options)),
+    ...(node.id === master.id ? [] : [createConfLine("replicaof", master.host, String(master.port))]),
     ...(node.announced ? announcement : []),
-    ...node.directives.map(({ name, args }) => line(name, ...args)),
+    ...node.directives.map(({ name, args }) => createConfLine(name, ...args)),
   ];
 }
 
 const SECTIONS = [
   [
     "network",
-    `bind port ${TLS_LINES} protected-mode unixsocket unixsocketperm tcp-backlog tcp-keepalive timeout maxclients`,
+    `bind port ${TLS_DIRECTIVE_NAMES} protected-mode unixsocket unixsocketperm tcp-backlog tcp-keepalive timeout maxclients`,
   ],
   ["process", "daemonize loglevel loadmodule io-threads io-threads-do-reads"],
   [
@@ -59,7 +75,7 @@ const SECTIONS = [
   ["other directives of the topology file", ""],
 ] as const;
 
-const NOTES: Record<string, string> = {
+const DIRECTIVE_COMMENTS: Record<string, string> = {
   dir: "RDB and append-only files.",
   appendonly: "Every write goes to a log; appendfsync tells how often that is forced to the disk.",
   "maxmemory-policy": "What happens at maxmemory: noeviction refuses writes, the others drop keys.",

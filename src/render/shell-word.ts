@@ -4,6 +4,6 @@ export function shellQuote(value: string): string {
 }
 
 /** A word of a command for people to type: quoted only where it must be. */
-export function shellWord(value: string): string {
+export function shellQuoteIfNeeded(value: string): string {
   return /^[\w@%+=:,./-]+$/.test(value) ? value : shellQuote(value);
 }

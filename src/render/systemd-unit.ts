@@ -1,9 +1,9 @@
 import { UsageError } from "../errors.ts";
 import { isLoopback } from "../topology/names.ts";
-import { allNodes, type Topology } from "../topology/model.ts";
+import { listAllNodes, type Topology } from "../topology/model.ts";
 
 /** The facts that a unit is made from, beside the topology. All paths are absolute. */
-export interface ServiceFacts {
+export interface SystemdUnitOptions {
   /** The `node` that runs Vedette, and Vedette itself. */
   node: string;
   vedette: string;
@@ -15,12 +15,12 @@ export interface ServiceFacts {
 
 const SYSTEM_PATH = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
-export function serviceName(topology: Topology): string {
+export function getSystemdUnitName(topology: Topology): string {
   return `vedette-${topology.name}.service`;
 }
 
 /** The line by which a unit says whose it is. */
-export function serviceMark(topology: Topology): string {
+export function formatUnitOwnerComment(topology: Topology): string {
   return `# The cluster ${topology.name} of ${topology.file ?? topology.baseDir}`;
 }
 
@@ -28,39 +28,40 @@ export function serviceMark(topology: Topology): string {
  * A unit that runs `up` at boot and `down` at shutdown, and otherwise leaves the processes alone: they are
  * supervised by the steward, and outlive it, `up` and an upgrade of either.
  */
-export function renderService(topology: Topology, facts: ServiceFacts): string {
+export function renderSystemdUnit(topology: Topology, options: SystemdUnitOptions): string {
   const { file, baseDir, stateDir } = topology;
-  const own = [facts.vedette, ...(file === null ? [] : ["-f", file])];
-  const call = (...verb: string[]) => unitCommand(facts.node, ...own, ...verb);
-  const system = facts.user !== null;
-  const reachable = allNodes(topology).some(({ host, bind }) => ![host, ...bind].every(isLoopback));
+  const baseArgs = [options.vedette, ...(file === null ? [] : ["-f", file])];
+  const formatVedetteCommand = (...args: string[]) => formatUnitCommand(options.node, ...baseArgs, ...args);
+  const isSystemUnit = options.user !== null;
+  const usesNetwork = listAllNodes(topology).some(({ host, bind }) => ![host, ...bind].every(isLoopback));
   // Addresses of the network must be there before Redis can bind them.
-  const network = reachable
+  const network = usesNetwork
     ? ["Wants=network-online.target", "After=network-online.target"]
     : ["After=network.target"];
-  const engine = topology.runtime === "docker" ? ["Requires=docker.service", "After=docker.service"] : [];
+  const dockerDependency =
+    topology.runtime === "docker" ? ["Requires=docker.service", "After=docker.service"] : [];
   const lines = [
-    serviceMark(topology),
+    formatUnitOwnerComment(topology),
     "# Written by `vedette service install`. Write it again after moving the project, Vedette or Node.js.",
     "[Unit]",
     `Description=Redis with Sentinel: cluster ${topology.name} (vedette)`,
-    ...(system ? [...network, ...engine] : []),
-    ...(system
-      ? [`RequiresMountsFor=${[baseDir, stateDir, facts.vedette].map(quoteForUnit).join(" ")}`]
+    ...(isSystemUnit ? [...network, ...dockerDependency] : []),
+    ...(isSystemUnit
+      ? [`RequiresMountsFor=${[baseDir, stateDir, options.vedette].map(quoteForUnit).join(" ")}`]
       : []),
     "",
     "[Service]",
     "# `up` ends when the cluster is well; the processes it started stay.",
     "Type=oneshot",
     "RemainAfterExit=yes",
-    ...(facts.user === null ? [] : [`User=${facts.user}`]),
-    `WorkingDirectory=${specifiers(baseDir)}`,
-    `Environment=${quoteForUnit(`PATH=${[...new Set([...facts.path, ...SYSTEM_PATH])].join(":")}`)}`,
-    `ExecStart=${call("up")}`,
+    ...(options.user === null ? [] : [`User=${options.user}`]),
+    `WorkingDirectory=${escapeSpecifiers(baseDir)}`,
+    `Environment=${quoteForUnit(`PATH=${[...new Set([...options.path, ...SYSTEM_PATH])].join(":")}`)}`,
+    `ExecStart=${formatVedetteCommand("up")}`,
     "# One node after the other, the master last and after another one took over: clients go on.",
-    `ExecReload=${call("restart", "--yes")}`,
+    `ExecReload=${formatVedetteCommand("restart", "--yes")}`,
     "# A restart does the same. A stop goes in order: Sentinels first, then the nodes, each after it has saved.",
-    `ExecStop=${unitCommand("/bin/sh", "-c", stopScript(topology, system), "sh", facts.node, ...own)}`,
+    `ExecStop=${formatUnitCommand("/bin/sh", "-c", buildStopScript(topology, isSystemUnit), "sh", options.node, ...baseArgs)}`,
     "# systemd itself kills none of them: a node that `down` leaves running has something to save.",
     "KillMode=process",
     "# The kernel killing one node for its memory is a failover, not the end of the cluster.",
@@ -71,10 +72,10 @@ export function renderService(topology: Topology, facts: ServiceFacts): string {
     "# `up` goes on where it stopped.",
     "Restart=on-failure",
     "RestartSec=10s",
-    ...(system ? ["LimitNOFILE=65536"] : []),
+    ...(isSystemUnit ? ["LimitNOFILE=65536"] : []),
     "",
     "[Install]",
-    `WantedBy=${system ? "multi-user.target" : "default.target"}`,
+    `WantedBy=${isSystemUnit ? "multi-user.target" : "default.target"}`,
     "",
   ];
   return lines.join("\n");
@@ -84,33 +85,35 @@ export function renderService(topology: Topology, facts: ServiceFacts): string {
  * systemd has no command for a restart: it stops and starts, and only its list of jobs tells that a start will follow. Where Docker is
  * restarted, and this unit with it, containers have to end all the same.
  */
-function stopScript(topology: Topology, system: boolean): string {
-  const jobs = `systemctl ${system ? "" : "--user "}list-jobs --no-legend --full`;
-  const engineStays = topology.runtime === "docker" ? `! ${jobs} docker.service | grep -q . && ` : "";
-  return `${engineStays}${jobs} ${serviceName(topology)} | grep -q ' restart ' && exec "$@" restart --yes; exec "$@" down`;
+function buildStopScript(topology: Topology, isSystemUnit: boolean): string {
+  const jobs = `systemctl ${isSystemUnit ? "" : "--user "}list-jobs --no-legend --full`;
+  const noDockerJobGuard = topology.runtime === "docker" ? `! ${jobs} docker.service | grep -q . && ` : "";
+  return `${noDockerJobGuard}${jobs} ${getSystemdUnitName(topology)} | grep -q ' restart ' && exec "$@" restart --yes; exec "$@" down`;
 }
 
 /** No variable is looked for in the program's own path, so `$` stands for itself there. */
-export function unitCommand(program: string, ...args: string[]): string {
-  return [quoteForUnit(program), ...args.map((word) => quoteForUnit(word).replaceAll("$", "$$$$"))].join(" ");
+export function formatUnitCommand(executable: string, ...args: string[]): string {
+  return [quoteForUnit(executable), ...args.map((arg) => quoteForUnit(arg).replaceAll("$", "$$$$"))].join(
+    " ",
+  );
 }
 
 /** A word of a unit file: in quotes, where `\` escapes, with `%` (specifiers) doubled. */
-function quoteForUnit(word: string): string {
-  return `"${specifiers(word).replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
+function quoteForUnit(value: string): string {
+  return `"${escapeSpecifiers(value).replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
 }
 
 /** The paths of what a unit of ours starts: Node.js, and Vedette. */
-export function programsOfUnit(text: string): string[] {
+export function parseUnitExecutables(text: string): string[] {
   const [, start = ""] = /^ExecStart=(.*)$/m.exec(text) ?? [];
-  const words = [...start.matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(([, word = ""]) => word);
-  return words.slice(0, 2).map((word, at) => {
-    const plain = word.replaceAll(/\\(.)/g, "$1").replaceAll("%%", "%");
-    return at === 0 ? plain : plain.replaceAll("$$", "$");
+  const args = [...start.matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(([, arg = ""]) => arg);
+  return args.slice(0, 2).map((arg, index) => {
+    const plain = arg.replaceAll(/\\(.)/g, "$1").replaceAll("%%", "%");
+    return index === 0 ? plain : plain.replaceAll("$$", "$");
   });
 }
 
-function specifiers(text: string): string {
+function escapeSpecifiers(text: string): string {
   if (/\p{Cc}/u.test(text)) {
     throw new UsageError(
       `writing the systemd unit: the path ${JSON.stringify(text)} holds a control character`,

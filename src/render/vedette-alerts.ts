@@ -1,15 +1,15 @@
 import type { AlertName } from "../topology/alerts.ts";
-import type { Recipe } from "./alert-recipe.ts";
+import type { AlertTemplate } from "./alert-recipe.ts";
 
 const LAST_BACKUP = 'max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"})';
 const BACKUP_PERIOD = 'max by (cluster) (vedette_backup_period_seconds{job="vedette"})';
 
 /** A cluster that was watched for as long as a backup may be old, and has none. */
-const withoutBackup = (span: string) =>
-  `max by (cluster) (max_over_time(up{job="vedette"}[1h] offset ${span})) unless on (cluster) ${LAST_BACKUP}`;
+const buildNoBackupExpr = (maxAge: string) =>
+  `max by (cluster) (max_over_time(up{job="vedette"}[1h] offset ${maxAge})) unless on (cluster) ${LAST_BACKUP}`;
 
 /** Of what only the steward knows. */
-export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Recipe> = {
+export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, AlertTemplate> = {
   VedetteWritesDropped: {
     expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0',
     summary: "{{ $labels.cluster }}: a failover has dropped acknowledged writes of {{ $labels.node }}",
@@ -32,13 +32,13 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Reci
   },
   VedetteBackupOld: {
     // A cache without a schedule has nothing that anybody would restore.
-    expr: ({ threshold, span, keepsKeys }) =>
+    expr: ({ threshold, thresholdDuration, retainsKeys }) =>
       [
         `time() - ${LAST_BACKUP} > 2 * ${BACKUP_PERIOD}`,
-        ...(keepsKeys
+        ...(retainsKeys
           ? [
               `time() - ${LAST_BACKUP} > ${threshold} unless on (cluster) ${BACKUP_PERIOD}`,
-              withoutBackup(span),
+              buildNoBackupExpr(thresholdDuration),
             ]
           : []),
       ].join("\nor "),

@@ -17,7 +17,7 @@ export const WRITE_COMMANDS: readonly string[] = [
   "zmpop zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank zremrangebyscore zunionstore",
 ].flatMap((line) => line.split(" "));
 
-const FRAMES = [
+const REPLICATION_LINK_COMMANDS = [
   "multi",
   "exec",
   "select",
@@ -30,6 +30,8 @@ const FRAMES = [
 ];
 
 /** A regular expression for the label `cmd`, as it stands within quotes in PromQL. */
-export function replicatedCommands(): string {
-  return [...WRITE_COMMANDS, ...FRAMES].map((name) => name.replaceAll("|", String.raw`\\|`)).join("|");
+export function buildReplicatedCommandsRegex(): string {
+  return [...WRITE_COMMANDS, ...REPLICATION_LINK_COMMANDS]
+    .map((name) => name.replaceAll("|", String.raw`\\|`))
+    .join("|");
 }

@@ -1,24 +1,24 @@
 import type * as z from "zod";
 import type { HistoryEvent } from "./history.ts";
-import type { OperationKind, OperationSeen } from "../cluster/snapshot.ts";
+import type { OperationKind, OperationStatus } from "../cluster/snapshot.ts";
 
 /** An exclusive claim on the cluster. `token` grows with every claim that was ever made. */
-export interface Exclusive {
+export interface Lock {
   readonly token: number;
   release(): Promise<void>;
 }
 
 /** The right to change the cluster. */
-export interface Lease extends Exclusive {
+export interface Lease extends Lock {
   /**
    * Runs `work`, which changes nothing and waits for the cluster: meanwhile the steward may repair what it is waited for.
    * Resolves once nobody does so any more.
    */
-  waiting<T>(work: () => Promise<T>): Promise<T>;
+  whileWaiting<T>(work: () => Promise<T>): Promise<T>;
 }
 
 /** While somebody waits for the lease. */
-export interface LeaseWait {
+export interface LeaseWaitOptions {
   /** Told once for whom, and for what work of his, when it takes longer. */
   onWait?: (holder: string) => void;
   /** Ends the waiting with its reason. */
@@ -26,19 +26,19 @@ export interface LeaseWait {
 }
 
 /** Works of which one at a time may be under way, whatever operation holds the lease. */
-export type SideWork = "backup" | "archive" | "benchmark" | "lost-writes";
+export type ExclusiveTask = "backup" | "archive" | "benchmark" | "lost-writes";
 
 /** Something that is written down for whoever works on the cluster next, declared by the room that it belongs to. */
-export interface Note<T> {
+export interface StateRecord<T> {
   /** Its path below the state directory, without `.json`. */
   name: string;
-  shape: z.ZodType<T>;
+  schema: z.ZodType<T>;
   /** Of one that guards data: reading it throws when it is damaged. Any other is taken for none then. */
-  guards?: { tells: string; next: string };
+  critical?: { description: string; next: string };
 }
 
 /** Bytes that are too many for a note, and may be users' data: the writes that a failover has dropped. */
-export interface StoredBytes {
+export interface StoredBlob {
   exists(): Promise<boolean>;
   /** Fails where there are none. */
   read(): AsyncIterable<Buffer>;
@@ -53,30 +53,30 @@ export interface StoredBytes {
  */
 export interface ClusterStore {
   /** Takes the cluster's operation lease, or throws naming who has it. What ends by itself is waited for: the steward's repairs, and a `new-way`. */
-  lease(name: string, kind: OperationKind, wait?: LeaseWait): Promise<Lease>;
+  acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
   /** The operation that holds the lease now, or null. */
-  operation(): Promise<OperationSeen | null>;
+  getOperation(): Promise<OperationStatus | null>;
   /**
    * Claims the one place of a work that goes on beside operations (a long backup must not keep the steward from
    * restarting nodes), or throws naming who has it.
    */
-  exclusive(work: SideWork): Promise<Exclusive>;
+  acquireLock(task: ExclusiveTask): Promise<Lock>;
   /** Null when there is none. */
-  read<T>(note: Note<T>): Promise<T | null>;
+  read<T>(record: StateRecord<T>): Promise<T | null>;
   /**
    * Null: there is none any more. `synced` (the default): it outlives a power cut that comes right after.
    */
-  write<T>(note: Note<T>, value: T | null, options?: { synced: boolean }): Promise<void>;
+  write<T>(record: StateRecord<T>, value: T | null, options?: { synced: boolean }): Promise<void>;
   /** Writes down what `change` makes of a note, for those that several may change at once: nobody else changes it in between. */
-  change<T>(note: Note<T>, change: (before: T | null) => T | null): Promise<void>;
+  update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void>;
   /** The names of the notes in a folder, without that of the folder: for those of which there may be any number. */
-  notesIn(folder: string): Promise<string[]>;
+  listRecords(folder: string): Promise<string[]>;
   /** @param name their path below the state directory */
-  bytes(name: string): StoredBytes;
+  getBlob(name: string): StoredBlob;
   /** Adds to the history. */
-  tell(event: HistoryEvent): Promise<void>;
+  appendEvent(event: HistoryEvent): Promise<void>;
   /** The history, oldest first. */
-  history(): Promise<HistoryEvent[]>;
+  readHistory(): Promise<HistoryEvent[]>;
   /** A reader of the history's end, for faces that follow it: all of it may be long. */
   followHistory(): HistoryReader;
 }
@@ -86,5 +86,5 @@ export interface HistoryReader {
   /** The last `count` events at most; from now on `fresh` gives those that follow them. */
   tail(count: number): Promise<HistoryEvent[]>;
   /** The events since the last call of either. */
-  fresh(): Promise<HistoryEvent[]>;
+  readNew(): Promise<HistoryEvent[]>;
 }

@@ -1,9 +1,9 @@
-import type { CompanionSeen } from "../cluster/snapshot.ts";
-import type { CompanionKind } from "../topology/companions.ts";
+import type { AuxServiceStatus } from "../cluster/snapshot.ts";
+import type { AuxServiceKind } from "../topology/companions.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /** A change of the topology that a running companion has yet to take over. */
-export interface CompanionChange {
+export interface AuxServiceChange {
   id: NodeId;
   how: "reload" | "restart";
   /** Why it could not listen once it has ended: somebody else has the port that it is to have now. */
@@ -14,11 +14,11 @@ export interface CompanionChange {
  * Where companions (exporters, Prometheus, Alertmanager, Grafana) run. None of them takes part in the cluster: whatever
  * fails here, the cluster goes on. They end through the runtime's own `stop`, like nodes.
  */
-export interface CompanionHost {
+export interface AuxServiceHost {
   /** Looks at the process of every companion that the topology wants. */
-  inspect(): Promise<CompanionSeen[]>;
+  inspect(): Promise<AuxServiceStatus[]>;
   /** The changes for which running companions would have to reload, or be started again. */
-  pending(): Promise<CompanionChange[]>;
+  getPendingChanges(): Promise<AuxServiceChange[]>;
   /** Brings their files to what the topology says; those that run do not notice. */
   prepare(): Promise<void>;
   /** Starts one unless it runs; it must have been prepared. */
@@ -26,12 +26,12 @@ export interface CompanionHost {
   /** Has a running one read its configuration again. */
   reload(id: NodeId): Promise<void>;
   /** The action that makes a running companion take other passwords and certificates. */
-  renewal(kind: CompanionKind): CompanionChange["how"];
+  getRenewalAction(kind: AuxServiceKind): AuxServiceChange["how"];
   /**
    * Has the proxy take nobody any more, and leave those that it has where they are for some seconds, whatever becomes of the Sentinels.
    * Another one may be started meanwhile. Does nothing where there is no room for two.
    */
-  retireProxy(): Promise<void>;
+  drainProxy(): Promise<void>;
   /**
    * Has the proxy keep its clients while no Sentinel runs. Where it can read another configuration it also leads new ones to the node that
    * says it is master; elsewhere it retires. Ends with `reload`, or `start`.
@@ -45,16 +45,16 @@ export interface CompanionHost {
 }
 
 /** For a place that runs none. */
-export const NO_COMPANIONS: CompanionHost = {
+export const NO_AUX_SERVICES: AuxServiceHost = {
   inspect: async () => [],
-  pending: async () => [],
+  getPendingChanges: async () => [],
   prepare: async () => {},
   start: async (id) => {
     throw new Error(`starting ${id}: nothing is started from here`);
   },
   reload: async () => {},
-  renewal: () => "restart",
-  retireProxy: async () => {},
+  getRenewalAction: () => "restart",
+  drainProxy: async () => {},
   holdProxy: async () => {},
   setAside: async () => null,
 };

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { dataFormat } from "./data-format.ts";
+import { detectDataFormat } from "./data-format.ts";
 
 const AOF = 'dir "/data"\nappendonly yes\n';
 const DIR = "/data/appendonlydir";
@@ -7,19 +7,26 @@ const MANIFEST = `${DIR}/appendonly.aof.manifest`;
 const BASE = "file appendonly.aof.2.base.rdb seq 2 type b\nfile appendonly.aof.2.incr.aof seq 2 type i\n";
 
 /** As Redis and Valkey begin an RDB: a length stands in front of each word. */
-const rdb = (format: string, field = "redis-ver", by = "7.4.1") =>
-  `${format}\xfa${String.fromCodePoint(field.length)}${field}${String.fromCodePoint(by.length)}${by}\xfa\x0aredis-bits\xc0@`;
+const buildRdbHeader = (format: string, field = "redis-ver", version = "7.4.1") =>
+  `${format}\xfa${String.fromCodePoint(field.length)}${field}${String.fromCodePoint(version.length)}${version}\xfa\x0aredis-bits\xc0@`;
 
 it.each([
-  ["dir /data\n", { "/data/dump.rdb": rdb("REDIS0012") }, { rdb: "REDIS0012", by: "7.4.1", inParts: false }],
+  [
+    "dir /data\n",
+    { "/data/dump.rdb": buildRdbHeader("REDIS0012") },
+    { rdb: "REDIS0012", by: "7.4.1", inParts: false },
+  ],
   [
     "dir /data\ndbfilename own.rdb\n",
-    { "/data/own.rdb": rdb("VALKEY080", "valkey-ver", "9.0.0") },
+    { "/data/own.rdb": buildRdbHeader("VALKEY080", "valkey-ver", "9.0.0") },
     { rdb: "VALKEY080", by: "9.0.0", inParts: false },
   ],
   [
     AOF,
-    { [MANIFEST]: BASE, [`${DIR}/appendonly.aof.2.base.rdb`]: rdb("REDIS0010", "redis-ver", "7.0.15") },
+    {
+      [MANIFEST]: BASE,
+      [`${DIR}/appendonly.aof.2.base.rdb`]: buildRdbHeader("REDIS0010", "redis-ver", "7.0.15"),
+    },
     { rdb: "REDIS0010", by: "7.0.15", inParts: true },
   ],
   // aof-use-rdb-preamble no
@@ -31,13 +38,13 @@ it.each([
   // Redis 6.2
   [
     AOF,
-    { "/data/appendonly.aof": rdb("REDIS0009", "redis-ver", "6.2.7") },
+    { "/data/appendonly.aof": buildRdbHeader("REDIS0009", "redis-ver", "6.2.7") },
     { rdb: "REDIS0009", inParts: false },
   ],
-  [AOF, { "/data/dump.rdb": rdb("REDIS0012") }, null],
+  [AOF, { "/data/dump.rdb": buildRdbHeader("REDIS0012") }, null],
   ["dir /data\n", {}, null],
 ])("%j with %j", (conf, files: Record<string, string>, expected) => {
-  const found = dataFormat(conf, { head: (path) => files[path] ?? "" });
+  const found = detectDataFormat(conf, { readHead: (path) => files[path] ?? "" });
   if (expected === null) expect(found).toBeNull();
   else expect(found).toMatchObject(expected);
 });

@@ -1,8 +1,8 @@
-import { parseConf } from "../topology/conf-lines.ts";
-import { dataPlace, type Places } from "./unread-data.ts";
+import { parseRedisConf } from "../topology/conf-lines.ts";
+import { getDataLocation, type DataFileProbes } from "./unread-data.ts";
 
 /** So much of a file tells: of an RDB who wrote it, of a manifest the base, which is its first line. */
-export const HEAD_BYTES = 1_024;
+export const FILE_HEAD_BYTES = 1_024;
 
 /** In what a node's data is written. A server ends on a format that it does not know, or does not see the data at all. */
 export interface DataFormat {
@@ -19,19 +19,23 @@ export interface DataFormat {
  *
  * @param last the configuration with which it last ran
  */
-export function dataFormat(last: string, { head }: Pick<Places, "head">): DataFormat | null {
-  const { place, aofName } = dataPlace(parseConf(last));
-  if (aofName === null) return formatIn(head(place), false);
-  const manifest = head(`${place}/${aofName}.manifest`);
-  if (manifest === "") return formatIn(head(`${place.slice(0, place.lastIndexOf("/"))}/${aofName}`), false);
+export function detectDataFormat(
+  lastConf: string,
+  { readHead }: Pick<DataFileProbes, "readHead">,
+): DataFormat | null {
+  const { path, aofName } = getDataLocation(parseRedisConf(lastConf));
+  if (aofName === null) return parseDataFormat(readHead(path), false);
+  const manifest = readHead(`${path}/${aofName}.manifest`);
+  if (manifest === "")
+    return parseDataFormat(readHead(`${path.slice(0, path.lastIndexOf("/"))}/${aofName}`), false);
   const [, quoted, plain] = /^file (?:"([^"]*)"|(\S+)) seq \d+ type b/m.exec(manifest) ?? [];
   const base = quoted ?? plain;
-  return formatIn(base === undefined ? "" : head(`${place}/${base}`), true);
+  return parseDataFormat(base === undefined ? "" : readHead(`${path}/${base}`), true);
 }
 
-function formatIn(begin: string, inParts: boolean): DataFormat | null {
-  if (begin === "" && !inParts) return null;
-  const [, rdb = null] = /^(REDIS\d{4}|VALKEY\d{3})/.exec(begin) ?? [];
-  const [, by = null] = /^.{9}\xfa.(?:redis|valkey)-ver.([\d.]+)/s.exec(begin) ?? [];
-  return { rdb, by, inParts };
+function parseDataFormat(header: string, isMultiPartAof: boolean): DataFormat | null {
+  if (header === "" && !isMultiPartAof) return null;
+  const [, rdbHeader = null] = /^(REDIS\d{4}|VALKEY\d{3})/.exec(header) ?? [];
+  const [, serverVersion = null] = /^.{9}\xfa.(?:redis|valkey)-ver.([\d.]+)/s.exec(header) ?? [];
+  return { rdb: rdbHeader, by: serverVersion, inParts: isMultiPartAof };
 }

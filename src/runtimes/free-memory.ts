@@ -4,17 +4,17 @@ import prettyBytes from "pretty-bytes";
 export interface FreeMemory {
   bytes: number;
   /** The control group (a service, a container) whose limit comes first; null where it is the machine's memory. */
-  group: string | null;
+  cgroup: string | null;
 }
 
 /** Memory that will be free by then, of processes that end before. */
-export interface Leaving {
+export interface ExitingProcess {
   pid: number;
   bytes: number;
 }
 
-interface Limit extends FreeMemory {
-  holds: (pid: number) => boolean;
+interface MemoryLimit extends FreeMemory {
+  appliesTo: (pid: number) => boolean;
 }
 
 /**
@@ -23,25 +23,28 @@ interface Limit extends FreeMemory {
  *
  * @param read a file below `/`, null where there is none
  */
-export function freeMemoryIn(
+export function computeFreeMemory(
   read: (path: string) => string | null,
-  machineBytes: number,
-  leaving: readonly Leaving[],
+  hostFreeBytes: number,
+  exiting: readonly ExitingProcess[],
 ): FreeMemory {
-  const limits: Limit[] = [{ bytes: machineBytes, group: null, holds: () => true }, ...groupLimits(read)];
-  const all = limits.map(({ bytes, group, holds }) => ({
-    bytes: leaving.reduce((sum, each) => sum + (holds(each.pid) ? each.bytes : 0), bytes),
-    group,
+  const limits: MemoryLimit[] = [
+    { bytes: hostFreeBytes, cgroup: null, appliesTo: () => true },
+    ...readCgroupLimits(read),
+  ];
+  const all = limits.map(({ bytes, cgroup, appliesTo }) => ({
+    bytes: exiting.reduce((sum, each) => sum + (appliesTo(each.pid) ? each.bytes : 0), bytes),
+    cgroup,
   }));
   return all.reduce((least, each) => (each.bytes < least.bytes ? each : least));
 }
 
-export function freeWords({ bytes, group }: FreeMemory): string {
-  return `${prettyBytes(bytes)} are free${group === null ? "" : ` below the limit of control group ${group}`}`;
+export function describeFreeMemory({ bytes, cgroup }: FreeMemory): string {
+  return `${prettyBytes(bytes)} are free${cgroup === null ? "" : ` below the limit of control group ${cgroup}`}`;
 }
 
 /** Where the two versions of control groups have their files, and what they call them. */
-const VERSIONS = [
+const CGROUP_VERSIONS = [
   {
     root: "sys/fs/cgroup",
     line: /^0::(\/.*)$/m,
@@ -59,27 +62,38 @@ const VERSIONS = [
   },
 ] as const;
 
-function groupLimits(read: (path: string) => string | null): Limit[] {
-  return VERSIONS.flatMap(({ root, line, limits, used, reclaimable }) => {
-    const groupOf = (pid: number | "self") => line.exec(read(`proc/${pid}/cgroup`) ?? "")?.[1] ?? null;
-    const own = groupOf("self");
-    return own === null
+function readCgroupLimits(read: (path: string) => string | null): MemoryLimit[] {
+  return CGROUP_VERSIONS.flatMap(({ root, line, limits, used, reclaimable }) => {
+    const getCgroup = (pid: number | "self") => line.exec(read(`proc/${pid}/cgroup`) ?? "")?.[1] ?? null;
+    const ownCgroup = getCgroup("self");
+    return ownCgroup === null
       ? []
-      : withAncestors(own).flatMap((group): Limit[] => {
-          const file = (name: string) => read(`${root}${group}/${name}`);
-          const allowed = Math.min(...limits.map((name) => numberIn(file(name)) ?? Infinity));
-          const taken = numberIn(file(used));
-          if (allowed === Infinity || taken === null) return [];
-          const stat = file("memory.stat") ?? "";
-          const back = [...stat.matchAll(reclaimable)].reduce((sum, [, bytes]) => sum + Number(bytes), 0);
-          const holds = (pid: number) => `${groupOf(pid) ?? ""}/`.startsWith(`${group}/`);
-          return [{ bytes: Math.max(0, allowed - taken + back), group: group || "/", holds }];
+      : listCgroupAncestry(ownCgroup).flatMap((group): MemoryLimit[] => {
+          const readCgroupFile = (name: string) => read(`${root}${group}/${name}`);
+          const limitBytes = Math.min(
+            ...limits.map((name) => parseCgroupBytes(readCgroupFile(name)) ?? Infinity),
+          );
+          const usedBytes = parseCgroupBytes(readCgroupFile(used));
+          if (limitBytes === Infinity || usedBytes === null) return [];
+          const stat = readCgroupFile("memory.stat") ?? "";
+          const reclaimableBytes = [...stat.matchAll(reclaimable)].reduce(
+            (sum, [, bytes]) => sum + Number(bytes),
+            0,
+          );
+          const appliesTo = (pid: number) => `${getCgroup(pid) ?? ""}/`.startsWith(`${group}/`);
+          return [
+            {
+              bytes: Math.max(0, limitBytes - usedBytes + reclaimableBytes),
+              cgroup: group || "/",
+              appliesTo,
+            },
+          ];
         });
   });
 }
 
 /** `/a/b` → `/a/b`, `/a` and the root, which is `""`; a limit of any of them counts. */
-function withAncestors(group: string): string[] {
+function listCgroupAncestry(group: string): string[] {
   const parts = group.split("/").filter((part) => part !== "");
   return [...parts.keys(), parts.length].toReversed().map((count) =>
     parts
@@ -90,6 +104,6 @@ function withAncestors(group: string): string[] {
 }
 
 /** Null also for `max`. */
-function numberIn(text: string | null): number | null {
+function parseCgroupBytes(text: string | null): number | null {
   return text !== null && /^\d+\s*$/.test(text) ? Number(text) : null;
 }

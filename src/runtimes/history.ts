@@ -1,11 +1,11 @@
 import { appendFileSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { errorCode } from "../errors.ts";
+import { getErrorCode } from "../errors.ts";
 import type { NodeId } from "../topology/model.ts";
-import { jsonOrNull, withFile, bytesAt } from "./file-reads.ts";
+import { tryParseJson, withOpenFile, readBytesAt } from "./file-reads.ts";
 
 /** A replica that Sentinel could choose, as it was last seen before it chose. Null is what nobody knew. */
-export interface Candidate {
+export interface HistoryCandidate {
   node: NodeId;
   /** `replica-priority`: the lowest above 0 is chosen first, 0 is never chosen. */
   priority: number | null;
@@ -56,7 +56,7 @@ export interface HistoryEvent {
   /** When a Sentinel was asked for a failover: wall clock ms. */
   askedAt?: number;
   /** The replicas that could be promoted, as last seen before one of them was. */
-  candidates?: Candidate[];
+  candidates?: HistoryCandidate[];
   /** Of a failover: somebody had stopped the old master by name. */
   onRequest?: true;
   /** The asker: `vedette up`, `steward`, … */
@@ -64,41 +64,41 @@ export interface HistoryEvent {
 }
 
 /** Appends one line; appends of less than a page are whole even with several writers. */
-export function appendHistory(file: string, event: HistoryEvent): void {
+export function appendToHistoryFile(file: string, event: HistoryEvent): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
   // After a power cut the last line may be half: what follows must not be lost with it.
-  const begin = endsMidLine(file) ? "\n" : "";
-  appendFileSync(file, `${begin}${JSON.stringify(event)}\n`, { mode: 0o600 });
+  const prefix = endsMidLine(file) ? "\n" : "";
+  appendFileSync(file, `${prefix}${JSON.stringify(event)}\n`, { mode: 0o600 });
 }
 
 function endsMidLine(file: string): boolean {
   const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-  return size > 0 && withFile(file, (fd) => bytesAt(fd, size - 1, 1)).toString() !== "\n";
+  return size > 0 && withOpenFile(file, (fd) => readBytesAt(fd, size - 1, 1)).toString() !== "\n";
 }
 
 /** The files that hold a history, oldest first: the steward moves a full one aside. */
-export function historyFiles(file: string): string[] {
+export function listHistoryFiles(file: string): string[] {
   return [`${file}.1`, file];
 }
 
 /** All events, oldest first. A damaged last line (power cut) is passed over. */
-export function readHistory(file: string): HistoryEvent[] {
-  return historyFiles(file)
-    .flatMap((each) => textOf(each).split("\n"))
+export function readHistoryFile(file: string): HistoryEvent[] {
+  return listHistoryFiles(file)
+    .flatMap((each) => readTextOrEmpty(each).split("\n"))
     .flatMap((line) => parseHistoryLine(line) ?? []);
 }
 
 /** Null for what is no event. */
 export function parseHistoryLine(line: string): HistoryEvent | null {
-  const event = line === "" ? null : jsonOrNull(line);
+  const event = line === "" ? null : tryParseJson(line);
   return isEvent(event) ? event : null;
 }
 
-function textOf(file: string): string {
+function readTextOrEmpty(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    if (errorCode(error) === "ENOENT") return "";
+    if (getErrorCode(error) === "ENOENT") return "";
     throw error;
   }
 }
@@ -108,18 +108,21 @@ function isEvent(value: unknown): value is HistoryEvent {
 }
 
 /** For whom, and why, somebody has had this process started: the console says it of orders that people give there. */
-export interface Behalf {
-  who: string | null;
+export interface Attribution {
+  user: string | null;
   reason: string | null;
 }
 
-export function behalfIn({ VEDETTE_FOR: who, VEDETTE_REASON: reason }: NodeJS.ProcessEnv): Behalf {
-  return { who: who || null, reason: reason || null };
+export function readAttribution({
+  VEDETTE_FOR: user,
+  VEDETTE_REASON: reason,
+}: NodeJS.ProcessEnv): Attribution {
+  return { user: user || null, reason: reason || null };
 }
 
 /** The event with that in it: `by vedette restart for Anna`. */
-export function onBehalf(event: HistoryEvent, { who, reason }: Behalf): HistoryEvent {
-  if (who === null) return event;
+export function withAttribution(event: HistoryEvent, { user, reason }: Attribution): HistoryEvent {
+  if (user === null) return event;
   const cause = [event.cause, reason].filter((part) => part != null).join("; ");
-  return { ...event, by: `${event.by} for ${who}`, ...(cause !== "" && { cause }) };
+  return { ...event, by: `${event.by} for ${user}`, ...(cause !== "" && { cause }) };
 }

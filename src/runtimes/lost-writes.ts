@@ -1,10 +1,10 @@
 import * as z from "zod";
-import type { UnreadLostWrites } from "../cluster/upkeep-seen.ts";
-import { explain } from "../errors.ts";
-import type { ClusterStore, Note, StoredBytes } from "./cluster-store.ts";
+import type { UnreadableLostWrites } from "../cluster/upkeep-seen.ts";
+import { describeError } from "../errors.ts";
+import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
 
 /** Two looks at a master, with a place in its replication stream between them: how far its append-only files went at the first. */
-const Around = z.object({
+const CheckpointRange = z.object({
   bytes: z.number(),
   rewritten: z.number(),
   seenAt: z.number(),
@@ -13,10 +13,10 @@ const Around = z.object({
   /** The second look: the same files, and bytes of the stream since the first. Null where nobody has looked again. */
   after: z.object({ bytes: z.number(), stream: z.number() }).nullable(),
 });
-export type Around = z.infer<typeof Around>;
+export type CheckpointRange = z.infer<typeof CheckpointRange>;
 
 /** Where the histories of an old master and its successor part. */
-const Parting = z.object({
+const DivergencePoint = z.object({
   /** Config epoch of the failover. */
   epoch: z.number(),
   from: z.string(),
@@ -30,10 +30,10 @@ const Parting = z.object({
    * both have that came after. Null when they were written anew since.
    */
   place: z
-    .object({ bytes: z.number(), rewritten: z.number(), commands: z.number(), seenAt: z.number() })
+    .object({ bytes: z.number(), rewritten: z.number(), commands: z.number(), observedAt: z.number() })
     .nullable(),
   /** That place as looks at the old master tell of it, where nobody has the common writes before it any more. */
-  around: Around.nullable().default(null),
+  around: CheckpointRange.nullable().default(null),
   /** Marks of the last commands that both have, which find the place where that is null. */
   ending: z.array(z.string()),
   /** The database that the last of them are for; null when they do not tell. */
@@ -45,18 +45,18 @@ const Parting = z.object({
   /** Whether it has copied another master's data since, or could go on where it was; null until it follows. */
   copied: z.boolean().nullable().default(null),
 });
-export type Parting = z.infer<typeof Parting>;
+export type DivergencePoint = z.infer<typeof DivergencePoint>;
 
 /** So long somebody may still come who can tell the place: replicas have to follow the new master first. ms */
-const SOUGHT_MS = 15_000;
+const DIVERGENCE_SEARCH_MS = 15_000;
 
 /** Whether the place where the histories part is not known, and may yet be. `now` is wall clock ms. */
-export function isSought({ place, ending, at }: Parting, now: number): boolean {
-  return place === null && ending.length === 0 && now - at < SOUGHT_MS;
+export function isDivergenceSearchPending({ place, ending, at }: DivergencePoint, now: number): boolean {
+  return place === null && ending.length === 0 && now - at < DIVERGENCE_SEARCH_MS;
 }
 
 /** Writes that a master had acknowledged, or was about to, and that its successor never got. Times are wall clock ms. */
-const LostWrites = z.object({
+const lostWritesSchema = z.object({
   schema: z.literal(1),
   id: z.string().regex(/^[\w-]+$/),
   /** When they were set aside. */
@@ -80,101 +80,124 @@ const LostWrites = z.object({
   cause: z.string(),
   advice: z.string(),
 });
-export type LostWrites = z.infer<typeof LostWrites>;
+export type lostWritesSchema = z.infer<typeof lostWritesSchema>;
 
 /** Digests of the keys as the successor had them when the writes were set aside; null: written to since the failover. */
-const KeyStates = z.record(z.string(), z.string().nullable());
-export type KeyStates = z.infer<typeof KeyStates>;
+const KeyDigests = z.record(z.string(), z.string().nullable());
+export type KeyDigests = z.infer<typeof KeyDigests>;
 
 /** More moves of the master than anybody comes back after. */
-const MOST_PARTINGS = 50;
+const MAX_DIVERGENCE_POINTS = 50;
 
 /** Keys and values of users are in it: on Kubernetes nothing of it goes into the ConfigMap. */
-const FOLDER = "lost-writes";
+const LOST_WRITES_FOLDER = "lost-writes";
 
-const PARTINGS: Note<Parting[]> = { name: `${FOLDER}/partings`, shape: z.array(Parting) };
+const DIVERGENCE_POINTS_RECORD: StateRecord<DivergencePoint[]> = {
+  name: `${LOST_WRITES_FOLDER}/partings`,
+  schema: z.array(DivergencePoint),
+};
 /** A note of its own: the steward writes to the partings at any time. */
-const TOLD: Note<string[]> = { name: `${FOLDER}/told`, shape: z.array(z.string()) };
+const HANDLED_DIVERGENCES_RECORD: StateRecord<string[]> = {
+  name: `${LOST_WRITES_FOLDER}/told`,
+  schema: z.array(z.string()),
+};
 
-type Named = Pick<LostWrites, "id">;
-const entryOf = ({ id }: Named): Note<LostWrites> => ({
-  name: `${FOLDER}/${id}`,
-  shape: LostWrites,
-  guards: { tells: "of them", next: "vedette status" },
+type LostWritesRef = Pick<lostWritesSchema, "id">;
+const getEntryRecord = ({ id }: LostWritesRef): StateRecord<lostWritesSchema> => ({
+  name: `${LOST_WRITES_FOLDER}/${id}`,
+  schema: lostWritesSchema,
+  critical: { description: "of them", next: "vedette status" },
 });
-const statesOf = ({ id }: Named): Note<KeyStates> => ({ name: `${FOLDER}/${id}.keys`, shape: KeyStates });
+const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => ({
+  name: `${LOST_WRITES_FOLDER}/${id}.keys`,
+  schema: KeyDigests,
+});
 
-export async function readPartings(store: ClusterStore): Promise<Parting[]> {
-  return (await store.read(PARTINGS)) ?? [];
+export async function readDivergencePoints(store: ClusterStore): Promise<DivergencePoint[]> {
+  return (await store.read(DIVERGENCE_POINTS_RECORD)) ?? [];
 }
 
-export function changePartings(store: ClusterStore, change: (before: Parting[]) => Parting[]): Promise<void> {
-  return store.change(PARTINGS, (before) => change(before ?? []).slice(-MOST_PARTINGS));
+export function updateDivergencePoints(
+  store: ClusterStore,
+  change: (before: DivergencePoint[]) => DivergencePoint[],
+): Promise<void> {
+  return store.update(DIVERGENCE_POINTS_RECORD, (before) =>
+    change(before ?? []).slice(-MAX_DIVERGENCE_POINTS),
+  );
 }
 
-export interface Survey {
+export interface LostWritesScan {
   /** Oldest first. */
-  kept: LostWrites[];
-  unread: UnreadLostWrites[];
+  kept: lostWritesSchema[];
+  unread: UnreadableLostWrites[];
 }
 
 /** Never fails for a record that is damaged or cannot be read: each look asks. */
-export async function surveyLostWrites(store: ClusterStore): Promise<Survey> {
-  const { kept, unread }: Survey = { kept: [], unread: [] };
-  for (const id of await store.notesIn(FOLDER)) {
+export async function scanLostWrites(store: ClusterStore): Promise<LostWritesScan> {
+  const { kept, unread }: LostWritesScan = { kept: [], unread: [] };
+  for (const id of await store.listRecords(LOST_WRITES_FOLDER)) {
     const node = /^\d{8}-\d{6}-([\w-]+)$/.exec(id)?.[1];
     if (node === undefined) continue;
     // A parser quotes the bytes that it has stumbled over, whatever they would do to a terminal.
-    const tell = (error: unknown) =>
-      void unread.push({ id, node, why: explain(error).replaceAll(/\p{C}/gu, "?") });
-    const entry = await store.read(entryOf({ id })).catch(tell);
+    const addUnreadable = (error: unknown) =>
+      void unread.push({ id, node, why: describeError(error).replaceAll(/\p{C}/gu, "?") });
+    const entry = await store.read(getEntryRecord({ id })).catch(addUnreadable);
     if (entry) kept.push(entry);
   }
   return { kept: kept.toSorted((a, b) => a.at - b.at), unread };
 }
 
-export async function readLostWrites(store: ClusterStore): Promise<LostWrites[]> {
-  return (await surveyLostWrites(store)).kept;
+export async function readLostWrites(store: ClusterStore): Promise<lostWritesSchema[]> {
+  return (await scanLostWrites(store)).kept;
 }
 
-export function noteLostWrites(store: ClusterStore, entry: LostWrites): Promise<void> {
-  return store.write(entryOf(entry), entry);
+export function saveLostWrites(store: ClusterStore, entry: lostWritesSchema): Promise<void> {
+  return store.write(getEntryRecord(entry), entry);
 }
 
-export function noteKeyStates(store: ClusterStore, entry: Named, states: KeyStates): Promise<void> {
-  return store.write(statesOf(entry), states);
+export function saveKeyDigests(
+  store: ClusterStore,
+  entry: LostWritesRef,
+  digests: KeyDigests,
+): Promise<void> {
+  return store.write(getKeyDigestsRecord(entry), digests);
 }
 
 /** None where nobody knows what has become of them. */
-export async function readKeyStates(store: ClusterStore, entry: Named): Promise<KeyStates> {
-  return (await store.read(statesOf(entry))) ?? {};
+export async function readKeyDigests(store: ClusterStore, entry: LostWritesRef): Promise<KeyDigests> {
+  return (await store.read(getKeyDigestsRecord(entry))) ?? {};
 }
 
-export async function forgetLostWrites(store: ClusterStore, entry: Named): Promise<void> {
-  await store.write(entryOf(entry), null);
-  await store.write(statesOf(entry), null);
-  await commandsOf(store, entry).delete();
+export async function deleteLostWritesEntry(store: ClusterStore, entry: LostWritesRef): Promise<void> {
+  await store.write(getEntryRecord(entry), null);
+  await store.write(getKeyDigestsRecord(entry), null);
+  await getLostCommandsBlob(store, entry).delete();
 }
 
 /** The commands themselves, in the form of an append-only file, which `redis-cli --pipe` takes. */
-export function commandsOf(store: ClusterStore, { id }: Named): StoredBytes {
-  return store.bytes(`${FOLDER}/${id}.aof`);
+export function getLostCommandsBlob(store: ClusterStore, { id }: LostWritesRef): StoredBlob {
+  return store.getBlob(`${LOST_WRITES_FOLDER}/${id}.aof`);
 }
 
-const keyOf = ({ epoch, from }: Parting) => `${epoch} ${from}`;
+const getDivergenceKey = ({ epoch, from }: DivergencePoint) => `${epoch} ${from}`;
 
 /** Whether all was done about what this master has left. */
-export async function isTold(store: ClusterStore, parting: Parting): Promise<boolean> {
-  return (await store.read(TOLD))?.includes(keyOf(parting)) === true;
+export async function isDivergenceHandled(
+  store: ClusterStore,
+  divergence: DivergencePoint,
+): Promise<boolean> {
+  return (await store.read(HANDLED_DIVERGENCES_RECORD))?.includes(getDivergenceKey(divergence)) === true;
 }
 
-export async function noteTold(store: ClusterStore, parting: Parting): Promise<void> {
-  await store.change(TOLD, (told) => [...new Set(told).add(keyOf(parting))].slice(-MOST_PARTINGS));
+export async function markDivergenceHandled(store: ClusterStore, divergence: DivergencePoint): Promise<void> {
+  await store.update(HANDLED_DIVERGENCES_RECORD, (handled) =>
+    [...new Set(handled).add(getDivergenceKey(divergence))].slice(-MAX_DIVERGENCE_POINTS),
+  );
   // Last: whoever came again and found no stream would note, in place of what is kept, that nothing is.
-  await streamOf(store, parting).delete();
+  await getSavedStreamBlob(store, divergence).delete();
 }
 
 /** The stream that a master without an append-only file had in memory alone, until it is read. */
-export function streamOf(store: ClusterStore, { epoch, from }: Parting): StoredBytes {
-  return store.bytes(`${FOLDER}/${epoch}.${from}.stream`);
+export function getSavedStreamBlob(store: ClusterStore, { epoch, from }: DivergencePoint): StoredBlob {
+  return store.getBlob(`${LOST_WRITES_FOLDER}/${epoch}.${from}.stream`);
 }

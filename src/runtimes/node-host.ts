@@ -1,7 +1,7 @@
 import type { NodeProcess, Progress } from "../cluster/snapshot.ts";
 import type { ConfChange } from "../render/merge-conf.ts";
 import type { NodeId } from "../topology/model.ts";
-import type { Records } from "./records.ts";
+import type { NodeRecords } from "./records.ts";
 import { VedetteError } from "../errors.ts";
 
 /**
@@ -19,8 +19,8 @@ export type NetworkFault = "disconnect" | "reconnect";
 export interface StopResult {
   node: NodeId;
   /** `already` when nothing ran. `killed` when the deadline passed and force was used. */
-  how: "already" | "graceful" | "killed";
-  ms: number;
+  outcome: "already" | "graceful" | "killed";
+  durationMs: number;
 }
 
 export interface StartResult {
@@ -31,9 +31,9 @@ export interface StartResult {
 }
 
 /** The resources that a node's process takes of its machine at this moment. */
-export interface Usage {
+export interface ProcessUsage {
   /** It computes, or would if there were a processor: neither stopped (SIGSTOP) nor waiting for a disk. */
-  computes: boolean;
+  isRunnable: boolean;
   /** Resident. */
   memoryBytes: number;
 }
@@ -62,36 +62,36 @@ export interface NodeHost {
    * How far a node's process is with its data, for one that is too busy to answer. Null when it does nothing of the kind,
    * or nobody can tell.
    */
-  progress(node: NodeId): Promise<Progress | null>;
+  getProgress(node: NodeId): Promise<Progress | null>;
   /** Null without a process, and where nobody can tell. Cheap: it is asked for at each look. */
-  usage(node: NodeId): Promise<Usage | null>;
+  getUsage(node: NodeId): Promise<ProcessUsage | null>;
   /**
    * Whether a node that is told to end leaves all its data on disk, as far as that can be told without asking it: for one
    * that answers nobody.
    */
-  leavesData(node: NodeId): Promise<boolean>;
+  persistsOnShutdown(node: NodeId): Promise<boolean>;
   /** The nodes' and Sentinels' own notes of their roles. */
-  records(): Promise<Records>;
+  readRecords(): Promise<NodeRecords>;
   /** The names of the data sets that Redis nodes hold, as in their records; asked for often. */
-  dataSets(): Promise<Record<NodeId, string | null>>;
+  readDataIds(): Promise<Record<NodeId, string | null>>;
   /** Changes of the topology since the node's own configuration was last brought up to date. */
-  pending(node: NodeId): Promise<ConfChange[]>;
+  getPendingChanges(node: NodeId): Promise<ConfChange[]>;
   /**
    * Makes the node's own configuration, or carries over what the topology changed; never overwrites what Redis
    * and Sentinel have rewritten. `first` is needed only for a node that has none yet.
    */
-  prepare(node: NodeId, first: InitialMaster | null): Promise<void>;
+  prepare(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
   /** Records that the running server has applied and persisted `changes` (default: all pending changes). */
   markConfigApplied(node: NodeId, changes?: readonly ConfChange[]): Promise<void>;
   /**
    * Drops what a node remembers of its last start, when a person has overruled it (`--force-master`). With `first` also what a stopped one
    * remembers of roles, epochs and Sentinels, so that it starts as that says: for who has given the cluster other data.
    */
-  overrule(node: NodeId, first: InitialMaster | null): Promise<void>;
+  resetRole(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
   /** The process that answers at a node's address in its place, as `command (pid N) of cluster NAME in DIRECTORY`. */
-  portOwner(node: NodeId): Promise<string>;
+  describePortOwner(node: NodeId): Promise<string>;
   /** Obstacles to starting these nodes (ports that somebody else has), as sentences. */
-  obstacles(nodes: readonly NodeId[]): Promise<string[]>;
+  findStartBlockers(nodes: readonly NodeId[]): Promise<string[]>;
   /**
    * Starts one node and returns its pid as soon as the process exists. Does nothing if it runs already. Without a
    * `prepare` before, it comes back where its data is, whatever the topology says by now.
@@ -99,11 +99,11 @@ export interface NodeHost {
    */
   start(node: NodeId, options?: { force?: boolean }): Promise<StartResult>;
   /** Ends one node's process, escalating after `deadlineMs`. */
-  stop(node: NodeId, mode: StopMode, deadlineMs: number): Promise<StopResult>;
+  stop(node: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult>;
   /** Living processes of nodes that the topology no longer names; `stop` takes them. */
-  droppedNodes(): Promise<NodeId[]>;
+  listOrphanedNodes(): Promise<NodeId[]>;
   /** Causes a fault to a node's process, or ends it; refuses when no process of ours is there, or it has no network. */
-  fault(node: NodeId, fault: ProcessFault): Promise<void>;
+  injectFault(node: NodeId, fault: ProcessFault): Promise<void>;
   /**
    * Keeps `node` from starting as master until `untilMs` (wall clock) or release: taken before a failover is
    * asked for, so that the old master cannot come back in between.
@@ -116,13 +116,13 @@ export interface NodeHost {
    * With what this node could be run again as it runs now, whatever is installed since: the directory of its programs, or its image.
    * Null where nobody can tell.
    */
-  ranBy(node: NodeId): Promise<string | null>;
+  getBinarySource(node: NodeId): Promise<string | null>;
 }
 
 /** A node that did not end when it was told to: killing it would lose what it holds. `more` is said behind that. */
-export function notSaved(id: NodeId, deadlineMs: number, more = ""): VedetteError {
+export function createUnsavedDataError(id: NodeId, timeoutMs: number, more = ""): VedetteError {
   return new VedetteError(
-    `stopping ${id}: it did not end within ${deadlineMs} ms, and killing it would lose what it has not saved${more}`,
+    `stopping ${id}: it did not end within ${timeoutMs} ms, and killing it would lose what it has not saved${more}`,
     { next: `fix what keeps it from saving, or accept the loss with \`vedette stop ${id} --force\`` },
   );
 }

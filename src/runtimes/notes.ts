@@ -1,17 +1,17 @@
 import * as z from "zod";
 import type {
-  Dismissed,
-  KeysKept,
+  FindingDismissal,
+  KeyCountBaseline,
   OverloadEvent,
-  ScheduledSeen,
-  ScriptsRefusedSeen,
-  UndeliveredSeen,
+  ScheduledTaskStatus,
+  ScriptBlockStatus,
+  AlertDeliveryFailures,
 } from "../cluster/upkeep-seen.ts";
-import type { Note } from "./cluster-store.ts";
-import { Adopted } from "./origin.ts";
+import type { StateRecord } from "./cluster-store.ts";
+import { AdoptedOrigin } from "./origin.ts";
 
 /** A pause, from before the first Sentinel is told until the last one is put back. Times are wall clock ms. */
-const PauseShape = z.object({
+const pauseRecordSchema = z.object({
   /** Tells this pause from a later one. */
   id: z.string(),
   by: z.string(),
@@ -24,49 +24,55 @@ const PauseShape = z.object({
   /** `until` was cut short on request. */
   cut: z.boolean().optional(),
 });
-export type PauseRecord = z.infer<typeof PauseShape>;
+export type PauseRecord = z.infer<typeof pauseRecordSchema>;
 
 /** Also one whose time is over: then its changes are still to be put back. */
-export const PAUSE: Note<PauseRecord> = { name: "run/pause", shape: PauseShape };
+export const PAUSE_RECORD: StateRecord<PauseRecord> = { name: "run/pause", schema: pauseRecordSchema };
 
-const ShutOutShape = z.object({
+const sentinelBlockSchema = z.object({
   /** Wall clock ms. */
   since: z.number(),
   /** Those that may refuse the application. */
   sentinels: z.array(z.string()),
 });
-export type ShutOut = z.infer<typeof ShutOutShape>;
+export type SentinelBlock = z.infer<typeof sentinelBlockSchema>;
 
 /**
  * Sentinels refuse the application for now. Written before the first of them is told, so that whoever follows a steward that died
  * lets it in again.
  */
-export const SHUT_OUT: Note<ShutOut> = { name: "run/shut-out", shape: ShutOutShape };
+export const SENTINEL_BLOCK_RECORD: StateRecord<SentinelBlock> = {
+  name: "run/shut-out",
+  schema: sentinelBlockSchema,
+};
 
-const KeptOutShape = z.object({
+const dataNodeBlockSchema = z.object({
   /** Wall clock ms. */
   since: z.number(),
   /** Those that may refuse the application. */
   nodes: z.array(z.string()),
 });
-export type KeptOut = z.infer<typeof KeptOutShape>;
+export type DataNodeBlock = z.infer<typeof dataNodeBlockSchema>;
 
 /** Data nodes that were killed since the application held all of them refuse it for now. Written before the first of them is killed. */
-export const KEPT_OUT: Note<KeptOut> = { name: "run/kept-out", shape: KeptOutShape };
+export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
+  name: "run/kept-out",
+  schema: dataNodeBlockSchema,
+};
 
 /**
  * The application has lost its scripts, after some that did not end: since when (wall clock ms), and how many had to be ended. A person
  * takes it back.
  */
-export const SCRIPTS_REFUSED: Note<ScriptsRefusedSeen> = {
+export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptBlockStatus> = {
   name: "run/scripts-refused",
-  shape: z.object({ since: z.number(), ended: z.number() }),
+  schema: z.object({ since: z.number(), ended: z.number() }),
 };
 
 /** The latest overload of each cause and node that the supervisor reported without restricting the application. */
-export const APPLICATION_OVERLOAD: Note<OverloadEvent[]> = {
+export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
   name: "run/overloads",
-  shape: z.array(
+  schema: z.array(
     z.object({
       cause: z.enum(["endless-scripts", "blocked-nodes", "sentinel-memory"]),
       node: z.string().nullable(),
@@ -76,22 +82,22 @@ export const APPLICATION_OVERLOAD: Note<OverloadEvent[]> = {
 };
 
 /** The access that a foreign server was given so that our nodes and Sentinels get in: to be taken back, and nothing else with it. */
-const AdmissionShape = z.object({
+const grantedAccessSchema = z.object({
   /** Users that it did not have. */
   users: z.array(z.string()).default([]),
   /** Users of its own that have our password beside theirs. */
   shared: z.array(z.string()).default([]),
 });
-export type Admission = z.infer<typeof AdmissionShape>;
+export type GrantedAccess = z.infer<typeof grantedAccessSchema>;
 
-const ErrorCountersShape = z.object({
+const errorCountersSchema = z.object({
   runId: z.string(),
   /** `unexpected_error_replies`: commands from a master that the server could not run. */
   rejected: z.number(),
   /** A call count that only CONFIG RESETSTAT lowers. */
   markerCalls: z.number(),
 });
-export type ErrorCounters = z.infer<typeof ErrorCountersShape>;
+export type ErrorCounters = z.infer<typeof errorCountersSchema>;
 
 /** A Sentinel or replica of the adopted server that the operator has named. */
 const PEER_FIELDS = {
@@ -101,7 +107,7 @@ const PEER_FIELDS = {
   owner: z.number().nullish(),
 };
 
-const GuestShape = AdmissionShape.extend({
+const externalMasterSchema = grantedAccessSchema.extend({
   host: z.string(),
   port: z.number(),
   /** Wall clock ms. */
@@ -115,18 +121,21 @@ const GuestShape = AdmissionShape.extend({
   /** `adopt --back` has begun to leave it as it was: it may not know our users any more. */
   leaving: z.boolean().optional(),
   /** Those that watched it before, and decide together with ours since. */
-  sentinels: z.array(AdmissionShape.extend(PEER_FIELDS)).default([]),
+  sentinels: z.array(grantedAccessSchema.extend(PEER_FIELDS)).default([]),
   /** Its own replicas, with their original `replica-priority` (null if unknown). */
   replicas: z.array(z.object({ ...PEER_FIELDS, priority: z.number().nullable() })).optional(),
   /** Its error counters when it was last the master. */
-  errorBaseline: ErrorCountersShape.nullish(),
+  errorBaseline: errorCountersSchema.nullish(),
 });
-export type Guest = z.infer<typeof GuestShape>;
+export type ExternalMaster = z.infer<typeof externalMasterSchema>;
 
 /** The server that is adopted, from before it is told anything. */
-export const GUEST: Note<Guest> = { name: "guest", shape: GuestShape };
+export const EXTERNAL_MASTER_RECORD: StateRecord<ExternalMaster> = {
+  name: "guest",
+  schema: externalMasterSchema,
+};
 
-const GuestLoginShape = z.object({
+const externalMasterLoginSchema = z.object({
   /** As whom it went to a master of its own; "" for nobody. */
   masteruser: z.string(),
   masterauth: z.string(),
@@ -136,28 +145,31 @@ const GuestLoginShape = z.object({
 });
 
 /** The guest's login, which has to be put back as it was. Among the secrets: the other notes are for everybody's eyes. */
-export const GUEST_LOGIN: Note<z.infer<typeof GuestLoginShape>> = {
+export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMasterLoginSchema>> = {
   name: "secrets/guest-login",
-  shape: GuestLoginShape,
+  schema: externalMasterLoginSchema,
 };
 
 /** A time without writes that goes on, and when it was last seen to be so: wall clock ms. */
-const OutageShape = z.object({ since: z.number(), seenAt: z.number() });
-export type Outage = z.infer<typeof OutageShape>;
+const writeOutageSchema = z.object({ since: z.number(), seenAt: z.number() });
+export type WriteOutage = z.infer<typeof writeOutageSchema>;
 
 /** Kept while it goes on: a steward that finds it here knows until when its predecessor saw it. */
-export const OUTAGE: Note<Outage> = { name: "run/outage", shape: OutageShape };
+export const WRITE_OUTAGE_RECORD: StateRecord<WriteOutage> = {
+  name: "run/outage",
+  schema: writeOutageSchema,
+};
 
 /** With what nodes ran before the last upgrade: as `Runtime.ranBy` has it, and its version. */
-export const RAN_BEFORE: Note<{ by: string; version: string | null }> = {
+export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string | null }> = {
   name: "ran-before",
-  shape: z.object({ by: z.string(), version: z.string().nullable() }),
+  schema: z.object({ by: z.string(), version: z.string().nullable() }),
 };
 
 /** Works that the steward does by a schedule. */
-export type Scheduled = "backup" | "prune" | "drill";
+export type ScheduledTask = "backup" | "prune" | "drill";
 
-const ScheduledShape = z.object({
+const scheduledRunSchema = z.object({
   handled: z.number(),
   at: z.number(),
   running: z.boolean(),
@@ -166,16 +178,16 @@ const ScheduledShape = z.object({
 });
 
 /** The outcome of the last run of a scheduled work. */
-export const scheduled = (work: Scheduled): Note<ScheduledSeen> => ({
-  name: `run/${work}`,
-  shape: ScheduledShape,
+export const getScheduledRunRecord = (task: ScheduledTask): StateRecord<ScheduledTaskStatus> => ({
+  name: `run/${task}`,
+  schema: scheduledRunSchema,
 });
 
 /**
  * How far a node is, told in one moment. Two of them tell whether it got all data anew in between, which goes past its
  * append-only file: then more came over its link than its offset has advanced by.
  */
-const Position = z.object({
+const archivePositionSchema = z.object({
   replId: z.string().nullable(),
   /** `total_net_repl_input_bytes` of INFO. */
   received: z.number(),
@@ -184,9 +196,9 @@ const Position = z.object({
   /** Of a master that was promoted: the history that it follows, and up to which offset. */
   before: z.object({ replId: z.string(), offset: z.number() }).nullable(),
 });
-export type ArchivePosition = z.infer<typeof Position>;
+export type ArchivePosition = z.infer<typeof archivePositionSchema>;
 
-const ArchiveShape = z.object({
+const archiveStateSchema = z.object({
   node: z.string().nullable(),
   at: z.number(),
   until: z.number().nullable(),
@@ -194,45 +206,51 @@ const ArchiveShape = z.object({
   /** The chain that grows. */
   chain: z.string().nullable(),
   /** Where its node was then. */
-  position: Position.nullable(),
+  position: archivePositionSchema.nullable(),
 });
 
 /** How far the archive of append-only files is, written after each look for something new. Without it a new chain begins. */
-export const ARCHIVE: Note<z.infer<typeof ArchiveShape>> = { name: "run/archive", shape: ArchiveShape };
+export const ARCHIVE_RECORD: StateRecord<z.infer<typeof archiveStateSchema>> = {
+  name: "run/archive",
+  schema: archiveStateSchema,
+};
 
-const counts = z.record(z.string(), z.number());
+const keyCountsSchema = z.record(z.string(), z.number());
 
 /** The key counts from the last backup before keys went, or else from the last backup. */
-export const KEYS: Note<KeysKept> = {
+export const KEY_COUNTS_RECORD: StateRecord<KeyCountBaseline> = {
   name: "run/keys",
-  shape: z.object({
+  schema: z.object({
     id: z.string().nullable(),
     place: z.string(),
     time: z.number(),
-    keys: counts,
-    expires: counts,
+    keys: keyCountsSchema,
+    expires: keyCountsSchema,
     ends: z.array(z.number()),
     fell: z.object({ time: z.number(), keys: z.number() }).nullable(),
   }),
 };
 
 /** Ways on which Alertmanager reaches nobody, as the steward has seen. */
-export const UNDELIVERED: Note<UndeliveredSeen> = {
+export const FAILED_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
   name: "run/undelivered",
-  shape: z.object({ ways: z.array(z.object({ id: z.string(), why: z.string().nullable() })) }),
+  schema: z.object({ ways: z.array(z.object({ id: z.string(), why: z.string().nullable() })) }),
 };
 
 /** An alert to try whom alerts reach: it fires as long as this is there and the time has not come. */
-export const TEST_ALERT: Note<{ id: string; until: number }> = {
+export const TEST_ALERT_RECORD: StateRecord<{ id: string; until: number }> = {
   name: "run/test-alert",
-  shape: z.object({ id: z.string(), until: z.number() }),
+  schema: z.object({ id: z.string(), until: z.number() }),
 };
 
 /** Notes that are told no more, by their codes. */
-export const DISMISSED: Note<Record<string, Dismissed>> = {
+export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismissal>> = {
   name: "dismissed",
-  shape: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
+  schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
 };
 
 /** Other clusters whose backups are this one's, too. */
-export const ADOPTED: Note<Adopted[]> = { name: "adopted", shape: z.array(Adopted) };
+export const ADOPTED_ORIGINS_RECORD: StateRecord<AdoptedOrigin[]> = {
+  name: "adopted",
+  schema: z.array(AdoptedOrigin),
+};

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { removeTree } from "./state/files.ts";
-import { processProgress } from "./process-progress.ts";
+import { readProcessProgress } from "./process-progress.ts";
 
 /** A process that works in a data directory of two append-only files of 100 bytes each, with a descriptor of its own. */
-async function processWith(redirection: string): Promise<number> {
+async function spawnWithDescriptor(redirection: string): Promise<number> {
   const dir = mkdtempSync(join(tmpdir(), "vedette-progress-"));
   mkdirSync(join(dir, "appendonlydir"));
   for (const part of ["1.base.rdb", "1.incr.aof"])
@@ -26,24 +26,27 @@ async function processWith(redirection: string): Promise<number> {
 const READ_40 = "; dd bs=40 count=1 <&9 2>/dev/null";
 
 it.skipIf(process.platform !== "linux")("tells how far a process has read or written its data", async () => {
-  const told = async (redirection: string) => processProgress(await processWith(redirection));
+  const measureProgress = async (redirection: string) =>
+    readProcessProgress(await spawnWithDescriptor(redirection));
   const load = { work: "load", unit: "bytes" };
-  expect(await told(`<dump.rdb${READ_40}`)).toEqual({ ...load, done: 40, total: 100 });
-  expect(await told(`<appendonlydir/appendonly.aof.1.base.rdb${READ_40}`)).toEqual({
+  expect(await measureProgress(`<dump.rdb${READ_40}`)).toEqual({ ...load, done: 40, total: 100 });
+  expect(await measureProgress(`<appendonlydir/appendonly.aof.1.base.rdb${READ_40}`)).toEqual({
     ...load,
     done: 40,
     total: 200,
   });
-  expect(await told(`<appendonlydir/appendonly.aof.1.incr.aof${READ_40}`)).toEqual({
+  expect(await measureProgress(`<appendonlydir/appendonly.aof.1.incr.aof${READ_40}`)).toEqual({
     ...load,
     done: 140,
     total: 200,
   });
   const save = { work: "save", done: 7, total: null, unit: "bytes" };
-  expect(await told(">temp-7.rdb; printf 1234567 >&9")).toEqual(save);
+  expect(await measureProgress(">temp-7.rdb; printf 1234567 >&9")).toEqual(save);
 });
 
 it("tells nothing of a process that does neither, nor of one that is gone", async () => {
-  expect(processProgress(await processWith(">>appendonlydir/appendonly.aof.1.incr.aof"))).toBeNull();
-  expect(processProgress(2 ** 30)).toBeNull();
+  expect(
+    readProcessProgress(await spawnWithDescriptor(">>appendonlydir/appendonly.aof.1.incr.aof")),
+  ).toBeNull();
+  expect(readProcessProgress(2 ** 30)).toBeNull();
 });

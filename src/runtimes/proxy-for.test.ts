@@ -1,19 +1,19 @@
 import { expect, it } from "vitest";
-import { proxyFor } from "./proxy-for.ts";
+import { getProxyForUrl } from "./proxy-for.ts";
 
 const HTTPS_PROXY = "http://proxy.example.com:3128";
 const BUCKET = "https://backups.s3.example.com/redis";
-const through = (link: string, variables: Record<string, string> = {}) =>
-  proxyFor(link, { HTTPS_PROXY, ...variables });
+const resolveProxy = (url: string, env: Record<string, string> = {}) =>
+  getProxyForUrl(url, { HTTPS_PROXY, ...env });
 
 it("a link goes through the proxy that the environment has for its kind", () => {
-  expect(through(BUCKET)).toBe(HTTPS_PROXY);
-  expect(through("http://hooks.example.com")).toBeNull();
-  expect(through("http://hooks.example.com", { http_proxy: "other:8080" })).toBe("http://other:8080");
-  expect(proxyFor(BUCKET, { ALL_PROXY: HTTPS_PROXY })).toBe(HTTPS_PROXY);
-  expect(proxyFor(BUCKET, {})).toBeNull();
-  expect(through(BUCKET, { HTTPS_PROXY: "socks5://x:1" })).toBeNull();
-  expect(through("no link")).toBeNull();
+  expect(resolveProxy(BUCKET)).toBe(HTTPS_PROXY);
+  expect(resolveProxy("http://hooks.example.com")).toBeNull();
+  expect(resolveProxy("http://hooks.example.com", { http_proxy: "other:8080" })).toBe("http://other:8080");
+  expect(getProxyForUrl(BUCKET, { ALL_PROXY: HTTPS_PROXY })).toBe(HTTPS_PROXY);
+  expect(getProxyForUrl(BUCKET, {})).toBeNull();
+  expect(resolveProxy(BUCKET, { HTTPS_PROXY: "socks5://x:1" })).toBeNull();
+  expect(resolveProxy("no link")).toBeNull();
 });
 
 it.each([
@@ -27,8 +27,8 @@ it.each([
   ["fd00::/8", "https://[fd00::1]:9000"],
   ["", "https://localhost:9000"],
   ["", "https://127.0.0.1:9000"],
-])("but for NO_PROXY=%s it goes straight to %s", (NO_PROXY, link) => {
-  expect(through(link, { NO_PROXY })).toBeNull();
+])("but for NO_PROXY=%s it goes straight to %s", (NO_PROXY, url) => {
+  expect(resolveProxy(url, { NO_PROXY })).toBeNull();
 });
 
 it.each([
@@ -37,6 +37,6 @@ it.each([
   ["10.0.0.0/8", "https://192.0.2.1"],
   ["10.0.0.0/99", "https://10.1.2.3"],
   ["10.1.2.3", BUCKET],
-])("and not for NO_PROXY=%s to %s", (NO_PROXY, link) => {
-  expect(through(link, { NO_PROXY })).toBe(HTTPS_PROXY);
+])("and not for NO_PROXY=%s to %s", (NO_PROXY, url) => {
+  expect(resolveProxy(url, { NO_PROXY })).toBe(HTTPS_PROXY);
 });

@@ -1,16 +1,16 @@
 import type { Address } from "../cluster/snapshot.ts";
-import { dataFormat, type DataFormat } from "./data-format.ts";
-import { unreadData, type UnreadData, type Places } from "./unread-data.ts";
-import { settingOf, type NodeId, type RedisNode } from "../topology/model.ts";
+import { detectDataFormat, type DataFormat } from "./data-format.ts";
+import { findOrphanedData, type OrphanedData, type DataFileProbes } from "./unread-data.ts";
+import { getDirectiveValue, type NodeId, type RedisNode } from "../topology/model.ts";
 
 /**
  * The cluster's written record of itself, read while it may be down. Live replication offsets are no part
  * of it: they restart at 1.
  */
-export interface Records {
+export interface NodeRecords {
   redis: RedisRecord[];
   sentinels: SentinelRecord[];
-  positions: Positions | null;
+  positions: ReplicationPositions | null;
 }
 
 export interface RedisRecord {
@@ -21,7 +21,7 @@ export interface RedisRecord {
   follows: Address | null;
   hasData: boolean;
   /** Data that it has written and would not read with its present settings. */
-  unread: UnreadData | null;
+  unread: OrphanedData | null;
   /** In what its data is written; null without any. */
   format: DataFormat | null;
   /** The name of the data set in the node's directory: another one after a wipe. Null before its first start. */
@@ -38,16 +38,16 @@ export interface SentinelRecord {
 }
 
 /** Written regularly by the steward. */
-export interface Positions {
+export interface ReplicationPositions {
   /** Wall clock ms of the record. */
   at: number;
   epoch: number;
   /** The node that a majority of Sentinels named. */
   master: NodeId | null;
-  nodes: Record<NodeId, Position>;
+  nodes: Record<NodeId, ReplicationPosition>;
 }
 
-export interface Position {
+export interface ReplicationPosition {
   at: number;
   role: "master" | "replica";
   replId: string;
@@ -61,36 +61,36 @@ export interface Position {
 }
 
 /** The files in a Redis node's directories; null for one that is not there. */
-export interface RedisFiles extends Places {
+export interface RedisFiles extends DataFileProbes {
   conf: string | null;
   /** The configuration with which it would start now; null as `conf`. */
-  next: string | null;
-  started: string | null;
+  nextConf: string | null;
+  startRecord: string | null;
   dataId: string | null;
 }
 
 /** A Redis node's own notes of its role. */
-export function redisRecord(
+export function buildRedisRecord(
   node: RedisNode,
-  { conf, next, started, dataId, ...places }: RedisFiles,
+  { conf, nextConf, startRecord, dataId, ...probes }: RedisFiles,
 ): RedisRecord {
-  const follows = conf === null ? null : followed(conf);
+  const replicaOf = conf === null ? null : parseReplicaOf(conf);
   return {
     node: node.id,
     known: conf !== null,
-    follows,
-    hasData: dataFiles(node).some((name) => places.size(`${node.dataDir}/${name}`) > 0),
-    unread: conf === null || next === null ? null : unreadData(conf, next, places),
-    format: conf === null ? null : dataFormat(conf, places),
+    follows: replicaOf,
+    hasData: listDataFileNames(node).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
+    unread: conf === null || nextConf === null ? null : findOrphanedData(conf, nextConf, probes),
+    format: conf === null ? null : detectDataFormat(conf, probes),
     dataId: dataId?.trim() || null,
-    epoch: livedEpoch(started, follows),
+    epoch: computeReachedEpoch(startRecord, replicaOf),
   };
 }
 
 /** A Sentinel's configuration as it has rewritten it; `cluster` is the master's name. */
-export function sentinelRecord(node: NodeId, cluster: string, conf: string | null): SentinelRecord {
-  const monitor = /^sentinel monitor (\S+) (\S+) (\d+) \d+/m.exec(unquoted(conf ?? ""));
-  const epoch = /^sentinel config-epoch \S+ (\d+)/m.exec(unquoted(conf ?? ""));
+export function parseSentinelRecord(node: NodeId, cluster: string, conf: string | null): SentinelRecord {
+  const monitor = /^sentinel monitor (\S+) (\S+) (\d+) \d+/m.exec(stripQuotes(conf ?? ""));
+  const epoch = /^sentinel config-epoch \S+ (\d+)/m.exec(stripQuotes(conf ?? ""));
   const host = monitor?.[2];
   return {
     node,
@@ -101,7 +101,7 @@ export function sentinelRecord(node: NodeId, cluster: string, conf: string | nul
 }
 
 /** Of a node of which nothing is there. */
-export function unknownRedis(node: NodeId): RedisRecord {
+export function createEmptyRedisRecord(node: NodeId): RedisRecord {
   return {
     node,
     known: false,
@@ -114,11 +114,11 @@ export function unknownRedis(node: NodeId): RedisRecord {
   };
 }
 
-export function unknownSentinel(node: NodeId): SentinelRecord {
+export function createEmptySentinelRecord(node: NodeId): SentinelRecord {
   return { node, known: false, master: null, epoch: 0 };
 }
 
-const START_RECORD = /^(0|[1-9]\d*) (master|forced|replica)(?: (\S+) (\d+))? *\n/;
+const START_RECORD_PATTERN = /^(0|[1-9]\d*) (master|forced|replica)(?: (\S+) (\d+))? *\n/;
 
 /** Formats a start record that holds an epoch and no role, so that it is valid with any configuration. */
 export function formatEpochRecord(epoch: number): string {
@@ -126,13 +126,13 @@ export function formatEpochRecord(epoch: number): string {
 }
 
 /** The same rule as `lived_epoch` of assets/node-start.sh, which writes `started`: "EPOCH ROLE [HOST PORT]". Null if the record is damaged. */
-export function livedEpoch(started: string | null, follows: Address | null): number | null {
-  if (started === null) return 0;
-  const [, epoch, role, host, port] = START_RECORD.exec(started) ?? [];
+export function computeReachedEpoch(startRecord: string | null, replicaOf: Address | null): number | null {
+  if (startRecord === null) return 0;
+  const [, epoch, role, host, port] = START_RECORD_PATTERN.exec(startRecord) ?? [];
   if (epoch === undefined) return null;
   if (role === "forced") return Number(epoch);
   const unchanged =
-    role === "master" ? follows === null : follows?.host === host && String(follows?.port) === port;
+    role === "master" ? replicaOf === null : replicaOf?.host === host && String(replicaOf?.port) === port;
   return Number(epoch) + (unchanged ? 0 : 1);
 }
 
@@ -140,19 +140,19 @@ export function livedEpoch(started: string | null, follows: Address | null): num
  * Where a node's data is. With appendonly on, Redis reads the append-only files alone: a dump.rdb beside them is not
  * data (trap T1).
  */
-function dataFiles(node: RedisNode): string[] {
-  const value = (name: string, fallback: string) => settingOf(node, name) ?? fallback;
-  if (!node.appendOnly) return [value("dbfilename", "dump.rdb")];
-  return [value("appendfilename", "appendonly.aof"), value("appenddirname", "appendonlydir")];
+function listDataFileNames(node: RedisNode): string[] {
+  const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
+  if (!node.appendOnly) return [getSetting("dbfilename", "dump.rdb")];
+  return [getSetting("appendfilename", "appendonly.aof"), getSetting("appenddirname", "appendonlydir")];
 }
 
 /** The master that a configuration follows; null = it says that its node is one. */
-export function followed(conf: string): Address | null {
-  const line = [...unquoted(conf).matchAll(/^(?:replicaof|slaveof) (\S+) (\d+)\s*$/gm)].at(-1);
+export function parseReplicaOf(conf: string): Address | null {
+  const line = [...stripQuotes(conf).matchAll(/^(?:replicaof|slaveof) (\S+) (\d+)\s*$/gm)].at(-1);
   return line?.[1] === undefined ? null : { host: line[1], port: Number(line[2]) };
 }
 
 /** Redis quotes arguments that need it; names and addresses never hold a quote themselves. */
-function unquoted(conf: string): string {
+function stripQuotes(conf: string): string {
   return conf.replaceAll('"', "");
 }

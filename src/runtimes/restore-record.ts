@@ -1,5 +1,5 @@
 import * as z from "zod";
-import type { Note } from "./cluster-store.ts";
+import type { StateRecord } from "./cluster-store.ts";
 
 /**
  * How far a restore is, written down before anything of that phase is done:
@@ -12,9 +12,9 @@ import type { Note } from "./cluster-store.ts";
  */
 export const RESTORE_PHASES = ["aside", "install", "start", "done", "back"] as const;
 
-const keysPerDatabase = z.record(z.string(), z.number());
+const keyCountsSchema = z.record(z.string(), z.number());
 
-const RestoreRecordShape = z.object({
+const restoreRecordSchema = z.object({
   schema: z.literal(1),
   /** Id of a backup, or the absolute path of a file. */
   what: z.string(),
@@ -31,9 +31,9 @@ const RestoreRecordShape = z.object({
   previous: z.string().nullable(),
   /** Of the Sentinels, from then on: higher than any that anybody had written down. */
   epoch: z.number(),
-  keys: keysPerDatabase,
+  keys: keyCountsSchema,
   /** Of the keys, those that go by themselves. */
-  expires: keysPerDatabase,
+  expires: keyCountsSchema,
   /** How many replicas copy at a time; null: all. */
   parallel: z.number().nullable(),
   /** Keys that had run out came back without a lifetime. */
@@ -42,14 +42,14 @@ const RestoreRecordShape = z.object({
   force: z.boolean().optional(),
 });
 
-export type RestoreRecord = z.infer<typeof RestoreRecordShape>;
+export type RestoreRecord = z.infer<typeof restoreRecordSchema>;
 
 /** The restore that is under way or not committed yet. */
-export const RESTORE: Note<RestoreRecord> = {
+export const RESTORE_RECORD: StateRecord<RestoreRecord> = {
   name: "restore",
-  shape: RestoreRecordShape,
-  guards: {
-    tells: "how far a restore is",
+  schema: restoreRecordSchema,
+  critical: {
+    description: "how far a restore is",
     next: "old data is in aside-* below the data directories: look there before you delete that file",
   },
 };

@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { USERS } from "../topology/users.ts";
-import type { Note } from "./cluster-store.ts";
+import { ACL_USERS } from "../topology/users.ts";
+import type { StateRecord } from "./cluster-store.ts";
 
 /**
  * How far a rotation is, written before anything of that phase is done:
@@ -11,9 +11,9 @@ import type { Note } from "./cluster-store.ts";
  */
 export const ROTATION_PHASES = ["accept", "use", "retire"] as const;
 
-const Record = z.object({
+const rotationRecordSchema = z.object({
   schema: z.literal(1),
-  users: z.array(z.enum(USERS)),
+  users: z.array(z.enum(ACL_USERS)),
   phase: z.enum(ROTATION_PHASES),
   /** When the new passwords took the old ones' place: wall clock ms; null before. */
   since: z.number().nullable(),
@@ -21,14 +21,14 @@ const Record = z.object({
   endsAdoption: z.literal(true).optional(),
 });
 
-export type RotationRecord = z.infer<typeof Record>;
+export type RotationRecord = z.infer<typeof rotationRecordSchema>;
 
 /** The rotation that is under way. */
-export const ROTATION: Note<RotationRecord> = {
+export const ROTATION_RECORD: StateRecord<RotationRecord> = {
   name: "rotation",
-  shape: Record,
-  guards: {
-    tells: "how far a rotation of passwords is",
+  schema: rotationRecordSchema,
+  critical: {
+    description: "how far a rotation of passwords is",
     next: "*.next and *.previous in secrets/ are the other passwords: look before you delete that file",
   },
 };

@@ -1,9 +1,9 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../errors.ts";
-import { INSIDE_DATA } from "../topology/container-view.ts";
+import { CONTAINER_DATA_DIR } from "../topology/container-view.ts";
 import type { NodeId } from "../topology/model.ts";
-import { heldDir, type DataFile, type DataRoom, type HoldingWork } from "./node-data.ts";
+import { getPinnedFilesDir, type DataFile, type DataDiskUsage, type PinningTask } from "./node-data.ts";
 
 /**
  * Runs a shell script in the container, as the server's user. What it prints comes as a stream, which ends with a VedetteError that has its
@@ -11,146 +11,155 @@ import { heldDir, type DataFile, type DataRoom, type HoldingWork } from "./node-
  *
  * @param what for errors, such as `reading dump.rdb`
  */
-export type Shell = (what: string, script: string, args: readonly string[]) => Promise<Readable>;
+export type ContainerShell = (action: string, script: string, args: readonly string[]) => Promise<Readable>;
 
 /** A volume, with what runs a shell script on it and returns what that prints. */
-export interface Volume {
+export interface ShellVolume {
   name: string;
-  run: (doing: string, script: string, args: readonly string[]) => Promise<string>;
+  run: (action: string, script: string, args: readonly string[]) => Promise<string>;
 }
 
 /**
  * The part of `NodeData` that containers and pods have in common: data is looked at and moved by a shell that has it at /data. The node's
  * records (`vedette`) stay: they are no data.
  */
-export abstract class ShellData {
+export abstract class ShellNodeData {
   /** Beside a server that runs. */
-  protected abstract shell(id: NodeId): Shell;
+  protected abstract getShell(id: NodeId): ContainerShell;
   /** Also where none does. */
-  protected abstract volume(id: NodeId): Volume;
-  protected abstract runs(id: NodeId, doing: string): Promise<boolean>;
+  protected abstract getVolume(id: NodeId): ShellVolume;
+  protected abstract isRunning(id: NodeId, action: string): Promise<boolean>;
 
-  async room(id: NodeId): Promise<DataRoom> {
-    const volume = this.volume(id);
-    const doing = `measuring volume ${volume.name}`;
-    const said = await volume.run(doing, ROOM, []);
-    const [disk = "", free, used, ...aside] = said.trim().split("\n");
+  async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
+    const volume = this.getVolume(id);
+    const action = `measuring volume ${volume.name}`;
+    const output = await volume.run(action, DISK_USAGE_SCRIPT, []);
+    const [disk = "", free, used, ...aside] = output.trim().split("\n");
     const kilobytes = [free, used].map(Number);
     if (kilobytes.some((each) => !Number.isFinite(each)))
-      throw new VedetteError(`${doing}: it says ${said.trim()}`);
+      throw new VedetteError(`${action}: it says ${output.trim()}`);
     const [freeKb = 0, usedKb = 0] = kilobytes;
     return {
       disk,
       freeBytes: freeKb * 1024,
       bytes: usedKb * 1024,
-      aside: aside.map((dir) => placeIn(volume, dir)),
+      aside: aside.map((dir) => describeVolumePath(volume, dir)),
     };
   }
 
   async setAside(id: NodeId, stamp: number): Promise<string> {
-    const volume = await this.stopped(id, "setting aside the data of");
-    await volume.run(`setting the data in volume ${volume.name} aside`, SET_ASIDE, [String(stamp)]);
-    return placeIn(volume, `/data/aside-${stamp}`);
+    const volume = await this.requireStoppedVolume(id, "setting aside the data of");
+    await volume.run(`setting the data in volume ${volume.name} aside`, SET_ASIDE_SCRIPT, [String(stamp)]);
+    return describeVolumePath(volume, `/data/aside-${stamp}`);
   }
 
-  async keepAside(id: NodeId, stamp: number): Promise<string | null> {
-    const volume = this.volume(id);
-    const said = await volume.run(`keeping the data in volume ${volume.name}`, KEEP_ASIDE, [String(stamp)]);
-    return said.trim() === "" ? null : placeIn(volume, `/data/aside-${stamp}`);
+  async linkAside(id: NodeId, stamp: number): Promise<string | null> {
+    const volume = this.getVolume(id);
+    const output = await volume.run(`keeping the data in volume ${volume.name}`, LINK_ASIDE_SCRIPT, [
+      String(stamp),
+    ]);
+    return output.trim() === "" ? null : describeVolumePath(volume, `/data/aside-${stamp}`);
   }
 
-  async takeBack(id: NodeId, stamp: number, merge: boolean): Promise<void> {
-    const volume = await this.stopped(id, "taking back the data of");
+  async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
+    const volume = await this.requireStoppedVolume(id, "taking back the data of");
     const args = [String(stamp), String(merge)];
-    await volume.run(`taking back old data in volume ${volume.name}`, TAKE_BACK, args);
+    await volume.run(`taking back old data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
   }
 
   async deleteAside(id: NodeId): Promise<void> {
-    const volume = this.volume(id);
-    await volume.run(`deleting old data in volume ${volume.name}`, DELETE_ASIDE, []);
+    const volume = this.getVolume(id);
+    await volume.run(`deleting old data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, []);
   }
 
   async list(id: NodeId, dir: string): Promise<DataFile[]> {
     // Names last, for they may hold anything but a line's end; a file that is gone by then is left out.
     const script =
       'cd "$1" 2>/dev/null || exit 0; for f in *; do [ -f "$f" ] && stat -c "%s %Y %n" "$f" || :; done';
-    const said = await text(await this.shell(id)(`listing ${dir}`, script, [`${INSIDE_DATA}/${dir}`]));
-    return said.split("\n").flatMap((line) => {
+    const output = await text(
+      await this.getShell(id)(`listing ${dir}`, script, [`${CONTAINER_DATA_DIR}/${dir}`]),
+    );
+    return output.split("\n").flatMap((line) => {
       const [, bytes, seconds, name] = /^(\d+) (\d+) (.+)$/.exec(line) ?? [];
       if (name === undefined) return [];
-      return [{ name, bytes: Number(bytes), changedMs: Number(seconds) * 1000 }];
+      return [{ name, bytes: Number(bytes), modifiedAtMs: Number(seconds) * 1000 }];
     });
   }
 
   async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
     if (end !== undefined && end <= start) return Readable.from([]);
-    const rest = `tail -c +${start + 1} "$1"`;
+    const tailCommand = `tail -c +${start + 1} "$1"`;
     // Of a pipe only the last exit code counts: that the file is there is asked before.
-    const script = end === undefined ? rest : `: < "$1" && ${rest} | head -c ${end - start}`;
-    return this.shell(id)(`reading ${path}`, script, [`${INSIDE_DATA}/${path}`]);
+    const script = end === undefined ? tailCommand : `: < "$1" && ${tailCommand} | head -c ${end - start}`;
+    return this.getShell(id)(`reading ${path}`, script, [`${CONTAINER_DATA_DIR}/${path}`]);
   }
 
-  async hold(id: NodeId, work: HoldingWork, path: string): Promise<void> {
+  async pinFile(id: NodeId, task: PinningTask, path: string): Promise<void> {
     const script = 'mkdir -p -m 700 "$2" && { [ -e "$2/${1##*/}" ] || ln "$1" "$2/"; }';
-    const paths = [`${INSIDE_DATA}/${path}`, `${INSIDE_DATA}/${heldDir(work)}`];
-    await text(await this.shell(id)(`holding ${path}`, script, paths));
+    const paths = [`${CONTAINER_DATA_DIR}/${path}`, `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`];
+    await text(await this.getShell(id)(`holding ${path}`, script, paths));
   }
 
-  async holdAll(id: NodeId, work: HoldingWork, from: string, prefix: string): Promise<void> {
-    const paths = [`${INSIDE_DATA}/${from}`, `${INSIDE_DATA}/${heldDir(work)}`, prefix];
-    await text(await this.shell(id)(`holding ${from}`, HOLD_ALL, paths));
+  async pinAofFiles(id: NodeId, task: PinningTask, from: string, prefix: string): Promise<void> {
+    const paths = [
+      `${CONTAINER_DATA_DIR}/${from}`,
+      `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`,
+      prefix,
+    ];
+    await text(await this.getShell(id)(`holding ${from}`, PIN_AOF_FILES_SCRIPT, paths));
   }
 
-  async release(id: NodeId, work: HoldingWork, names: readonly string[] | null): Promise<void> {
-    const dir = `${INSIDE_DATA}/${heldDir(work)}`;
+  async unpinFiles(id: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void> {
+    const dir = `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`;
     const paths = names === null ? [dir] : names.map((name) => `${dir}/${name}`);
     if (paths.length === 0) return;
-    await text(await this.shell(id)("releasing files", 'rm -rf -- "$@"', paths));
+    await text(await this.getShell(id)("releasing files", 'rm -rf -- "$@"', paths));
   }
 
   /** Throws when the node runs, or holds anything that other data would be mixed with. */
   protected async assertEmpty(id: NodeId): Promise<void> {
-    const volume = await this.stopped(id, "putting data into");
-    const doing = `putting data into volume ${volume.name}`;
-    const there = (await volume.run(doing, HELD, [])).trim();
-    if (there !== "") throw new VedetteError(`${doing}: it holds ${there.replaceAll("\n", ", ")}`);
+    const volume = await this.requireStoppedVolume(id, "putting data into");
+    const action = `putting data into volume ${volume.name}`;
+    const existingFiles = (await volume.run(action, LIST_DATA_SCRIPT, [])).trim();
+    if (existingFiles !== "")
+      throw new VedetteError(`${action}: it holds ${existingFiles.replaceAll("\n", ", ")}`);
   }
 
-  private async stopped(id: NodeId, doing: string): Promise<Volume> {
-    if (await this.runs(id, `${doing} ${id}`)) throw new VedetteError(`${doing} ${id}: it runs`);
-    return this.volume(id);
+  private async requireStoppedVolume(id: NodeId, action: string): Promise<ShellVolume> {
+    if (await this.isRunning(id, `${action} ${id}`)) throw new VedetteError(`${action} ${id}: it runs`);
+    return this.getVolume(id);
   }
 }
 
-function placeIn({ name }: Volume, path: string): string {
+function describeVolumePath({ name }: ShellVolume, path: string): string {
   return `${path.replace("/data/", "")} of volume ${name}`;
 }
 
-const ROOM = `
+const DISK_USAGE_SCRIPT = `
 df -Pk /data | awk 'NR == 2 { print $1; print $4 }'
 du -sk /data/* /data/.[!.]* 2>/dev/null | awk '$2 !~ "^/data/(aside-[0-9]+|vedette)$" { sum += $1 } END { print sum + 0 }'
 for dir in /data/aside-*; do [ ! -d "$dir" ] || echo "$dir"; done
 `;
 
 /** A loop that does this with each `$file` that is the node's data. */
-const forData = (command: string) => `for file in /data/* /data/.[!.]*; do
+const buildDataLoop = (command: string) => `for file in /data/* /data/.[!.]*; do
   [ -e "$file" ] || continue
   case $file in /data/aside-* | /data/vedette) ;; *) ${command} ;; esac
 done`;
 
-const SET_ASIDE = `mkdir -p "/data/aside-$1" && ${forData('mv "$file" "/data/aside-$1/" || exit 1')}`;
+const SET_ASIDE_SCRIPT = `mkdir -p "/data/aside-$1" && ${buildDataLoop('mv "$file" "/data/aside-$1/" || exit 1')}`;
 
-const KEEP_ASIDE = `
-${forData('mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" || exit 1')}
+const LINK_ASIDE_SCRIPT = `
+${buildDataLoop('mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" || exit 1')}
 [ ! -d "/data/aside-$1" ] || echo kept
 `;
 
 /** `.returning` says that what lay in its place is gone, so that a second attempt deletes none of what is back. */
-const TAKE_BACK = `
+const RESTORE_ASIDE_SCRIPT = `
 from="/data/aside-$1"
 [ -d "$from" ] || exit 0
 if [ "$2" = false ] && [ ! -e "$from/.returning" ]; then
-  ${forData('rm -rf "$file" || exit 1')}
+  ${buildDataLoop('rm -rf "$file" || exit 1')}
   : >"$from/.returning" || exit 1
 fi
 for file in "$from"/* "$from"/.[!.]*; do
@@ -160,19 +169,19 @@ done
 rm -rf "$from"
 `;
 
-const DELETE_ASIDE = `
+const DELETE_ASIDE_SCRIPT = `
 for dir in /data/aside-*; do
   case $dir in *[!0-9] | *-) ;; *) rm -rf "$dir" || exit 1 ;; esac
 done
 `;
 
-const HELD = forData('echo "$file"');
+const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
 
 /**
  * The manifest last, for whoever finds it takes the others for whole. One that was written anew meanwhile names files that were not
  * there yet: then all of it is done again.
  */
-const HOLD_ALL = `
+const PIN_AOF_FILES_SCRIPT = `
 mkdir -p -m 700 "$2"
 second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
 for try in 1 2 3 4 5; do

@@ -1,55 +1,64 @@
 import { expect, it } from "vitest";
-import { concernsData, unreadData } from "./unread-data.ts";
+import { affectsDataLoading, findOrphanedData } from "./unread-data.ts";
 
 const AOF = "/old/appendonlydir";
 const RDB = "/old/dump.rdb";
-const NEW = "/new/appendonlydir";
-const ON = 'dir "/old"\nappendonly yes';
+const NEW_AOF = "/new/appendonlydir";
+const AOF_CONF = 'dir "/old"\nappendonly yes';
 
 /** The data left behind by a node that ran with `last`, has `files`, and starts with `next`. */
-function left(last: string, next: string, files: readonly string[] = [AOF, RDB]) {
-  return unreadData(last, next, {
-    size: (path) => (files.includes(path) ? 1 : 0),
-    real: (path) => path.replace(/^\/link\//, "/old/"),
-    mentions: (path, command) => path === AOF && command === "flushall",
+function findOrphaned(last: string, next: string, files: readonly string[] = [AOF, RDB]) {
+  return findOrphanedData(last, next, {
+    getSize: (path) => (files.includes(path) ? 1 : 0),
+    resolvePath: (path) => path.replace(/^\/link\//, "/old/"),
+    containsCommand: (path, command) => path === AOF && command === "flushall",
   });
 }
 
 it.each([
-  [ON, `${ON}\nmaxmemory 5mb`],
-  [ON, 'dir "/link"\nappendonly yes\nappendfilename "appendonly.aof"'],
-  [ON, `${ON}\ndatabases 32`],
-  [ON, `${ON}\nrename-command KEYS x`],
-  [`${ON}\nrename-command FLUSHALL x`, `${ON}\nrename-command flushall x`],
+  [AOF_CONF, `${AOF_CONF}\nmaxmemory 5mb`],
+  [AOF_CONF, 'dir "/link"\nappendonly yes\nappendfilename "appendonly.aof"'],
+  [AOF_CONF, `${AOF_CONF}\ndatabases 32`],
+  [AOF_CONF, `${AOF_CONF}\nrename-command KEYS x`],
+  [`${AOF_CONF}\nrename-command FLUSHALL x`, `${AOF_CONF}\nrename-command flushall x`],
   ["dir /old", "dir /old\nappendonly no"],
 ])("%j and then %j leaves nothing", (last, next) => {
-  expect(left(last, next)).toBeNull();
+  expect(findOrphaned(last, next)).toBeNull();
 });
 
 it.each([
-  [ON, 'dir "/new"\nappendonly yes', [AOF], "dir", { from: "/old", to: "/new", taken: false }],
-  [ON, 'dir "/new"\nappendonly yes', [AOF, NEW], "dir", { taken: true }],
-  [ON, `${ON}\nappenddirname b`, [AOF], "appenddirname", { from: AOF, to: "/old/b" }],
+  [AOF_CONF, 'dir "/new"\nappendonly yes', [AOF], "dir", { from: "/old", to: "/new", taken: false }],
+  [AOF_CONF, 'dir "/new"\nappendonly yes', [AOF, NEW_AOF], "dir", { taken: true }],
+  [AOF_CONF, `${AOF_CONF}\nappenddirname b`, [AOF], "appenddirname", { from: AOF, to: "/old/b" }],
   ["dir /old", "dir /old\ndbfilename b", [RDB], "dbfilename", { from: RDB, to: "/old/b" }],
-  [ON, `${ON}\nappendfilename b`, [AOF], "appendfilename", null],
-  ["dir /old", ON, [RDB, AOF], "appendonly", null], // from before it was switched off
-  [ON, "dir /old", [AOF, RDB], "appendonly", null],
-  [ON, `${ON}\ndatabases 2`, [AOF], "databases", null],
-  [ON, `${ON}\nrename-command FLUSHALL x`, [AOF], "rename-command", null],
-  [`${ON}\nrename-command HSET flushall`, ON, [AOF], "rename-command", null],
-  [`${ON}\nrename-command HSET flushall`, `${ON}\nrename-command HSET b`, [AOF], "rename-command", null],
+  [AOF_CONF, `${AOF_CONF}\nappendfilename b`, [AOF], "appendfilename", null],
+  ["dir /old", AOF_CONF, [RDB, AOF], "appendonly", null], // from before it was switched off
+  [AOF_CONF, "dir /old", [AOF, RDB], "appendonly", null],
+  [AOF_CONF, `${AOF_CONF}\ndatabases 2`, [AOF], "databases", null],
+  [AOF_CONF, `${AOF_CONF}\nrename-command FLUSHALL x`, [AOF], "rename-command", null],
+  [`${AOF_CONF}\nrename-command HSET flushall`, AOF_CONF, [AOF], "rename-command", null],
+  [
+    `${AOF_CONF}\nrename-command HSET flushall`,
+    `${AOF_CONF}\nrename-command HSET b`,
+    [AOF],
+    "rename-command",
+    null,
+  ],
 ])("%j and then %j leaves %s", (last, next, files, setting, move) => {
-  expect(left(last, next, files)).toMatchObject({ setting, move, written: true });
+  expect(findOrphaned(last, next, files)).toMatchObject({ setting, move, written: true });
 });
 
 it("has nothing to leave once the data has followed by hand, or was never there", () => {
-  expect(left(ON, 'dir "/new"\nappendonly yes', [NEW])).toMatchObject({ setting: "dir", written: false });
-  expect(left(ON, `${ON}\nappendfilename b`, [AOF, `${AOF}/b.manifest`])).toBeNull();
+  expect(findOrphaned(AOF_CONF, 'dir "/new"\nappendonly yes', [NEW_AOF])).toMatchObject({
+    setting: "dir",
+    written: false,
+  });
+  expect(findOrphaned(AOF_CONF, `${AOF_CONF}\nappendfilename b`, [AOF, `${AOF}/b.manifest`])).toBeNull();
 });
 
 it("tells changes that decide what a node finds from the others", () => {
   const change = (name: string) => [{ name, from: [], to: [] }];
-  expect(concernsData(change("dir"))).toBe(true);
-  expect(concernsData(change("databases"))).toBe(true);
-  expect(concernsData(change("maxmemory"))).toBe(false);
+  expect(affectsDataLoading(change("dir"))).toBe(true);
+  expect(affectsDataLoading(change("databases"))).toBe(true);
+  expect(affectsDataLoading(change("maxmemory"))).toBe(false);
 });

@@ -8,10 +8,10 @@ import type { Topology } from "../topology/model.ts";
  */
 export async function withWorkDir<T>(
   { stateDir }: Topology,
-  claim: "backup" | "archive",
+  lock: "backup" | "archive",
   work: (dir: string) => Promise<T>,
 ): Promise<T> {
-  const root = join(stateDir, claim === "archive" ? "archive-work" : "work");
+  const root = join(stateDir, lock === "archive" ? "archive-work" : "work");
   await rm(root, { recursive: true, force: true });
   await mkdir(root, { recursive: true, mode: 0o700 });
   const dir = await mkdtemp(join(root, "rdb-"));

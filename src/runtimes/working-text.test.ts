@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../topology/load.ts";
-import { broughtUpToDate } from "./working-text.ts";
+import { buildUpdatedConfig } from "./working-text.ts";
 
 const { topology } = parseTopology("", "/srv/app/vedette.yaml", "vedette.yaml");
 const [sentinel] = topology.sentinel.nodes;
@@ -8,29 +8,41 @@ const TEMPLATE = "port 26379\nsentinel monitor mymaster 127.0.0.1 6379 2\n";
 
 it("a Sentinel that was told SENTINEL REMOVE gets its master back, and stays who it is", () => {
   const removed = "port 26379\nsentinel myid 0123456789abcdef\nsentinel known-sentinel x\n";
-  const first = { master: { host: "127.0.0.1", port: 6380 }, epoch: 4 };
+  const initialMaster = { master: { host: "127.0.0.1", port: 6380 }, epoch: 4 };
   if (sentinel === undefined) throw new Error("the default topology has Sentinels");
-  const text = broughtUpToDate(topology, sentinel, { live: removed, installed: TEMPLATE }, TEMPLATE, first);
+  const text = buildUpdatedConfig(
+    topology,
+    sentinel,
+    { live: removed, installed: TEMPLATE },
+    TEMPLATE,
+    initialMaster,
+  );
   expect(text).toMatch(/^sentinel monitor \S+ 127\.0\.0\.1 6380 2$/m);
   expect(text).toMatch(/^sentinel config-epoch \S+ 4$/m);
   expect(text).toContain("sentinel myid 0123456789abcdef\n");
-  const watching = `${removed}sentinel monitor ${topology.name} 127.0.0.1 6381 2\n`;
-  expect(broughtUpToDate(topology, sentinel, { live: watching, installed: TEMPLATE }, TEMPLATE, first)).toBe(
-    watching,
-  );
+  const monitoring = `${removed}sentinel monitor ${topology.name} 127.0.0.1 6381 2\n`;
+  expect(
+    buildUpdatedConfig(
+      topology,
+      sentinel,
+      { live: monitoring, installed: TEMPLATE },
+      TEMPLATE,
+      initialMaster,
+    ),
+  ).toBe(monitoring);
 });
 
 it("a Sentinel that watches somebody else's server is told another master only when that is one of ours", () => {
   if (sentinel === undefined) throw new Error("the default topology has Sentinels");
   const live = `sentinel myid 89ab\nsentinel monitor ${topology.name} 10.0.0.9 6379 2\n`;
-  const next = (host: string) =>
-    broughtUpToDate(topology, sentinel, { live, installed: TEMPLATE }, TEMPLATE, {
+  const update = (host: string) =>
+    buildUpdatedConfig(topology, sentinel, { live, installed: TEMPLATE }, TEMPLATE, {
       master: { host, port: 6379 },
       epoch: 5,
     });
-  expect(next("10.0.0.9")).toBe(live);
-  expect(next("127.0.0.1")).toMatch(/^sentinel monitor \S+ 127\.0\.0\.1 6379 2$/m);
-  expect(next("127.0.0.1")).toContain("sentinel myid 89ab");
+  expect(update("10.0.0.9")).toBe(live);
+  expect(update("127.0.0.1")).toMatch(/^sentinel monitor \S+ 127\.0\.0\.1 6379 2$/m);
+  expect(update("127.0.0.1")).toContain("sentinel myid 89ab");
 });
 
 it("what Valkey has rewritten under names of its own is changed as the topology says, and is Redis' to read again", () => {
@@ -39,7 +51,7 @@ it("what Valkey has rewritten under names of its own is changed as the topology 
   const live =
     'commandlog-slow-execution-max-len 128\ncommandlog-execution-slower-than 10\nprimaryauth "old"\n';
   const template = "slowlog-max-len 256\nslowlog-log-slower-than 10\n";
-  const lines = broughtUpToDate(topology, node, { live, installed }, template, null).split("\n");
+  const lines = buildUpdatedConfig(topology, node, { live, installed }, template, null).split("\n");
   expect(lines.filter((line) => /^\w/.test(line)).toSorted()).toEqual([
     "slowlog-log-slower-than 10",
     "slowlog-max-len 256",
@@ -49,8 +61,8 @@ it("what Valkey has rewritten under names of its own is changed as the topology 
 it("a node whose data directory was deleted while it ran is told again where its data is", () => {
   const [node] = topology.redis.nodes;
   const template = "port 6379\ndir /srv/data\n";
-  const next = (live: string) =>
-    broughtUpToDate(topology, node, { live, installed: template }, template, null);
-  expect(next("port 6379\n")).toBe(template);
-  expect(next('port 6379\ndir "/srv/data"\n')).toBe('port 6379\ndir "/srv/data"\n');
+  const update = (live: string) =>
+    buildUpdatedConfig(topology, node, { live, installed: template }, template, null);
+  expect(update("port 6379\n")).toBe(template);
+  expect(update('port 6379\ndir "/srv/data"\n')).toBe('port 6379\ndir "/srv/data"\n');
 });

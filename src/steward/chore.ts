@@ -1,36 +1,36 @@
-import { explain } from "../errors.ts";
+import { describeError } from "../errors.ts";
 
 /** Work that may take longer than from one look to the next: it is never under way twice, and its failure ends nothing. */
-export class Chore {
-  isUnderWay = false;
+export class BackgroundTask {
+  isRunning = false;
 
-  constructor(private readonly failed: (why: string) => void) {}
+  constructor(private readonly onError: (reason: string) => void) {}
 
   async run(work: () => Promise<void>): Promise<void> {
-    if (this.isUnderWay) return;
-    this.isUnderWay = true;
+    if (this.isRunning) return;
+    this.isRunning = true;
     try {
       await work();
     } catch (error) {
-      this.failed(explain(error));
+      this.onError(describeError(error));
     } finally {
-      this.isUnderWay = false;
+      this.isRunning = false;
     }
   }
 }
 
 /** A failure of work that is tried again and again: told once for as long as it is the same. */
-export class Trouble {
-  private told: string | null = null;
+export class ErrorDeduplicator {
+  private lastReported: string | null = null;
 
-  constructor(private readonly report: (why: string) => void) {}
+  constructor(private readonly report: (reason: string) => void) {}
 
-  tell(why: string): void {
-    if (why !== this.told) this.report(why);
-    this.told = why;
+  reportOnce(reason: string): void {
+    if (reason !== this.lastReported) this.report(reason);
+    this.lastReported = reason;
   }
 
-  over(): void {
-    this.told = null;
+  reset(): void {
+    this.lastReported = null;
   }
 }

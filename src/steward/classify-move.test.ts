@@ -1,9 +1,12 @@
 import { expect, it } from "vitest";
-import type { Moved, SwitchoverRecord } from "../operations/actions/switchover/switchover-record.ts";
-import { classifyMove } from "./classify-move.ts";
+import type {
+  MasterMoveResult,
+  SwitchoverRecord,
+} from "../operations/actions/switchover/switchover-record.ts";
+import { classifyMasterChange } from "./classify-move.ts";
 
 const MOVE = { from: "a", to: "b", epoch: 2, offset: 100 };
-const MOVED = { promoted: "b", epoch: 2, offset: 100, lost: 0 } as Moved;
+const MOVED = { promoted: "b", epoch: 2, offset: 100, lost: 0 } as MasterMoveResult;
 const RECORD = { from: "a", startedAt: 50_000, state: "done", moved: MOVED } as SwitchoverRecord;
 
 it.each<[string, Partial<SwitchoverRecord>, string]>([
@@ -16,9 +19,9 @@ it.each<[string, Partial<SwitchoverRecord>, string]>([
   ["is running", { state: "running", moved: null }, "undecided"],
   ["has been running for a long time", { state: "running", moved: null, startedAt: 0 }, "may-have-lost"],
 ])("the last switchover %s", (_, change, expected) => {
-  expect(classifyMove({ ...RECORD, ...change }, MOVE, 51_000)).toBe(expected);
+  expect(classifyMasterChange({ ...RECORD, ...change }, MOVE, 51_000)).toBe(expected);
 });
 
 it("a change of master without a switchover record may have lost writes", () => {
-  expect(classifyMove(null, MOVE, 0)).toBe("may-have-lost");
+  expect(classifyMasterChange(null, MOVE, 0)).toBe("may-have-lost");
 });

@@ -1,5 +1,5 @@
 import type { SwitchoverRecord } from "../operations/actions/switchover/switchover-record.ts";
-import type { Move, MoveOutcome } from "../operations/lost-writes/parting.ts";
+import type { MasterChange, MasterChangeOutcome } from "../operations/lost-writes/parting.ts";
 
 /** How long after its start a switchover may delay reading the backlog, which is overwritten meanwhile: ms. */
 const SWITCHOVER_WAIT_MS = 10_000;
@@ -10,7 +10,11 @@ const SWITCHOVER_WAIT_MS = 10_000;
  * @param now wall clock ms
  * @returns `undecided` while a switchover from that master has not recorded its result yet
  */
-export function classifyMove(record: SwitchoverRecord | null, move: Move, now: number): MoveOutcome {
+export function classifyMasterChange(
+  record: SwitchoverRecord | null,
+  move: MasterChange,
+  now: number,
+): MasterChangeOutcome {
   if (record?.from !== move.from) return "may-have-lost";
   const { moved, state, startedAt } = record;
   if (!moved) {

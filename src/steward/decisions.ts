@@ -1,48 +1,49 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { Context } from "../operations/context.ts";
-import { SentinelSubscription, type HeardEvent } from "../operations/events/sentinel-events.ts";
-import type { Decision } from "./rival-masters.ts";
-import { SplitBrainGuard, type GuardEvents } from "./split-brain.ts";
-import { Spreader, type SpreaderEvents } from "./spreader.ts";
+import { SentinelSubscription, type ReceivedSentinelEvent } from "../operations/events/sentinel-events.ts";
+import type { MasterDecision } from "./rival-masters.ts";
+import { SplitBrainGuard, type SplitBrainGuardEvents } from "./split-brain.ts";
+import { FailoverPropagator, type FailoverPropagatorEvents } from "./spreader.ts";
 
-export interface DecisionEvents extends SpreaderEvents, GuardEvents {
+export interface FailoverListenerEvents extends FailoverPropagatorEvents, SplitBrainGuardEvents {
   /** A Sentinel has announced another master. */
-  announced(): void;
+  onMasterAnnounced(): void;
 }
 
 /** Hears what the Sentinels decide, and carries it to those who have not heard: Sentinels, replicas, an old master. */
-export class Decisions {
+export class FailoverListener {
   private readonly subscriptions: readonly SentinelSubscription[];
   private readonly guard: SplitBrainGuard;
 
-  constructor(ctx: Context, recorded: Decision | null, events: DecisionEvents) {
+  constructor(ctx: Context, recorded: MasterDecision | null, events: FailoverListenerEvents) {
     this.guard = new SplitBrainGuard(ctx, recorded, events);
-    const spreader = new Spreader(ctx, {
+    const propagator = new FailoverPropagator(ctx, {
       ...events,
-      spreading: (to, epoch) => {
-        this.guard.decide({ master: to, epoch }, null);
-        events.spreading(to, epoch);
+      onPropagating: (to, epoch) => {
+        this.guard.enforceDecision({ master: to, epoch }, null);
+        events.onPropagating(to, epoch);
       },
     });
-    const hear = (heard: HeardEvent) => {
-      if (heard.event.kind === "switch-master") {
-        void this.guard.announced();
-        events.announced();
+    const onEvent = (received: ReceivedSentinelEvent) => {
+      if (received.event.kind === "switch-master") {
+        void this.guard.onMasterAnnounced();
+        events.onMasterAnnounced();
       }
-      if (ctx.topology.failover.spread) spreader.hear(heard);
+      if (ctx.topology.failover.spread) propagator.onEvent(received);
     };
     this.subscriptions = ctx.topology.sentinel.nodes.map(
-      (node) => new SentinelSubscription(ctx, node, { event: hear, lost: () => spreader.forget(node.id) }),
+      (node) =>
+        new SentinelSubscription(ctx, node, { onEvent, onLost: () => propagator.resetProgress(node.id) }),
     );
   }
 
-  note(snapshot: Snapshot): void {
-    for (const each of this.subscriptions) each.follow(snapshot);
-    this.guard.note(snapshot);
+  onSnapshot(snapshot: Snapshot): void {
+    for (const subscription of this.subscriptions) subscription.updateFromSnapshot(snapshot);
+    this.guard.onSnapshot(snapshot);
   }
 
   close(): void {
-    for (const each of this.subscriptions) each.close();
+    for (const subscription of this.subscriptions) subscription.close();
     this.guard.close();
   }
 }

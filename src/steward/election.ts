@@ -2,13 +2,13 @@ import type { EventAddress, SentinelEvent } from "../redis/events.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /** A failover as the Sentinel that leads it has told it so far. */
-interface Attempt {
+interface FailoverAttempt {
   epoch: number;
   from: EventAddress;
   /** Somebody asked for it (`SENTINEL FAILOVER`): the Sentinels have not found the master down. */
-  asked: boolean;
+  forced: boolean;
   elected: boolean;
-  chosen: EventAddress | null;
+  selectedReplica: EventAddress | null;
 }
 
 /** A Sentinel's messages since we listen to it. */
@@ -16,18 +16,18 @@ export interface SentinelProgress {
   /** The last epoch that it entered: its own when `+try-failover` follows. */
   epoch: number | null;
   odown: boolean;
-  attempt: Attempt | null;
+  attempt: FailoverAttempt | null;
 }
 
-export const NO_PROGRESS: SentinelProgress = { epoch: null, odown: false, attempt: null };
+export const INITIAL_SENTINEL_PROGRESS: SentinelProgress = { epoch: null, odown: false, attempt: null };
 
 /** A failover that a Sentinel was elected to lead, and the replica that it makes master. */
-export interface Decided {
+export interface DecidedFailover {
   leader: NodeId;
   epoch: number;
-  asked: boolean;
+  forced: boolean;
   from: EventAddress;
-  chosen: EventAddress;
+  selectedReplica: EventAddress;
 }
 
 /**
@@ -36,37 +36,41 @@ export interface Decided {
  * sentinelStartFailover tells `+new-epoch` and `+try-failover` in this order with nothing between, so the epoch
  * before the attempt is the attempt's own, also when votes for others bring later ones.
  */
-export function hear(told: SentinelProgress, master: string, event: SentinelEvent): SentinelProgress {
-  if (event.kind === "epoch") return { ...told, epoch: event.epoch };
+export function applySentinelEvent(
+  progress: SentinelProgress,
+  master: string,
+  event: SentinelEvent,
+): SentinelProgress {
+  if (event.kind === "epoch") return { ...progress, epoch: event.epoch };
   if (event.kind === "switch-master")
-    return event.name === master ? { ...NO_PROGRESS, epoch: told.epoch } : told;
-  if (event.kind !== "instance" || event.master.name !== master) return told;
-  const { attempt } = told;
+    return event.name === master ? { ...INITIAL_SENTINEL_PROGRESS, epoch: progress.epoch } : progress;
+  if (event.kind !== "instance" || event.master.name !== master) return progress;
+  const { attempt } = progress;
   switch (event.channel) {
     case "+odown":
     case "-odown":
-      return { ...told, odown: event.channel === "+odown" };
+      return { ...progress, odown: event.channel === "+odown" };
     case "+try-failover":
-      return { ...told, attempt: begun(told, event.address) };
+      return { ...progress, attempt: createAttempt(progress, event.address) };
     case "+elected-leader":
-      return { ...told, attempt: attempt && { ...attempt, elected: true } };
+      return { ...progress, attempt: attempt && { ...attempt, elected: true } };
     case "+selected-slave":
-      return { ...told, attempt: attempt && { ...attempt, chosen: event.address } };
+      return { ...progress, attempt: attempt && { ...attempt, selectedReplica: event.address } };
     default:
-      return ENDS.test(event.channel) ? { ...told, attempt: null } : told;
+      return ATTEMPT_END_EVENTS.test(event.channel) ? { ...progress, attempt: null } : progress;
   }
 }
 
 /** It has noticed the promotion itself and tells the others now, it has given up, or it follows another's decision. */
-const ENDS = /^(\+promoted-slave|\+failover-end.*|-failover-abort-.*|\+config-update-from)$/;
+const ATTEMPT_END_EVENTS = /^(\+promoted-slave|\+failover-end.*|-failover-abort-.*|\+config-update-from)$/;
 
-function begun({ epoch, odown }: SentinelProgress, from: EventAddress): Attempt | null {
-  return epoch === null ? null : { epoch, from, asked: !odown, elected: false, chosen: null };
+function createAttempt({ epoch, odown }: SentinelProgress, from: EventAddress): FailoverAttempt | null {
+  return epoch === null ? null : { epoch, from, forced: !odown, elected: false, selectedReplica: null };
 }
 
 /** Null unless all of it is certain: elected, with an epoch and a choice. */
-export function decidedBy(leader: NodeId, { attempt }: SentinelProgress): Decided | null {
-  if (attempt === null || !attempt.elected || attempt.chosen === null) return null;
-  const { epoch, asked, from, chosen } = attempt;
-  return { leader, epoch, asked, from, chosen };
+export function getDecidedFailover(leader: NodeId, { attempt }: SentinelProgress): DecidedFailover | null {
+  if (attempt === null || !attempt.elected || attempt.selectedReplica === null) return null;
+  const { epoch, forced, from, selectedReplica } = attempt;
+  return { leader, epoch, forced, from, selectedReplica };
 }

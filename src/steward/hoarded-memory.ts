@@ -1,7 +1,7 @@
 import { hasLargeScriptCache } from "../cluster/judge/application.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
-import { withNode, askNode, type Context } from "../operations/context.ts";
+import { describeError } from "../errors.ts";
+import { withNode, queryNode, type Context } from "../operations/context.ts";
 import type { NodeId, SentinelNode } from "../topology/model.ts";
 import type { RedisConnection } from "../redis/client.ts";
 import type { OverloadRecorder } from "./overload-recorder.ts";
@@ -13,26 +13,29 @@ import type { OverloadRecorder } from "./overload-recorder.ts";
  *
  * Does nothing without `supervise.restrictApplication: on`.
  */
-export async function emptyScriptCaches(ctx: Context, { nodes }: Pick<Snapshot, "nodes">): Promise<void> {
+export async function flushLargeScriptCaches(
+  ctx: Context,
+  { nodes }: Pick<Snapshot, "nodes">,
+): Promise<void> {
   if (!ctx.topology.supervise.restrictApplication) return;
-  const empty = async (id: NodeId) => {
+  const flush = async (id: NodeId) => {
     try {
-      await askNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
+      await queryNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
       ctx.report(`${id}: emptied its cache of scripts, which an application has filled`);
     } catch (error) {
-      ctx.report(`${id}: could not empty its cache of scripts: ${explain(error)}`);
+      ctx.report(`${id}: could not empty its cache of scripts: ${describeError(error)}`);
     }
   };
   const large = nodes.filter(hasLargeScriptCache);
-  await Promise.all(large.map(({ node }) => empty(node)));
+  await Promise.all(large.map(({ node }) => flush(node)));
 }
 
 /** A Sentinel has some 20 MB, and what its clients may take (`maxmemory-clients`) comes to 256 MB: bytes. */
-const MOST_SENTINEL_BYTES = 512 * 1024 * 1024;
+const MAX_SENTINEL_MEMORY_BYTES = 512 * 1024 * 1024;
 /** It may be reading a long name: ms. */
-const PATIENT_MS = 10_000;
+const CLIENT_KILL_TIMEOUT_MS = 10_000;
 /** Memory is given back some time after it was freed: ms. */
-const AGAIN_MS = 30_000;
+const DISCONNECT_COOLDOWN_MS = 30_000;
 
 /**
  * Ends what the application has subscribed to at a Sentinel that has grown large. Names of channels count for no client
@@ -40,40 +43,41 @@ const AGAIN_MS = 30_000;
  *
  * Without `supervise.restrictApplication: on` it only records the overload.
  */
-export class GreedySubscribers {
+export class SentinelMemoryGuard {
   /** Monotonic ms. */
-  private readonly ended = new Map<NodeId, number>();
+  private readonly lastDisconnectAt = new Map<NodeId, number>();
 
   constructor(
     private readonly ctx: Context,
     private readonly overloads: OverloadRecorder,
   ) {}
 
-  async looked(): Promise<void> {
+  async onSnapshot(): Promise<void> {
     const { clock, runtime, topology } = this.ctx;
     if (topology.security.auth !== "acl") return;
     const now = clock.monotonic();
-    const tend = async ({ id }: SentinelNode) => {
-      const isLarge = ((await runtime.usage(id))?.memoryBytes ?? 0) > MOST_SENTINEL_BYTES;
+    const checkSentinel = async ({ id }: SentinelNode) => {
+      const isLarge = ((await runtime.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
       if (!isLarge) return;
       if (!topology.supervise.restrictApplication) await this.overloads.record("sentinel-memory", id);
-      else if (now - (this.ended.get(id) ?? -Infinity) > AGAIN_MS) await this.end(id, now);
+      else if (now - (this.lastDisconnectAt.get(id) ?? -Infinity) > DISCONNECT_COOLDOWN_MS)
+        await this.disconnectSubscribers(id, now);
     };
-    await Promise.all(topology.sentinel.nodes.map(tend));
+    await Promise.all(topology.sentinel.nodes.map(checkSentinel));
   }
 
-  private async end(id: NodeId, now: number): Promise<void> {
+  private async disconnectSubscribers(id: NodeId, now: number): Promise<void> {
     const { topology, report } = this.ctx;
     const { name } = topology.security.application;
-    this.ended.set(id, now);
+    this.lastDisconnectAt.set(id, now);
     try {
       const kill = (redis: RedisConnection) => redis.call("CLIENT", "KILL", "TYPE", "pubsub", "USER", name);
-      const ended = await withNode(this.ctx, id, kill, PATIENT_MS);
+      const killed = await withNode(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
       report(
-        `${id}: takes more than 512 MB; ended ${String(ended)} connections of ${name} that had subscribed`,
+        `${id}: takes more than 512 MB; ended ${String(killed)} connections of ${name} that had subscribed`,
       );
     } catch (error) {
-      report(`${id}: could not end what ${name} has subscribed to: ${explain(error)}`);
+      report(`${id}: could not end what ${name} has subscribed to: ${describeError(error)}`);
     }
   }
 }

@@ -1,16 +1,16 @@
 import { networkInterfaces } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
-import { connectMany, countOpen, formatGet } from "../../test/kit/http-flood.ts";
-import { cluster } from "../../test/kit/cluster.ts";
+import { connectRawClients, countOpenClients, formatGetRequest } from "../../test/kit/http-flood.ts";
+import { createClusterBuilder } from "../../test/kit/cluster.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import { MetricsServer } from "./metrics-server.ts";
-import { lastMove, StewardMetrics } from "./metrics.ts";
+import { findLastMasterChange, SupervisorMetrics } from "./metrics.ts";
 
-const move = (
+const masterChange = (
   kind: "failover" | "switchover",
   epoch: number,
-  more: Partial<HistoryEvent> = {},
+  overrides: Partial<HistoryEvent> = {},
 ): HistoryEvent => ({
   time: 1_700_000_000_000,
   kind,
@@ -18,61 +18,67 @@ const move = (
   to: "redis-slave-1",
   epoch,
   by: "steward",
-  ...more,
+  ...overrides,
 });
 
-async function valueOf(metrics: StewardMetrics, line: string): Promise<string | undefined> {
+async function readMetric(metrics: SupervisorMetrics, series: string): Promise<string | undefined> {
   const text = await metrics.registry.metrics();
   return text
     .split("\n")
-    .find((each) => each.startsWith(`${line} `))
-    ?.slice(line.length + 1);
+    .find((each) => each.startsWith(`${series} `))
+    ?.slice(series.length + 1);
 }
 
 describe("the steward's figures", () => {
   it("count a failover once, whoever tells of it, and never a switchover as one", async () => {
-    const metrics = new StewardMetrics("1.0.0", "local");
-    metrics.noteEvents([move("failover", 4), move("failover", 4, { by: "vedette test-failover" })]);
-    metrics.noteEvents([move("switchover", 5, { durationsMs: { paused: 200 } }), move("failover", 5)]);
-    expect(await valueOf(metrics, "vedette_failovers_total")).toBe("1");
-    expect(await valueOf(metrics, "vedette_switchovers_total")).toBe("1");
-    expect(await valueOf(metrics, "vedette_switchover_pause_seconds_sum")).toBe("0.2");
+    const metrics = new SupervisorMetrics("1.0.0", "local");
+    metrics.recordEvents([
+      masterChange("failover", 4),
+      masterChange("failover", 4, { by: "vedette test-failover" }),
+    ]);
+    metrics.recordEvents([
+      masterChange("switchover", 5, { durationsMs: { paused: 200 } }),
+      masterChange("failover", 5),
+    ]);
+    expect(await readMetric(metrics, "vedette_failovers_total")).toBe("1");
+    expect(await readMetric(metrics, "vedette_switchovers_total")).toBe("1");
+    expect(await readMetric(metrics, "vedette_switchover_pause_seconds_sum")).toBe("0.2");
   });
 
   it("take the failover of a master that was stopped by name for one that was asked for", async () => {
-    const metrics = new StewardMetrics("1.0.0", "local");
-    metrics.noteEvents([move("failover", 4, { onRequest: true, durationsMs: { promoted: 900 } })]);
-    expect(await valueOf(metrics, "vedette_failovers_total")).toBe("0");
-    expect(await valueOf(metrics, "vedette_switchovers_total")).toBe("1");
+    const metrics = new SupervisorMetrics("1.0.0", "local");
+    metrics.recordEvents([masterChange("failover", 4, { onRequest: true, durationsMs: { promoted: 900 } })]);
+    expect(await readMetric(metrics, "vedette_failovers_total")).toBe("0");
+    expect(await readMetric(metrics, "vedette_switchovers_total")).toBe("1");
     expect(await metrics.registry.metrics()).toContain('kind="switchover"} 1700000000');
-    const next = new StewardMetrics("1.0.0", "local");
-    next.begin(move("failover", 4, { onRequest: true }));
+    const next = new SupervisorMetrics("1.0.0", "local");
+    next.initLastMasterChange(masterChange("failover", 4, { onRequest: true }));
     expect(await next.registry.metrics()).toContain('kind="switchover"} 1700000000');
   });
 
   it("tell which nodes were stopped on request, and nothing where no wish is known", async () => {
-    const wanted = async (asked: boolean) => {
-      const metrics = new StewardMetrics("1.0.0", "local");
-      const { snapshot } = cluster()
-        .master("a", { wanted: asked })
+    const getDesiredSeries = async (desired: boolean) => {
+      const metrics = new SupervisorMetrics("1.0.0", "local");
+      const { snapshot } = createClusterBuilder()
+        .master("a", { wanted: desired })
         .down("b", { wanted: false })
-        .sentinel("s", { wanted: asked });
-      metrics.note(snapshot, []);
+        .sentinel("s", { wanted: desired });
+      metrics.recordSnapshot(snapshot, []);
       return (await metrics.registry.metrics()).match(/^vedette_node_wanted\{.*$/gm);
     };
-    expect(await wanted(true)).toEqual([
+    expect(await getDesiredSeries(true)).toEqual([
       'vedette_node_wanted{node="a",kind="redis"} 1',
       'vedette_node_wanted{node="b",kind="redis"} 0',
       'vedette_node_wanted{node="s",kind="sentinel"} 1',
     ]);
-    expect(await wanted(false)).toBeNull();
+    expect(await getDesiredSeries(false)).toBeNull();
   });
 
   it("tell when the master last moved, and only that", async () => {
-    const metrics = new StewardMetrics("1.0.0", "local");
-    metrics.noteEvents([
-      move("failover", 1),
-      move("failover", 2, { from: "redis-slave-1", to: "redis-master" }),
+    const metrics = new SupervisorMetrics("1.0.0", "local");
+    metrics.recordEvents([
+      masterChange("failover", 1),
+      masterChange("failover", 2, { from: "redis-slave-1", to: "redis-master" }),
     ]);
     const text = await metrics.registry.metrics();
     expect(text.match(/^vedette_last_move_timestamp_seconds\{.*$/gm)).toEqual([
@@ -81,111 +87,116 @@ describe("the steward's figures", () => {
   });
 
   it("tell the last move of before the steward, and do not count it", async () => {
-    const metrics = new StewardMetrics("1.0.0", "local");
-    metrics.begin(move("switchover", 7));
-    metrics.noteEvents([move("switchover", 7, { by: "vedette switchover" })]);
+    const metrics = new SupervisorMetrics("1.0.0", "local");
+    metrics.initLastMasterChange(masterChange("switchover", 7));
+    metrics.recordEvents([masterChange("switchover", 7, { by: "vedette switchover" })]);
     const text = await metrics.registry.metrics();
     expect(text).toContain('kind="switchover"} 1700000000');
-    expect(await valueOf(metrics, "vedette_switchovers_total")).toBe("0");
-    metrics.noteEvents([move("failover", 8)]);
-    expect(await valueOf(metrics, "vedette_failovers_total")).toBe("1");
+    expect(await readMetric(metrics, "vedette_switchovers_total")).toBe("0");
+    metrics.recordEvents([masterChange("failover", 8)]);
+    expect(await readMetric(metrics, "vedette_failovers_total")).toBe("1");
   });
 
   it("take a first start for no restart, and a move that did not happen for none", async () => {
-    const metrics = new StewardMetrics("1.0.0", "local");
-    const life = (kind: "node-up" | "node-down"): HistoryEvent => ({
+    const metrics = new SupervisorMetrics("1.0.0", "local");
+    const nodeEvent = (kind: "node-up" | "node-down"): HistoryEvent => ({
       time: 1,
       kind,
       node: "a",
       by: "steward",
     });
-    metrics.noteEvents([
-      life("node-up"),
-      life("node-down"),
-      life("node-up"),
-      move("switchover", 3, { to: null }),
+    metrics.recordEvents([
+      nodeEvent("node-up"),
+      nodeEvent("node-down"),
+      nodeEvent("node-up"),
+      masterChange("switchover", 3, { to: null }),
     ]);
-    expect(await valueOf(metrics, 'vedette_node_restarts_total{node="a"}')).toBe("1");
-    expect(await valueOf(metrics, "vedette_switchovers_total")).toBe("0");
+    expect(await readMetric(metrics, 'vedette_node_restarts_total{node="a"}')).toBe("1");
+    expect(await readMetric(metrics, "vedette_switchovers_total")).toBe("0");
   });
 
   it("say nothing of backups while there is none", async () => {
-    const metrics = new StewardMetrics("1.0.0", "local");
-    metrics.noteBackup(null);
+    const metrics = new SupervisorMetrics("1.0.0", "local");
+    metrics.recordBackup(null);
     expect(await metrics.registry.metrics()).not.toContain("vedette_backup");
-    metrics.noteBackup({ time: 3_000, bytes: 7 });
-    expect(await valueOf(metrics, "vedette_backup_size_bytes")).toBe("7");
-    expect(await valueOf(metrics, "vedette_backup_last_success_timestamp_seconds")).toBe("3");
+    metrics.recordBackup({ time: 3_000, bytes: 7 });
+    expect(await readMetric(metrics, "vedette_backup_size_bytes")).toBe("7");
+    expect(await readMetric(metrics, "vedette_backup_last_success_timestamp_seconds")).toBe("3");
   });
 });
 
 it("the last move is the last one that has led to a master", () => {
   const up: HistoryEvent = { time: 1, kind: "node-up", node: "a", to: "b", by: "steward" };
-  const events = [move("failover", 1), move("failover", 2), up, move("switchover", 3, { to: null })];
-  expect(lastMove(events)).toMatchObject({ epoch: 2 });
-  expect(lastMove([up])).toBeNull();
+  const events = [
+    masterChange("failover", 1),
+    masterChange("failover", 2),
+    up,
+    masterChange("switchover", 3, { to: null }),
+  ];
+  expect(findLastMasterChange(events)).toMatchObject({ epoch: 2 });
+  expect(findLastMasterChange([up])).toBeNull();
 });
 
 describe("serving them", () => {
   const servers: MetricsServer[] = [];
   const serve = (subnet: string | null, hosts = ["127.0.0.1"]) => {
-    const told: string[] = [];
+    const messages: string[] = [];
     const server = new MetricsServer(
       { hosts: () => hosts, port: 0, subnet },
       async () => "up 1\n",
-      (line) => told.push(line),
+      (line) => messages.push(line),
     );
     servers.push(server);
-    server.retry();
-    return { server, told };
+    server.ensureListening();
+    return { server, messages };
   };
   afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
   it("answers with the figures and with nothing else", async () => {
     const { server } = serve(null);
-    await expect.poll(() => server.portAt("127.0.0.1")).toBeGreaterThan(0);
-    expect(server.trouble()).toBeNull();
-    const at = `http://127.0.0.1:${server.portAt("127.0.0.1")}`;
-    expect(await (await fetch(`${at}/metrics`)).text()).toBe("up 1\n");
-    expect((await fetch(`${at}/`)).status).toBe(404);
-    expect((await fetch(`${at}/metrics`, { method: "POST" })).status).toBe(404);
+    await expect.poll(() => server.getPort("127.0.0.1")).toBeGreaterThan(0);
+    expect(server.getListenError()).toBeNull();
+    const baseUrl = `http://127.0.0.1:${server.getPort("127.0.0.1")}`;
+    expect(await (await fetch(`${baseUrl}/metrics`)).text()).toBe("up 1\n");
+    expect((await fetch(`${baseUrl}/`)).status).toBe(404);
+    expect((await fetch(`${baseUrl}/metrics`, { method: "POST" })).status).toBe(404);
   });
 
   it("limits connections and pipelining, and still serves a scrape", async () => {
     const { server } = serve(null);
-    await expect.poll(() => server.portAt("127.0.0.1")).toBeGreaterThan(0);
-    const port = server.portAt("127.0.0.1")!;
-    const clients = await connectMany(port, 100);
-    await expect.poll(() => countOpen(clients)).toBe(32);
-    for (const { socket } of clients) socket.write(formatGet("/metrics").repeat(1_400));
-    await expect.poll(() => countOpen(clients)).toBe(0);
+    await expect.poll(() => server.getPort("127.0.0.1")).toBeGreaterThan(0);
+    const port = server.getPort("127.0.0.1")!;
+    const clients = await connectRawClients(port, 100);
+    await expect.poll(() => countOpenClients(clients)).toBe(32);
+    for (const { socket } of clients) socket.write(formatGetRequest("/metrics").repeat(1_400));
+    await expect.poll(() => countOpenClients(clients)).toBe(0);
     expect(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).toBe("up 1\n");
   });
 
   it("tells once of an address that it cannot have, however often it tries", async () => {
-    const { server, told } = serve(null, ["192.0.2.1"]);
-    await expect.poll(() => told.length).toBe(1);
+    const { server, messages } = serve(null, ["192.0.2.1"]);
+    await expect.poll(() => messages.length).toBe(1);
     for (let attempt = 0; attempt < 3; attempt++) {
-      server.retry();
+      server.ensureListening();
       await setImmediate(); // a numeric address is refused within this turn of the event loop
     }
-    expect(told).toHaveLength(1);
-    expect(told[0]).toContain("192.0.2.1");
-    expect(server.trouble()).toBe(told[0]);
+    expect(messages).toHaveLength(1);
+    expect(messages[0]).toContain("192.0.2.1");
+    expect(server.getListenError()).toBe(messages[0]);
   });
 
-  const own = Object.values(networkInterfaces())
+  const hostAddress = Object.values(networkInterfaces())
     .flatMap((each) => each ?? [])
     .find(({ family, internal }) => family === "IPv4" && !internal)?.address;
 
-  it.skipIf(own === undefined)("lets in whom it may, and hangs up on everybody else", async () => {
-    const ask = async (subnet: string | null) => {
+  it.skipIf(hostAddress === undefined)("lets in whom it may, and hangs up on everybody else", async () => {
+    const scrape = async (subnet: string | null) => {
       const { server } = serve(subnet, ["0.0.0.0"]);
-      await expect.poll(() => server.portAt("0.0.0.0")).toBeGreaterThan(0);
-      return (await fetch(`http://${own}:${server.portAt("0.0.0.0")}/metrics`)).text();
+      await expect.poll(() => server.getPort("0.0.0.0")).toBeGreaterThan(0);
+      return (await fetch(`http://${hostAddress}:${server.getPort("0.0.0.0")}/metrics`)).text();
     };
-    await expect(ask(null)).rejects.toThrow();
-    await expect(ask("203.0.113.0/24")).rejects.toThrow();
-    expect(await ask(`${own}/32`)).toBe("up 1\n");
+    await expect(scrape(null)).rejects.toThrow();
+    await expect(scrape("203.0.113.0/24")).rejects.toThrow();
+    expect(await scrape(`${hostAddress}/32`)).toBe("up 1\n");
   });
 });

@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Finding } from "../cluster/finding.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { wantedByNode } from "../cluster/view.ts";
+import { getDesiredRunStates } from "../cluster/view.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { NewestBackup } from "../operations/backup/kept/safety.ts";
 import type { NodeId } from "../topology/model.ts";
@@ -11,17 +11,17 @@ const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 const PAUSE_BUCKETS = [0.05, 0.1, 0.2, 0.3, 0.5, 1, 2.5];
 
 /** The steward's own figures. Names and units follow Prometheus' conventions; docs/monitoring.md lists them. */
-export class StewardMetrics {
+export class SupervisorMetrics {
   readonly registry = new Registry();
   private readonly roles = new Map<NodeId, string>();
   /** Failovers are told by several: the config epoch makes them one. */
   private countedEpoch: number | null = null;
 
-  private readonly build = this.gauge("build_info", "Always 1: which Vedette, and where nodes run", [
+  private readonly buildInfo = this.gauge("build_info", "Always 1: which Vedette, and where nodes run", [
     "version",
     "runtime",
   ]);
-  private readonly found = this.gauge("findings", "Findings as vedette status has them", [
+  private readonly findings = this.gauge("findings", "Findings as vedette status has them", [
     "code",
     "severity",
     "node",
@@ -29,7 +29,7 @@ export class StewardMetrics {
   private readonly master = this.gauge("master", "1 for the node that a majority of the Sentinels names", [
     "node",
   ]);
-  private readonly wanted = this.gauge(
+  private readonly nodeDesired = this.gauge(
     "node_wanted",
     "1 for a node that is meant to be up, 0 for one that was stopped on request",
     ["node", "kind"],
@@ -39,18 +39,26 @@ export class StewardMetrics {
     "node",
   ]);
   private readonly epoch = this.gauge("config_epoch", "The highest config epoch that a Sentinel reports");
-  private readonly needed = this.gauge("quorum_needed_sentinels", "Sentinels that must agree on a failover");
-  private readonly reachable = this.gauge("quorum_reachable_sentinels", "Sentinels that answer the steward");
+  private readonly quorumNeeded = this.gauge(
+    "quorum_needed_sentinels",
+    "Sentinels that must agree on a failover",
+  );
+  private readonly quorumReachable = this.gauge(
+    "quorum_reachable_sentinels",
+    "Sentinels that answer the steward",
+  );
   private readonly paused = this.gauge("paused", "1 while failover is held by a person");
-  private readonly test = this.gauge("test_alert", "1 while vedette alerts --test tries whom alerts reach", [
-    "id",
-  ]);
-  private readonly available = this.gauge(
+  private readonly testAlert = this.gauge(
+    "test_alert",
+    "1 while vedette alerts --test tries whom alerts reach",
+    ["id"],
+  );
+  private readonly memoryAvailable = this.gauge(
     "machine_memory_available_bytes",
     "Memory that processes of the steward's machine can still take",
   );
-  private readonly total = this.gauge("machine_memory_total_bytes", "Memory of the steward's machine");
-  private readonly looked = this.gauge(
+  private readonly memoryTotal = this.gauge("machine_memory_total_bytes", "Memory of the steward's machine");
+  private readonly lastObservationTime = this.gauge(
     "last_look_timestamp_seconds",
     "When the whole cluster was last looked at",
   );
@@ -69,50 +77,50 @@ export class StewardMetrics {
     "Processes that ended and were started again",
     ["node"],
   );
-  private readonly phases = new Histogram({
+  private readonly failoverDuration = new Histogram({
     name: "vedette_failover_duration_seconds",
     help: "Since the fault was seen or a Sentinel was asked, by the phase that was reached",
     labelNames: ["phase"],
     buckets: FAILOVER_BUCKETS,
     registers: [this.registry],
   });
-  private readonly pauses = new Histogram({
+  private readonly switchoverPause = new Histogram({
     name: "vedette_switchover_pause_seconds",
     help: "How long a switchover held writes back",
     buckets: PAUSE_BUCKETS,
     registers: [this.registry],
   });
-  private readonly moved = this.gauge("last_move_timestamp_seconds", "When the master last moved", [
-    "from",
-    "to",
-    "kind",
-  ]);
+  private readonly lastMasterChangeTime = this.gauge(
+    "last_move_timestamp_seconds",
+    "When the master last moved",
+    ["from", "to", "kind"],
+  );
   /** Only where TLS is spoken. */
-  private certificate: Gauge<"node"> | null = null;
+  private certificateExpiry: Gauge<"node"> | null = null;
   /** Made when there is something to tell: a backup of 1970 would be a lie. */
   private backup: { bytes: Gauge; time: Gauge } | null = null;
-  private period: Gauge | null = null;
-  private readonly ended = new Set<NodeId>();
+  private backupPeriod: Gauge | null = null;
+  private readonly downNodes = new Set<NodeId>();
 
   constructor(version: string, runtime: string) {
-    this.build.set({ version, runtime }, 1);
+    this.buildInfo.set({ version, runtime }, 1);
   }
 
   /** The cluster as it was just seen. */
-  note(snapshot: Snapshot, findings: readonly Finding[]): void {
-    this.found.reset();
-    for (const { code, severity, node } of findings) this.found.inc({ code, severity, node: node ?? "" });
+  recordSnapshot(snapshot: Snapshot, findings: readonly Finding[]): void {
+    this.findings.reset();
+    for (const { code, severity, node } of findings) this.findings.inc({ code, severity, node: node ?? "" });
     this.master.reset();
     if (snapshot.master?.node) this.master.set({ node: snapshot.master.node }, 1);
     if (snapshot.epoch !== null) this.epoch.set(snapshot.epoch);
-    this.needed.set(snapshot.quorum.needed);
-    this.reachable.set(snapshot.quorum.reachable);
+    this.quorumNeeded.set(snapshot.quorum.needed);
+    this.quorumReachable.set(snapshot.quorum.reachable);
     this.paused.set(snapshot.pause === null ? 0 : 1);
-    this.looked.set(snapshot.observedAt / 1000);
-    this.noteWishes(snapshot);
-    this.noteCertificates(snapshot);
+    this.lastObservationTime.set(snapshot.observedAt / 1000);
+    this.recordDesiredState(snapshot);
+    this.recordCertificates(snapshot);
     for (const { node, role, maxClients, lastSlowId } of snapshot.nodes) {
-      if (role !== null) this.noteRole(node, role);
+      if (role !== null) this.recordRole(node, role);
       if (maxClients !== null) this.maxClients.set({ node }, maxClients);
       // 0 is the first entry: without any the log is as it is before that.
       if (role !== null) this.lastSlowId.set({ node }, lastSlowId ?? -1);
@@ -120,20 +128,20 @@ export class StewardMetrics {
   }
 
   /** The last move of before this steward: it is told, and not counted. */
-  begin(last: HistoryEvent | null): void {
+  initLastMasterChange(last: HistoryEvent | null): void {
     if (last === null) return;
     this.countedEpoch = last.epoch ?? null;
-    this.tellMove(last);
+    this.setLastMasterChange(last);
   }
 
-  noteEvents(events: readonly HistoryEvent[]): void {
+  recordEvents(events: readonly HistoryEvent[]): void {
     for (const event of events) {
-      if (event.kind === "failover" || event.kind === "switchover") this.noteMove(event);
-      if (event.node !== undefined) this.noteLife(event.node, event.kind);
+      if (event.kind === "failover" || event.kind === "switchover") this.recordMasterChange(event);
+      if (event.node !== undefined) this.recordNodeEvent(event.node, event.kind);
     }
   }
 
-  noteBackup(newest: NewestBackup | null): void {
+  recordBackup(newest: NewestBackup | null): void {
     if (newest === null) return;
     this.backup ??= {
       bytes: this.gauge("backup_size_bytes", "Size of the newest backup"),
@@ -146,77 +154,84 @@ export class StewardMetrics {
     this.backup.time.set(newest.time / 1000);
   }
 
-  noteMemory(availableBytes: number, totalBytes: number): void {
-    this.available.set(availableBytes);
-    this.total.set(totalBytes);
+  recordHostMemory(availableBytes: number, totalBytes: number): void {
+    this.memoryAvailable.set(availableBytes);
+    this.memoryTotal.set(totalBytes);
   }
 
   /** How often the schedule wants a backup: ms. Without one there is nothing to tell. */
-  notePeriod(ms: number | null): void {
+  recordBackupPeriod(ms: number | null): void {
     if (ms === null) return;
-    this.period ??= this.gauge("backup_period_seconds", "The longest time between two scheduled backups");
-    this.period.set(ms / 1000);
+    this.backupPeriod ??= this.gauge(
+      "backup_period_seconds",
+      "The longest time between two scheduled backups",
+    );
+    this.backupPeriod.set(ms / 1000);
   }
 
-  noteTest(id: string | null): void {
-    this.test.reset();
-    if (id !== null) this.test.set({ id }, 1);
+  recordTestAlert(id: string | null): void {
+    this.testAlert.reset();
+    if (id !== null) this.testAlert.set({ id }, 1);
   }
 
-  private noteWishes(snapshot: Snapshot): void {
-    this.wanted.reset();
-    const known = wantedByNode(snapshot);
+  private recordDesiredState(snapshot: Snapshot): void {
+    this.nodeDesired.reset();
+    const desired = getDesiredRunStates(snapshot);
     for (const [kind, all] of [
       ["redis", snapshot.nodes],
       ["sentinel", snapshot.sentinels],
     ] as const)
       for (const { node } of all)
-        if (known !== null) this.wanted.set({ node, kind }, known.get(node) === true ? 1 : 0);
+        if (desired !== null) this.nodeDesired.set({ node, kind }, desired.get(node) === true ? 1 : 0);
   }
 
-  private noteCertificates({ nodes, sentinels }: Snapshot): void {
+  private recordCertificates({ nodes, sentinels }: Snapshot): void {
     for (const { node, certificateUntil } of [...nodes, ...sentinels]) {
       if (certificateUntil === null) continue;
-      this.certificate ??= this.gauge(
+      this.certificateExpiry ??= this.gauge(
         "certificate_expiry_timestamp_seconds",
         "Until when the certificate is valid that the node showed",
         ["node"],
       );
-      this.certificate.set({ node }, certificateUntil / 1000);
+      this.certificateExpiry.set({ node }, certificateUntil / 1000);
     }
   }
 
   /** The first start of a node is no restart. */
-  private noteLife(node: NodeId, kind: HistoryEvent["kind"]): void {
-    if (kind === "node-down") this.ended.add(node);
-    if (kind === "node-up" && this.ended.delete(node)) this.restarts.inc({ node });
+  private recordNodeEvent(node: NodeId, kind: HistoryEvent["kind"]): void {
+    if (kind === "node-down") this.downNodes.add(node);
+    if (kind === "node-up" && this.downNodes.delete(node)) this.restarts.inc({ node });
   }
 
-  private noteRole(node: NodeId, role: string): void {
+  private recordRole(node: NodeId, role: string): void {
     const before = this.roles.get(node);
     this.roles.set(node, role);
     if (before !== undefined && before !== role) this.roleChanges.inc({ node, role });
   }
 
-  private tellMove(event: HistoryEvent): void {
+  private setLastMasterChange(event: HistoryEvent): void {
     const { time, from, to } = event;
-    this.moved.reset();
-    this.moved.set({ from: from ?? "", to: to ?? "", kind: kindOf(event) }, time / 1000);
+    this.lastMasterChangeTime.reset();
+    this.lastMasterChangeTime.set(
+      { from: from ?? "", to: to ?? "", kind: getMasterChangeKind(event) },
+      time / 1000,
+    );
   }
 
-  private noteMove(event: HistoryEvent): void {
+  private recordMasterChange(event: HistoryEvent): void {
     const { to, epoch, durationsMs = {} } = event;
     if (to == null) return; // it did not get that far
     if (epoch != null && this.countedEpoch !== null && epoch <= this.countedEpoch) return;
     this.countedEpoch = epoch ?? this.countedEpoch;
-    this.tellMove(event);
-    if (kindOf(event) === "failover") {
+    this.setLastMasterChange(event);
+    if (getMasterChangeKind(event) === "failover") {
       this.failovers.inc();
-      for (const [phase, ms] of Object.entries(durationsMs)) this.phases.observe({ phase }, ms / 1000);
+      for (const [phase, ms] of Object.entries(durationsMs))
+        this.failoverDuration.observe({ phase }, ms / 1000);
       return;
     }
     this.switchovers.inc();
-    if (durationsMs["paused"] !== undefined) this.pauses.observe(durationsMs["paused"] / 1000);
+    if (durationsMs["paused"] !== undefined) this.switchoverPause.observe(durationsMs["paused"] / 1000);
   }
 
   private gauge<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []) {
@@ -229,12 +244,12 @@ export class StewardMetrics {
 }
 
 /** To the master's clients all moves are the same; whether people need to hear of one depends on who wanted it. */
-function kindOf({ kind, onRequest }: HistoryEvent): HistoryEvent["kind"] {
+function getMasterChangeKind({ kind, onRequest }: HistoryEvent): HistoryEvent["kind"] {
   return onRequest === true ? "switchover" : kind;
 }
 
 /** The last failover or switchover among these events that has led to a master. */
-export function lastMove(events: readonly HistoryEvent[]): HistoryEvent | null {
+export function findLastMasterChange(events: readonly HistoryEvent[]): HistoryEvent | null {
   return (
     events.findLast(({ kind, to }) => to != null && (kind === "failover" || kind === "switchover")) ?? null
   );

@@ -1,8 +1,8 @@
 import { OVERLOAD_REFRESH_MS, describeOverload } from "../cluster/judge/application.ts";
 import type { OverloadEvent } from "../cluster/upkeep-seen.ts";
-import { explain } from "../errors.ts";
+import { describeError } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
-import { APPLICATION_OVERLOAD } from "../runtimes/notes.ts";
+import { APPLICATION_OVERLOAD_RECORD } from "../runtimes/notes.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /**
@@ -19,16 +19,19 @@ export class OverloadRecorder {
   record(cause: OverloadEvent["cause"], node: NodeId | null = null): Promise<void> {
     this.queue = this.queue
       .then(() => this.write({ cause, node, at: this.ctx.clock.now() }))
-      .catch((error: unknown) => this.ctx.report(`could not record an overload: ${explain(error)}`));
+      .catch((error: unknown) => this.ctx.report(`could not record an overload: ${describeError(error)}`));
     return this.queue;
   }
 
   private async write(event: OverloadEvent): Promise<void> {
     const { runtime, report } = this.ctx;
-    const events = (await runtime.store.read(APPLICATION_OVERLOAD)) ?? [];
+    const events = (await runtime.store.read(APPLICATION_OVERLOAD_RECORD)) ?? [];
     const previous = events.find(({ cause, node }) => cause === event.cause && node === event.node);
     if (previous !== undefined && Math.abs(event.at - previous.at) < OVERLOAD_REFRESH_MS) return;
-    await runtime.store.write(APPLICATION_OVERLOAD, [...events.filter((each) => each !== previous), event]);
+    await runtime.store.write(APPLICATION_OVERLOAD_RECORD, [
+      ...events.filter((each) => each !== previous),
+      event,
+    ]);
     report(
       `${describeOverload(event)}; the application is not restricted (supervise.restrictApplication is off)`,
     );

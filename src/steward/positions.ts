@@ -1,7 +1,7 @@
-import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
-import { takesWrites } from "../cluster/view.ts";
-import type { Position, Positions, Records } from "../runtimes/records.ts";
-import { majority, type NodeId, type Topology } from "../topology/model.ts";
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import { isWritableMaster } from "../cluster/view.ts";
+import type { ReplicationPosition, ReplicationPositions, NodeRecords } from "../runtimes/records.ts";
+import { getSentinelMajority, type NodeId, type Topology } from "../topology/model.ts";
 
 /**
  * The steward's regular note of how far every node is, with what this look adds to the last note.
@@ -9,38 +9,45 @@ import { majority, type NodeId, type Topology } from "../topology/model.ts";
  * Only a confirmed master and replicas with a live link are noted: a node that has restarted and not synced
  * reports offset 1 whatever it holds, and must not overwrite what is known of its data.
  */
-export function notePositions(
-  previous: Positions | null,
+export function updatePositions(
+  previous: ReplicationPositions | null,
   snapshot: Snapshot,
-  dataSets: Readonly<Record<NodeId, string | null>>,
-): Positions {
-  const nodes: Record<NodeId, Position> = { ...previous?.nodes };
-  for (const seen of snapshot.nodes) {
-    const position = positionOf(seen, snapshot, dataSets[seen.node] ?? null);
-    if (position !== null) nodes[seen.node] = position;
+  dataIds: Readonly<Record<NodeId, string | null>>,
+): ReplicationPositions {
+  const nodes: Record<NodeId, ReplicationPosition> = { ...previous?.nodes };
+  for (const status of snapshot.nodes) {
+    const position = getPosition(status, snapshot, dataIds[status.node] ?? null);
+    if (position !== null) nodes[status.node] = position;
   }
   const epoch = Math.max(previous?.epoch ?? 0, snapshot.epoch ?? 0);
   return { at: snapshot.observedAt, epoch, master: snapshot.master?.node ?? previous?.master ?? null, nodes };
 }
 
 /** Whether two notes differ in more than their times: an idle cluster is not written down again and again. */
-export function saysMore(previous: Positions | null, next: Positions): boolean {
-  return previous === null || timeless(previous) !== timeless(next);
+export function havePositionsChanged(
+  previous: ReplicationPositions | null,
+  next: ReplicationPositions,
+): boolean {
+  return previous === null || serializeWithoutTimes(previous) !== serializeWithoutTimes(next);
 }
 
-function positionOf(seen: RedisSeen, snapshot: Snapshot, dataId: string | null): Position | null {
-  const isMaster = takesWrites(seen) && seen.node === snapshot.master?.node;
-  const isReplica = seen.role === "replica" && seen.link === "up";
-  if (seen.state !== "up" || !(isMaster || isReplica) || seen.offset === null || seen.replId === null)
+function getPosition(
+  status: RedisStatus,
+  snapshot: Snapshot,
+  dataId: string | null,
+): ReplicationPosition | null {
+  const isMaster = isWritableMaster(status) && status.node === snapshot.master?.node;
+  const isReplica = status.role === "replica" && status.link === "up";
+  if (status.state !== "up" || !(isMaster || isReplica) || status.offset === null || status.replId === null)
     return null;
-  const keys = Object.values(seen.keys ?? {}).reduce((sum, count) => sum + count, 0);
+  const keys = Object.values(status.keys ?? {}).reduce((sum, count) => sum + count, 0);
   const role = isMaster ? "master" : "replica";
-  const appended = isMaster ? seen.persistence?.appended : null;
-  const { replId, offset } = seen;
+  const appended = isMaster ? status.persistence?.appended : null;
+  const { replId, offset } = status;
   return { at: snapshot.observedAt, role, replId, offset, keys, dataId, ...(appended && { appended }) };
 }
 
-function timeless(positions: Positions): string {
+function serializeWithoutTimes(positions: ReplicationPositions): string {
   const nodes = Object.entries(positions.nodes).map(([id, position]) => [id, { ...position, at: 0 }]);
   return JSON.stringify([positions.epoch, positions.master, nodes]);
 }
@@ -51,22 +58,22 @@ function timeless(positions: Positions): string {
  *
  * Asked only when nothing better can happen (`needsFreshest`). Live offsets are worthless here, since all restart at 1.
  */
-export function provenFreshest(topology: Topology, snapshot: Snapshot, records: Records): NodeId[] {
+export function findFreshestReplicas(topology: Topology, snapshot: Snapshot, records: NodeRecords): NodeId[] {
   const master = snapshot.master?.node ?? null;
   const { positions } = records;
   if (master === null || positions === null) return [];
   if (positions.epoch < (snapshot.epoch ?? 0)) return [];
   const candidates = topology.redis.nodes.filter((node) => node.id !== master);
-  const history =
-    positions.nodes[master]?.replId ?? commonHistory(candidates.map((node) => positions.nodes[node.id]));
+  const replId =
+    positions.nodes[master]?.replId ?? getCommonReplId(candidates.map((node) => positions.nodes[node.id]));
   // A node of which nothing was ever recorded may hold anything.
-  if (history === null || candidates.some((node) => positions.nodes[node.id] === undefined)) return [];
-  const intact = candidates.filter((node) => keptItsData(node.id, records, positions));
-  const best = Math.max(...intact.map((node) => positions.nodes[node.id]?.offset ?? -1));
+  if (replId === null || candidates.some((node) => positions.nodes[node.id] === undefined)) return [];
+  const intact = candidates.filter((node) => hasRecordedData(node.id, records, positions));
+  const bestOffset = Math.max(...intact.map((node) => positions.nodes[node.id]?.offset ?? -1));
   return intact
     .filter((node) => node.priority > 0)
     .filter((node) => isWaitingReplica(snapshot, node.id))
-    .filter((node) => isAtFront(positions.nodes[node.id], history, best))
+    .filter((node) => isAtBestOffset(positions.nodes[node.id], replId, bestOffset))
     .map((node) => node.id);
 }
 
@@ -78,23 +85,27 @@ export function provenFreshest(topology: Topology, snapshot: Snapshot, records: 
  * does that cannot read its data, is so too: the Sentinels' first attempt must find somebody, for the next comes only after
  * twice their failover-timeout.
  */
-export function needsFreshest(topology: Topology, before: Snapshot | null, snapshot: Snapshot): boolean {
+export function needsFreshestReplica(
+  topology: Topology,
+  before: Snapshot | null,
+  snapshot: Snapshot,
+): boolean {
   const promotable = snapshot.nodes.some((node) => node.role === "replica" && (node.priority ?? 0) > 0);
-  const now = masterState(snapshot);
-  if (promotable || (now !== "down" && now !== "waiting")) return false;
-  const ended = now === "down" && before !== null && masterState(before) === "down";
-  const agreed = snapshot.sentinels.filter(
+  const state = getMasterState(snapshot);
+  if (promotable || (state !== "down" && state !== "waiting")) return false;
+  const isStillDown = state === "down" && before !== null && getMasterState(before) === "down";
+  const reportingDown = snapshot.sentinels.filter(
     (each) => each.flags.includes("o_down") || each.flags.includes("s_down"),
   );
-  return ended || agreed.length >= majority(topology);
+  return isStillDown || reportingDown.length >= getSentinelMajority(topology);
 }
 
-function masterState({ master, nodes }: Snapshot): RedisSeen["state"] | null {
+function getMasterState({ master, nodes }: Snapshot): RedisStatus["state"] | null {
   return nodes.find((node) => node.node === master?.node)?.state ?? null;
 }
 
 /** After a wipe the directory has a new name, or none. A node that is down keeps what its directory holds. */
-function keptItsData(id: NodeId, records: Records, positions: Positions): boolean {
+function hasRecordedData(id: NodeId, records: NodeRecords, positions: ReplicationPositions): boolean {
   const record = records.redis.find((each) => each.node === id);
   const dataId = positions.nodes[id]?.dataId ?? null;
   return record !== undefined && record.hasData && dataId !== null && record.dataId === dataId;
@@ -106,11 +117,15 @@ function isWaitingReplica(snapshot: Snapshot, id: NodeId): boolean {
   );
 }
 
-function isAtFront(position: Position | undefined, history: string, best: number): boolean {
-  return position !== undefined && position.replId === history && position.offset === best;
+function isAtBestOffset(
+  position: ReplicationPosition | undefined,
+  replId: string,
+  bestOffset: number,
+): boolean {
+  return position !== undefined && position.replId === replId && position.offset === bestOffset;
 }
 
-function commonHistory(positions: (Position | undefined)[]): string | null {
+function getCommonReplId(positions: (ReplicationPosition | undefined)[]): string | null {
   const [first, ...rest] = positions;
   return first !== undefined && rest.every((each) => each?.replId === first.replId) ? first.replId : null;
 }

@@ -1,23 +1,25 @@
 import { describe, expect, it } from "vitest";
-import { cluster, seedCluster } from "../../test/kit/cluster.ts";
-import { repairs, trackRepairs, type PendingRepair } from "./repairs.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../test/kit/cluster.ts";
+import { findStartupRepairs, trackRepairs, type PendingRepair } from "./repairs.ts";
 
 describe("a fence that nobody lifted", () => {
   const fenced = () =>
-    cluster().master("redis-master", { fenced: true }, { minReplicas: 1 }).replica("redis-slave-1");
+    createClusterBuilder()
+      .master("redis-master", { fenced: true }, { minReplicas: 1 })
+      .replica("redis-slave-1");
 
   it("is lifted when the Sentinels confirm the master", () => {
     const { topology, snapshot } = fenced().sentinels(3);
-    expect(repairs(topology, snapshot)).toMatchObject([
+    expect(findStartupRepairs(topology, snapshot)).toMatchObject([
       {
         node: "redis-master",
         settings: ["min-replicas-to-write", "1", "min-replicas-max-lag", "10"],
-        why: "the Sentinels confirm it as master",
+        reason: "the Sentinels confirm it as master",
       },
     ]);
   });
 
-  it.each<[string, ReturnType<typeof cluster>]>([
+  it.each<[string, ReturnType<typeof createClusterBuilder>]>([
     [
       "while one is failing over",
       fenced()
@@ -41,60 +43,60 @@ describe("a fence that nobody lifted", () => {
     ["while too few answer", fenced().sentinel("a").sentinelDown("b").sentinelDown("c")],
     [
       "on a node that they do not name",
-      fenced().sentinels(3).names({ host: "h", port: 1, node: "redis-slave-1" }),
+      fenced().sentinels(3).reportedMaster({ host: "h", port: 1, node: "redis-slave-1" }),
     ],
   ])("stays %s", (_, { topology, snapshot }) => {
-    expect(repairs(topology, snapshot)).toEqual([]);
+    expect(findStartupRepairs(topology, snapshot)).toEqual([]);
   });
 
   it("stays while the node has a restart hold", () => {
     const { topology, snapshot } = fenced().sentinels(3);
-    expect(repairs(topology, snapshot, ["redis-master"])).toEqual([]);
+    expect(findStartupRepairs(topology, snapshot, ["redis-master"])).toEqual([]);
   });
 
   it("is lifted although one Sentinel cannot reach it", () => {
     const { topology, snapshot } = fenced()
       .sentinels(2)
       .sentinel("s", { flags: ["master", "s_down"] });
-    expect(repairs(topology, snapshot)).toHaveLength(1);
+    expect(findStartupRepairs(topology, snapshot)).toHaveLength(1);
   });
 
   it("is lifted although a minority is down, and with a single Sentinel", () => {
     const minority = fenced().sentinels(2).sentinelDown("c");
-    expect(repairs(minority.topology, minority.snapshot)).toHaveLength(1);
+    expect(findStartupRepairs(minority.topology, minority.snapshot)).toHaveLength(1);
     const one = fenced().sentinels(1);
-    expect(repairs(one.topology, one.snapshot)).toHaveLength(1);
+    expect(findStartupRepairs(one.topology, one.snapshot)).toHaveLength(1);
   });
 });
 
 describe("a priority that nobody gave back", () => {
   it("is given to a replica in sync, as the topology has it", () => {
-    const { topology, snapshot } = cluster()
+    const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 0 }, { configuredPriority: 50 })
       .sentinels(3);
-    expect(repairs(topology, snapshot)).toMatchObject([
+    expect(findStartupRepairs(topology, snapshot)).toMatchObject([
       { node: "redis-slave-1", settings: expect.arrayContaining(["replica-priority", "50"]) },
     ]);
   });
 
   it("is not given before the sync, nor to one that shall never be promoted, nor where nothing is missing", () => {
-    const { topology, snapshot } = cluster()
+    const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 0, link: "sync" })
       .replica("redis-slave-2", { priority: 0, link: "down" })
       .replica("redis-slave-3", { priority: 0 }, { configuredPriority: 0 })
       .replica("redis-slave-4", { priority: 0, state: "loading" })
       .sentinels(3);
-    expect(repairs(topology, snapshot)).toEqual([]);
-    expect(repairs(seedCluster().topology, seedCluster().snapshot)).toEqual([]);
+    expect(findStartupRepairs(topology, snapshot)).toEqual([]);
+    expect(findStartupRepairs(buildDefaultCluster().topology, buildDefaultCluster().snapshot)).toEqual([]);
   });
 });
 
 describe("trackRepairs", () => {
-  type Observed = ReturnType<typeof cluster>;
+  type Observed = ReturnType<typeof createClusterBuilder>;
   const fenced = (runId = "first") =>
-    cluster().master("redis-master", { fenced: true, runId }).replica("redis-slave-1");
+    createClusterBuilder().master("redis-master", { fenced: true, runId }).replica("redis-slave-1");
 
   /** Observes once per second and returns the first second at which a repair is due. */
   function firstDueSecond(observe: (second: number) => Observed): number | null {
@@ -102,7 +104,7 @@ describe("trackRepairs", () => {
     for (let second = 0; second < 60; second++) {
       const { topology, snapshot } = observe(second);
       const time = { startedAt: second * 1000, finishedAt: second * 1000 };
-      const { pending, due } = trackRepairs(before, repairs(topology, snapshot), time);
+      const { pending, due } = trackRepairs(before, findStartupRepairs(topology, snapshot), time);
       if (due.length > 0) return second;
       before = pending;
     }
@@ -131,7 +133,7 @@ describe("trackRepairs", () => {
 
   it("restores a replica's priority at the second observation", () => {
     const observe = () =>
-      cluster()
+      createClusterBuilder()
         .master("redis-master")
         .replica("redis-slave-1", { priority: 0 }, { configuredPriority: 50 })
         .sentinels(3);

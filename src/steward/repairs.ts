@@ -1,15 +1,15 @@
-import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
-import { majority, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
 
 /**
  * Settings that safe start left on a node and that its own helper should have taken back. If that helper died,
  * the steward does it; both come to the same, so it does no harm when they meet.
  */
-export interface Repair {
+export interface StartupRepair {
   node: NodeId;
   /** CONFIG SET name value … */
   settings: string[];
-  why: string;
+  reason: string;
   /** How long every observation must call for this repair before it is applied (ms). */
   delayMs: number;
   /** Identifies the server process and the config epoch. The delay restarts when either changes. */
@@ -17,7 +17,7 @@ export interface Repair {
 }
 
 /** A repair with the monotonic time (ms) at which it was first observed. */
-export interface PendingRepair extends Repair {
+export interface PendingRepair extends StartupRepair {
   since: number;
 }
 
@@ -28,11 +28,17 @@ export interface PendingRepair extends Repair {
 const FENCE_DELAY_MS = { allReachable: 3_000, someUnreachable: 15_000 };
 
 /** Repairs that this look asks for. `trackRepairs` decides when each is due. */
-export function repairs(topology: Topology, snapshot: Snapshot, held: readonly NodeId[] = []): Repair[] {
-  return snapshot.nodes.flatMap((seen) => {
-    const node = topology.redis.nodes.find((each) => each.id === seen.node);
-    if (node === undefined || seen.state !== "up" || held.includes(node.id)) return [];
-    return seen.role === "master" ? fenceToLift(topology, node, seen, snapshot) : priorityToGive(node, seen);
+export function findStartupRepairs(
+  topology: Topology,
+  snapshot: Snapshot,
+  heldNodes: readonly NodeId[] = [],
+): StartupRepair[] {
+  return snapshot.nodes.flatMap((status) => {
+    const node = topology.redis.nodes.find((each) => each.id === status.node);
+    if (node === undefined || status.state !== "up" || heldNodes.includes(node.id)) return [];
+    return status.role === "master"
+      ? planFenceRepair(topology, node, status, snapshot)
+      : planPriorityRepair(node, status);
   });
 }
 
@@ -44,58 +50,69 @@ export function repairs(topology: Topology, snapshot: Snapshot, held: readonly N
  */
 export function trackRepairs(
   before: readonly PendingRepair[],
-  needed: readonly Repair[],
+  needed: readonly StartupRepair[],
   observation: { startedAt: number; finishedAt: number },
-): { pending: PendingRepair[]; due: Repair[] } {
-  const firstSeen = ({ node, why, generation }: Repair) =>
-    before.find((each) => each.node === node && each.why === why && each.generation === generation)?.since;
+): { pending: PendingRepair[]; due: StartupRepair[] } {
+  const getFirstObservedAt = ({ node, reason, generation }: StartupRepair) =>
+    before.find((each) => each.node === node && each.reason === reason && each.generation === generation)
+      ?.since;
   return {
-    pending: needed.map((repair) => ({ ...repair, since: firstSeen(repair) ?? observation.finishedAt })),
-    due: needed.filter((repair) => observation.startedAt - (firstSeen(repair) ?? Infinity) >= repair.delayMs),
+    pending: needed.map((repair) => ({
+      ...repair,
+      since: getFirstObservedAt(repair) ?? observation.finishedAt,
+    })),
+    due: needed.filter(
+      (repair) => observation.startedAt - (getFirstObservedAt(repair) ?? Infinity) >= repair.delayMs,
+    ),
   };
 }
 
-function fenceToLift(topology: Topology, node: RedisNode, seen: RedisSeen, snapshot: Snapshot): Repair[] {
-  if (!seen.fenced || snapshot.master?.node !== node.id) return [];
-  const heard = snapshot.sentinels.filter((each) => each.up);
-  const calm = heard.every(
-    (each) =>
-      each.masterNode === node.id &&
-      each.epoch === snapshot.epoch &&
-      !each.flags.some((flag) => flag === "o_down" || flag === "failover_in_progress"),
+function planFenceRepair(
+  topology: Topology,
+  node: RedisNode,
+  status: RedisStatus,
+  snapshot: Snapshot,
+): StartupRepair[] {
+  if (!status.fenced || snapshot.master?.node !== node.id) return [];
+  const reachable = snapshot.sentinels.filter((each) => each.up);
+  const isStable = reachable.every(
+    (sentinel) =>
+      sentinel.masterNode === node.id &&
+      sentinel.epoch === snapshot.epoch &&
+      !sentinel.flags.some((flag) => flag === "o_down" || flag === "failover_in_progress"),
   );
   // One Sentinel that cannot reach the master can do nothing alone; as many as the quorum can begin a failover.
-  const down = heard.filter((each) => each.flags.includes("s_down"));
-  const inForce = heard.map(({ quorum }) => quorum ?? topology.sentinel.quorum);
-  if (down.length >= Math.min(topology.sentinel.quorum, ...inForce)) return [];
-  if (!calm || heard.length < majority(topology)) return [];
-  const allReachable = heard.length === topology.sentinel.nodes.length;
+  const down = reachable.filter((each) => each.flags.includes("s_down"));
+  const effectiveQuorums = reachable.map(({ quorum }) => quorum ?? topology.sentinel.quorum);
+  if (down.length >= Math.min(topology.sentinel.quorum, ...effectiveQuorums)) return [];
+  if (!isStable || reachable.length < getSentinelMajority(topology)) return [];
+  const allReachable = reachable.length === topology.sentinel.nodes.length;
   return [
     {
       node: node.id,
-      settings: replicaSettings(node),
-      why: "the Sentinels confirm it as master",
+      settings: getMinReplicasSettings(node),
+      reason: "the Sentinels confirm it as master",
       delayMs: allReachable ? FENCE_DELAY_MS.allReachable : FENCE_DELAY_MS.someUnreachable,
-      generation: `${seen.runId} ${snapshot.epoch}`,
+      generation: `${status.runId} ${snapshot.epoch}`,
     },
   ];
 }
 
-function priorityToGive(node: RedisNode, seen: RedisSeen): Repair[] {
-  if (seen.link !== "up" || seen.priority !== 0 || node.priority === 0) return [];
-  const settings = ["replica-priority", String(node.priority), ...replicaSettings(node)];
+function planPriorityRepair(node: RedisNode, status: RedisStatus): StartupRepair[] {
+  if (status.link !== "up" || status.priority !== 0 || node.priority === 0) return [];
+  const settings = ["replica-priority", String(node.priority), ...getMinReplicasSettings(node)];
   return [
     {
       node: node.id,
       settings,
-      why: "it is in sync with its master",
+      reason: "it is in sync with its master",
       delayMs: 0,
-      generation: `${seen.runId}`,
+      generation: `${status.runId}`,
     },
   ];
 }
 
-function replicaSettings(node: RedisNode): string[] {
+function getMinReplicasSettings(node: RedisNode): string[] {
   const { toWrite, maxLag } = node.minReplicas;
   return ["min-replicas-to-write", String(toWrite), "min-replicas-max-lag", String(maxLag)];
 }

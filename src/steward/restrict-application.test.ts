@@ -1,20 +1,20 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { seedCluster } from "../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../test/kit/cluster.ts";
 import { FakeRedis } from "../../test/kit/fake-redis.ts";
-import { memoryStore } from "../../test/kit/memory-store.ts";
+import { createMemoryStore } from "../../test/kit/memory-store.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { Context } from "../operations/context.ts";
-import { OPEN } from "../redis/access.ts";
+import { NO_CREDENTIALS } from "../redis/access.ts";
 import { ConnectionPool } from "../redis/pool.ts";
-import { APPLICATION_OVERLOAD, SHUT_OUT } from "../runtimes/notes.ts";
+import { APPLICATION_OVERLOAD_RECORD, SENTINEL_BLOCK_RECORD } from "../runtimes/notes.ts";
 import { parseTopology } from "../topology/load.ts";
-import { emptyScriptCaches, GreedySubscribers } from "./hoarded-memory.ts";
+import { flushLargeScriptCaches, SentinelMemoryGuard } from "./hoarded-memory.ts";
 import { OverloadRecorder } from "./overload-recorder.ts";
-import { SentinelGate } from "./sentinel-gate.ts";
-import { StrangersKeeper } from "./strangers.ts";
+import { SentinelAccessBlocker } from "./sentinel-gate.ts";
+import { ConnectionSlotGuard } from "./strangers.ts";
 
 const ENABLED = "supervise: { restrictApplication: on }";
-const { snapshot: healthy } = seedCluster();
+const { snapshot: healthy } = buildDefaultCluster();
 
 /** One fake server plays every node and Sentinel. `changes` collects the commands that affect clients. */
 async function setUp(yaml: string, clientUser = "app") {
@@ -32,19 +32,22 @@ async function setUp(yaml: string, clientUser = "app") {
   const { topology } = parseTopology(`security: { auth: acl }\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml");
   for (const node of [...topology.redis.nodes, ...topology.sentinel.nodes])
     Object.assign(node, { reach: server.address });
-  const store = memoryStore();
+  const store = createMemoryStore();
   const clock = { time: 1, monotonic: () => 0, now: () => clock.time, sleep: async () => {} };
-  const runtime = { store, usage: async () => ({ memoryBytes: 2 ** 30 }) };
-  const ctx = { topology, clock, access: OPEN, runtime, report: () => {} } as unknown as Context;
-  const gate = new SentinelGate(ctx);
-  onTestFinished(() => (gate.close(), pool.close(), server.stop()));
-  return { ctx, pool, gate, store, clock, changes };
+  const runtime = { store, getUsage: async () => ({ memoryBytes: 2 ** 30 }) };
+  const ctx = { topology, clock, access: NO_CREDENTIALS, runtime, report: () => {} } as unknown as Context;
+  const blocker = new SentinelAccessBlocker(ctx);
+  onTestFinished(() => (blocker.close(), pool.close(), server.stop()));
+  return { ctx, pool, gate: blocker, store, clock, changes };
 }
 
 type Fixture = Awaited<ReturnType<typeof setUp>>;
 
 function withFirstNode(change: Partial<Snapshot["nodes"][number]>): Snapshot {
-  return { ...healthy, nodes: healthy.nodes.map((node, at) => (at === 0 ? { ...node, ...change } : node)) };
+  return {
+    ...healthy,
+    nodes: healthy.nodes.map((node, index) => (index === 0 ? { ...node, ...change } : node)),
+  };
 }
 
 const full = withFirstNode({ clients: 100, maxClients: 100 });
@@ -57,21 +60,25 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
   [
     "a large script cache",
     "SCRIPT FLUSH ASYNC",
-    ({ ctx }) => emptyScriptCaches(ctx, withFirstNode({ scriptBytes: 2 ** 27 })),
+    ({ ctx }) => flushLargeScriptCaches(ctx, withFirstNode({ scriptBytes: 2 ** 27 })),
   ],
   [
     "a Sentinel that uses too much memory",
     "CLIENT KILL TYPE pubsub USER app",
-    ({ ctx }) => new GreedySubscribers(ctx, new OverloadRecorder(ctx)).looked(),
+    ({ ctx }) => new SentinelMemoryGuard(ctx, new OverloadRecorder(ctx)).onSnapshot(),
   ],
-  ["flooded Sentinels", "ACL SETUSER app off", ({ gate }) => gate.looked(flooded)],
-  ["a full node", "CLIENT KILL ID 99", ({ ctx, pool }) => new StrangersKeeper(ctx, pool).looked(full)],
+  ["flooded Sentinels", "ACL SETUSER app off", ({ gate }) => gate.onSnapshot(flooded)],
+  [
+    "a full node",
+    "CLIENT KILL ID 99",
+    ({ ctx, pool }) => new ConnectionSlotGuard(ctx, pool).onSnapshot(full),
+  ],
 ])("with %s", (_, command, supervise) => {
   it("the supervisor changes nothing by default", async () => {
     const fixture = await setUp("");
     await supervise(fixture);
     expect(fixture.changes).toEqual([]);
-    expect(await fixture.store.read(SHUT_OUT)).toBeNull();
+    expect(await fixture.store.read(SENTINEL_BLOCK_RECORD)).toBeNull();
   });
 
   it(`the supervisor sends ${command} when restrictApplication is on`, async () => {
@@ -83,15 +90,15 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
 
 it("lifts an existing block at the Sentinels after restrictApplication is turned off", async () => {
   const { gate, store, changes } = await setUp("");
-  await store.write(SHUT_OUT, { since: 1, sentinels: ["redis-sentinel-1"] });
-  await gate.looked(healthy);
+  await store.write(SENTINEL_BLOCK_RECORD, { since: 1, sentinels: ["redis-sentinel-1"] });
+  await gate.onSnapshot(healthy);
   expect(changes).toEqual(["ACL SETUSER app on"]);
 });
 
 it("closes unauthenticated connections by default, except while the application may use legacy access", async () => {
   const { ctx, pool, changes } = await setUp("", "default");
-  const keeper = new StrangersKeeper(ctx, pool);
-  await keeper.looked({
+  const guard = new ConnectionSlotGuard(ctx, pool);
+  await guard.onSnapshot({
     ...full,
     oldWay: {
       since: 1,
@@ -104,17 +111,17 @@ it("closes unauthenticated connections by default, except while the application 
     },
   });
   expect(changes).toEqual([]);
-  await keeper.looked(full);
+  await guard.onSnapshot(full);
   expect(changes).toHaveLength(100);
 });
 
 it("records each large Sentinel once, and updates the record while the overload continues", async () => {
   const { ctx, store, clock } = await setUp("");
-  const subscribers = new GreedySubscribers(ctx, new OverloadRecorder(ctx));
+  const guard = new SentinelMemoryGuard(ctx, new OverloadRecorder(ctx));
   const recordAt = async (time: number) => {
     clock.time = time;
-    await subscribers.looked();
-    return (await store.read(APPLICATION_OVERLOAD))?.map(({ at }) => at);
+    await guard.onSnapshot();
+    return (await store.read(APPLICATION_OVERLOAD_RECORD))?.map(({ at }) => at);
   };
   expect(await recordAt(1_000)).toEqual([1_000, 1_000, 1_000]);
   expect(await recordAt(2_000)).toEqual([1_000, 1_000, 1_000]);

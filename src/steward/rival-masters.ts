@@ -1,7 +1,7 @@
 import type { Snapshot, Address } from "../cluster/snapshot.ts";
-import { takesWrites } from "../cluster/view.ts";
+import { isWritableMaster } from "../cluster/view.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
-import { namedMaster } from "../cluster/assemble.ts";
+import { findMajorityMaster } from "../cluster/assemble.ts";
 
 /**
  * The nodes that hold themselves for master, beside the one that the Sentinels have named.
@@ -9,88 +9,99 @@ import { namedMaster } from "../cluster/assemble.ts";
  * A node that was master when it froze still is one in its own eyes. One that was just promoted is in its own eyes
  * before a majority has heard of it. What tells the two apart is the epoch up to which each was right.
  */
-export interface RivalMasters {
-  decided: Decision | null;
+export interface StaleMasterState {
+  latestDecision: MasterDecision | null;
   /** The config epoch of the latest decision when the node was last master by rights, or was first seen to be one. */
-  since: ReadonlyMap<NodeId, number>;
+  masterEpochs: ReadonlyMap<NodeId, number>;
 }
 
 /** The state before the first look: nobody was seen yet, so everybody may be frozen as master. */
-export function unseen(nodes: readonly NodeId[], recorded: Decision | null): RivalMasters {
+export function createStaleMasterState(
+  nodes: readonly NodeId[],
+  recorded: MasterDecision | null,
+): StaleMasterState {
   return {
-    decided: recorded,
-    since: new Map(recorded === null ? [] : nodes.map((node) => [node, recorded.epoch])),
+    latestDecision: recorded,
+    masterEpochs: new Map(recorded === null ? [] : nodes.map((node) => [node, recorded.epoch])),
   };
 }
 
 /** Takes note of a look. A node that does not answer stays what it was. */
-export function seen(
-  rivals: RivalMasters,
+export function applySnapshotToMasterState(
+  state: StaleMasterState,
   { nodes, master, epoch }: Pick<Snapshot, "nodes" | "master" | "epoch">,
-): RivalMasters {
-  const { decided: latest } = rivals;
-  const since = new Map(rivals.since);
-  for (const each of nodes) {
-    if (each.state === "unreachable") continue;
-    if (each.node === latest?.master) {
+): StaleMasterState {
+  const { latestDecision: latest } = state;
+  const masterEpochs = new Map(state.masterEpochs);
+  for (const status of nodes) {
+    if (status.state === "unreachable") continue;
+    if (status.node === latest?.master) {
       // It may take writes right after a look that shows it starting, and a look may be older than the decision. Or later: then it was
       // replaced while nobody looked, and follows.
-      const isOlder = master?.node !== latest.master && (epoch ?? 0) <= latest.epoch;
-      if (each.role === "replica" && !isOlder) since.delete(each.node);
-      else since.set(each.node, latest.epoch);
-    } else if (!takesWrites(each)) since.delete(each.node);
-    else if (!since.has(each.node)) since.set(each.node, latest?.epoch ?? Infinity);
+      const predatesDecision = master?.node !== latest.master && (epoch ?? 0) <= latest.epoch;
+      if (status.role === "replica" && !predatesDecision) masterEpochs.delete(status.node);
+      else masterEpochs.set(status.node, latest.epoch);
+    } else if (!isWritableMaster(status)) masterEpochs.delete(status.node);
+    else if (!masterEpochs.has(status.node)) masterEpochs.set(status.node, latest?.epoch ?? Infinity);
   }
-  return { ...rivals, since };
+  return { ...state, masterEpochs };
 }
 
 /** Takes note of a decision. Sentinels that know less than is on record have lost their state: they are not followed. */
-export function decided(rivals: RivalMasters, decision: Decision): RivalMasters {
-  if (!isLater(decision, rivals.decided)) return rivals;
-  return { decided: decision, since: new Map(rivals.since).set(decision.master, decision.epoch) };
+export function applyMasterDecision(state: StaleMasterState, decision: MasterDecision): StaleMasterState {
+  if (!isNewerDecision(decision, state.latestDecision)) return state;
+  return {
+    latestDecision: decision,
+    masterEpochs: new Map(state.masterEpochs).set(decision.master, decision.epoch),
+  };
 }
 
 /** It follows the master that was decided on, as it was told. */
-export function obeyed(rivals: RivalMasters, node: NodeId): RivalMasters {
-  const since = new Map(rivals.since);
-  since.delete(node);
-  return { ...rivals, since };
+export function markMasterDemoted(state: StaleMasterState, node: NodeId): StaleMasterState {
+  const masterEpochs = new Map(state.masterEpochs);
+  masterEpochs.delete(node);
+  return { ...state, masterEpochs };
 }
 
 /** Those that a later decision has replaced, and that have not been seen to give way. */
-export function replacedMasters({ decided: latest, since }: RivalMasters): NodeId[] {
+export function listReplacedMasters({ latestDecision: latest, masterEpochs }: StaleMasterState): NodeId[] {
   if (latest === null) return [];
-  return [...since].flatMap(([node, epoch]) =>
+  return [...masterEpochs].flatMap(([node, epoch]) =>
     node !== latest.master && epoch < latest.epoch ? [node] : [],
   );
 }
 
 /** Which node of ours a majority of the Sentinels names, and the config epoch of that decision. */
-export interface Decision {
+export interface MasterDecision {
   master: NodeId;
   epoch: number;
 }
 
 /** Every move of the master has an epoch of its own, higher than any before. */
-function isLater(decision: Decision, than: Decision | null): boolean {
-  return than === null || decision.epoch > than.epoch;
+function isNewerDecision(decision: MasterDecision, other: MasterDecision | null): boolean {
+  return other === null || decision.epoch > other.epoch;
 }
 
 /** One Sentinel's opinion of the master. */
-export interface NamedBySentinel {
+export interface SentinelMasterReply {
   master: Address | null;
   epoch: number | null;
 }
 
 /** Null without a majority, and while a Sentinel knows of a later decision than that: the others are about to hear of it. */
-export function decisionOf(topology: Topology, said: readonly NamedBySentinel[]): Decision | null {
-  const named = namedMaster(topology, said);
-  if (named?.node == null) return null;
-  const agreeing = said.filter(({ master }) => master?.host === named.host && master.port === named.port);
-  const epoch = highestEpoch(agreeing);
-  return epoch < 0 || epoch < highestEpoch(said) ? null : { master: named.node, epoch };
+export function getMajorityDecision(
+  topology: Topology,
+  replies: readonly SentinelMasterReply[],
+): MasterDecision | null {
+  const reported = findMajorityMaster(topology, replies);
+  if (reported?.node == null) return null;
+  const agreeing = replies.filter(
+    ({ master }) => master?.host === reported.host && master.port === reported.port,
+  );
+  const epoch = getHighestEpoch(agreeing);
+  return epoch < 0 || epoch < getHighestEpoch(replies) ? null : { master: reported.node, epoch };
 }
 
-function highestEpoch(said: readonly NamedBySentinel[]): number {
-  return Math.max(-1, ...said.map(({ epoch }) => epoch ?? -1));
+function getHighestEpoch(replies: readonly SentinelMasterReply[]): number {
+  return Math.max(-1, ...replies.map(({ epoch }) => epoch ?? -1));
 }

@@ -1,8 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { beginning, fromNowOn, jitterOf, lastDue, type Schedule } from "./schedule.ts";
+import {
+  planScheduledRun,
+  createScheduleRecord,
+  getScheduleJitterMs,
+  getLastScheduledTime,
+  type CronSchedule,
+} from "./schedule.ts";
 
-const at = (text: string) => Date.parse(text);
-const nightly = (change: Partial<Schedule> = {}): Schedule => ({
+const parseTime = (text: string) => Date.parse(text);
+const nightly = (change: Partial<CronSchedule> = {}): CronSchedule => ({
   name: "shop backup",
   cron: "0 2 * * *",
   timeZone: "UTC",
@@ -12,43 +18,51 @@ const nightly = (change: Partial<Schedule> = {}): Schedule => ({
 
 describe("a schedule", () => {
   it("knows the last time that was due, in the schedule's time zone", () => {
-    expect(lastDue(nightly(), at("2026-03-10T02:00:00Z"))).toBe(at("2026-03-10T02:00:00Z"));
-    expect(lastDue(nightly(), at("2026-03-10T01:59:59.999Z"))).toBe(at("2026-03-09T02:00:00Z"));
+    expect(getLastScheduledTime(nightly(), parseTime("2026-03-10T02:00:00Z"))).toBe(
+      parseTime("2026-03-10T02:00:00Z"),
+    );
+    expect(getLastScheduledTime(nightly(), parseTime("2026-03-10T01:59:59.999Z"))).toBe(
+      parseTime("2026-03-09T02:00:00Z"),
+    );
     const berlin = nightly({ timeZone: "Europe/Berlin" });
-    expect(lastDue(berlin, at("2026-03-10T01:30:00Z"))).toBe(at("2026-03-10T01:00:00Z"));
-    expect(lastDue(berlin, at("2026-07-10T01:30:00Z"))).toBe(at("2026-07-10T00:00:00Z"));
+    expect(getLastScheduledTime(berlin, parseTime("2026-03-10T01:30:00Z"))).toBe(
+      parseTime("2026-03-10T01:00:00Z"),
+    );
+    expect(getLastScheduledTime(berlin, parseTime("2026-07-10T01:30:00Z"))).toBe(
+      parseTime("2026-07-10T00:00:00Z"),
+    );
   });
 
   it("begins once for each time, a little later, and makes up for what was missed", () => {
-    const due = at("2026-03-10T02:00:00Z");
-    const jitter = jitterOf(nightly(), due);
+    const due = parseTime("2026-03-10T02:00:00Z");
+    const jitter = getScheduleJitterMs(nightly(), due);
     expect(jitter).toBeGreaterThan(0);
     expect(jitter).toBeLessThan(60_000);
-    expect(jitterOf(nightly(), due)).toBe(jitter);
-    expect(jitterOf(nightly({ name: "other backup" }), due)).not.toBe(jitter);
-    const yesterday = fromNowOn(nightly(), at("2026-03-09T12:00:00Z"));
-    expect(beginning(nightly(), yesterday, due + jitter - 1)).toBeNull();
-    const today = beginning(nightly(), yesterday, due + jitter);
+    expect(getScheduleJitterMs(nightly(), due)).toBe(jitter);
+    expect(getScheduleJitterMs(nightly({ name: "other backup" }), due)).not.toBe(jitter);
+    const yesterday = createScheduleRecord(nightly(), parseTime("2026-03-09T12:00:00Z"));
+    expect(planScheduledRun(nightly(), yesterday, due + jitter - 1)).toBeNull();
+    const today = planScheduledRun(nightly(), yesterday, due + jitter);
     expect(today).toEqual({ handled: due, at: due + jitter, running: true, tries: 1, failed: null });
-    expect(beginning(nightly(), { ...yesterday, handled: due }, due + jitter + 1_000)).toBeNull();
-    const later = at("2026-03-12T09:00:00Z");
-    expect(beginning(nightly(), yesterday, later)?.handled).toBe(at("2026-03-12T02:00:00Z"));
+    expect(planScheduledRun(nightly(), { ...yesterday, handled: due }, due + jitter + 1_000)).toBeNull();
+    const later = parseTime("2026-03-12T09:00:00Z");
+    expect(planScheduledRun(nightly(), yesterday, later)?.handled).toBe(parseTime("2026-03-12T02:00:00Z"));
   });
 
   it("tries again what failed or was cut short, less and less often, and gives it up in the end", () => {
-    const due = at("2026-03-10T02:00:00Z");
-    let note = { handled: due, at: due, running: false, tries: 1, failed: "no room" as string | null };
+    const due = parseTime("2026-03-10T02:00:00Z");
+    let record = { handled: due, at: due, running: false, tries: 1, failed: "no room" as string | null };
     const waits: number[] = [];
     for (let now = due; now < due + 12 * 3_600_000; now += 60_000) {
-      const again = beginning(nightly(), note, now);
-      if (again === null) continue;
-      expect(again).toMatchObject({ handled: due, running: true, failed: "no room" });
-      waits.push((now - note.at) / 60_000);
-      note = { ...again, running: false };
+      const retry = planScheduledRun(nightly(), record, now);
+      if (retry === null) continue;
+      expect(retry).toMatchObject({ handled: due, running: true, failed: "no room" });
+      waits.push((now - record.at) / 60_000);
+      record = { ...retry, running: false };
     }
     expect(waits).toEqual([10, 20, 40]);
     const killed = { handled: due, at: due, running: true, tries: 1, failed: null };
-    expect(beginning(nightly(), killed, due + 599_999)).toBeNull();
-    expect(beginning(nightly(), killed, due + 600_000)?.failed).toBe("it was cut short");
+    expect(planScheduledRun(nightly(), killed, due + 599_999)).toBeNull();
+    expect(planScheduledRun(nightly(), killed, due + 600_000)?.failed).toBe("it was cut short");
   });
 });

@@ -1,19 +1,34 @@
-import { acting } from "../cluster/view.ts";
-import { pauseInForce, pauseSentence } from "../cluster/pause.ts";
-import { until } from "../clock.ts";
-import type { OperationSeen, Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
+import { getActiveOperation } from "../cluster/view.ts";
+import { getActivePause, describePause } from "../cluster/pause.ts";
+import { pollUntil } from "../clock.ts";
+import type { OperationStatus, Snapshot } from "../cluster/snapshot.ts";
+import { describeError } from "../errors.ts";
 import { requireNode, withNode, type Context } from "../operations/context.ts";
-import { RoleWatch, COMMAND_DEADLINE_MS, spread } from "../operations/actions/promotion/spread.ts";
-import type { HeardEvent } from "../operations/events/sentinel-events.ts";
-import { parseMaster, parsePeriods } from "../redis/sentinel-replies.ts";
-import { nodeAt, type NodeId, type SentinelNode } from "../topology/model.ts";
-import { decidedBy, hear, NO_PROGRESS, type Decided, type SentinelProgress } from "./election.ts";
-import { areEnough, decideSpreading, PROMOTION_DEADLINE_MS, type SentinelSaid } from "./spreading.ts";
-import { PAUSE } from "../runtimes/notes.ts";
+import {
+  RolePoller,
+  FAILOVER_COMMAND_TIMEOUT_MS,
+  propagateFailover,
+} from "../operations/actions/promotion/spread.ts";
+import type { ReceivedSentinelEvent } from "../operations/events/sentinel-events.ts";
+import { parseSentinelMaster, parseSentinelPeriods } from "../redis/sentinel-replies.ts";
+import { findNodeByAddress, type NodeId, type SentinelNode } from "../topology/model.ts";
+import {
+  getDecidedFailover,
+  applySentinelEvent,
+  INITIAL_SENTINEL_PROGRESS,
+  type DecidedFailover,
+  type SentinelProgress,
+} from "./election.ts";
+import {
+  hasEnoughSentinelReplies,
+  decidePropagation,
+  PROMOTION_TIMEOUT_MS,
+  type SentinelFailoverReply,
+} from "./spreading.ts";
+import { PAUSE_RECORD } from "../runtimes/notes.ts";
 
 /** A failover that no operation of ours asked for and the steward carried on. Times are ms since it chose the replica. */
-export interface Spread {
+export interface PropagatedFailover {
   leader: NodeId;
   from: NodeId | null;
   to: NodeId;
@@ -21,121 +36,146 @@ export interface Spread {
   durationsMs: { promoted: number; spread: number };
 }
 
-export interface SpreaderEvents {
-  lastLook(): Snapshot | null;
+export interface FailoverPropagatorEvents {
+  getLastSnapshot(): Snapshot | null;
   /** Whether the steward itself has asked for a failover that is under way. */
-  isAsking(): boolean;
+  isRequestingFailover(): boolean;
   /** Which failovers are ours to spread, where not all are. */
-  concerns?(decided: Decided): boolean;
+  shouldPropagate?(decided: DecidedFailover): boolean;
   /** Right before the others are told: from now on a look may show the new master. */
-  spreading(to: NodeId, epoch: number): void;
-  spread(done: Spread): void;
+  onPropagating(to: NodeId, epoch: number): void;
+  onPropagated(result: PropagatedFailover): void;
 }
 
 /**
  * Follows what each Sentinel tells, and when one that was elected has had its replica promoted, carries its decision
  * to the other Sentinels and replicas. Left to itself it would notice after its next INFO poll, up to 1 s later.
  */
-export class Spreader {
-  private readonly told = new Map<NodeId, SentinelProgress>();
+export class FailoverPropagator {
+  private readonly progress = new Map<NodeId, SentinelProgress>();
   /** Leader and epoch: an attempt is taken up once. */
-  private readonly taken = new Set<string>();
+  private readonly handled = new Set<string>();
 
   constructor(
     private readonly ctx: Context,
-    private readonly events: SpreaderEvents,
+    private readonly events: FailoverPropagatorEvents,
   ) {}
 
-  hear({ sentinel, event }: HeardEvent): void {
-    const told = hear(this.told.get(sentinel) ?? NO_PROGRESS, this.ctx.topology.name, event);
-    this.told.set(sentinel, told);
-    const decided = decidedBy(sentinel, told);
-    if (decided === null || this.taken.has(keyOf(decided))) return;
-    this.taken.add(keyOf(decided));
-    if (this.events.concerns?.(decided) !== false) void this.carry(decided);
+  onEvent({ sentinel, event }: ReceivedSentinelEvent): void {
+    const progress = applySentinelEvent(
+      this.progress.get(sentinel) ?? INITIAL_SENTINEL_PROGRESS,
+      this.ctx.topology.name,
+      event,
+    );
+    this.progress.set(sentinel, progress);
+    const decided = getDecidedFailover(sentinel, progress);
+    if (decided === null || this.handled.has(getAttemptKey(decided))) return;
+    this.handled.add(getAttemptKey(decided));
+    if (this.events.shouldPropagate?.(decided) !== false) void this.propagate(decided);
   }
 
-  forget(sentinel: NodeId): void {
-    this.told.delete(sentinel);
+  resetProgress(sentinel: NodeId): void {
+    this.progress.delete(sentinel);
   }
 
   /** Never rejects: nobody waits for it. */
-  private async carry(decided: Decided): Promise<void> {
-    let why: string | null = null;
+  private async propagate(decided: DecidedFailover): Promise<void> {
+    let skipReason: string | null = null;
     try {
-      const operation = acting(await this.ctx.runtime.store.operation());
+      const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
       const name = `spreading of failover ${decided.epoch}`;
-      const lease = operation === null ? await this.ctx.runtime.lease(name, "repair") : null;
+      const lease = operation === null ? await this.ctx.runtime.acquireLease(name, "repair") : null;
       try {
-        why = await this.carryUnder(decided, operation);
+        skipReason = await this.tryPropagate(decided, operation);
       } finally {
         await lease?.release();
       }
     } catch (error) {
-      why = explain(error);
+      skipReason = describeError(error);
     }
-    if (why === null) return;
+    if (skipReason === null) return;
     this.ctx.report(
-      `${decided.leader} leads failover ${decided.epoch}; telling others is left to it: ${why}`,
+      `${decided.leader} leads failover ${decided.epoch}; telling others is left to it: ${skipReason}`,
     );
   }
 
-  private async heldBy(operation: OperationSeen | null): Promise<string | null> {
+  private async findBlockedReason(operation: OperationStatus | null): Promise<string | null> {
     if (operation !== null && operation.kind !== "practise") return `\`${operation.name}\` is at work`;
     const now = this.ctx.clock.now();
-    const pause = pauseInForce(await this.ctx.runtime.store.read(PAUSE), now);
-    return pause === null ? null : pauseSentence(pause, now);
+    const pause = getActivePause(await this.ctx.runtime.store.read(PAUSE_RECORD), now);
+    return pause === null ? null : describePause(pause, now);
   }
 
   /** Null when it was spread, else why not. */
-  private async carryUnder(decided: Decided, operation: OperationSeen | null): Promise<string | null> {
+  private async tryPropagate(
+    decided: DecidedFailover,
+    operation: OperationStatus | null,
+  ): Promise<string | null> {
     const { ctx } = this;
     // Operations that ask for a failover spread it themselves, and so does the steward in a drill. A pod that a drill ends does not.
-    const isTheirs = operation !== null && (operation.kind !== "practise" || this.events.isAsking());
-    if (decided.asked && isTheirs) return `\`${operation.name}\` has asked for it`;
-    const heardAt = ctx.clock.monotonic();
-    const since = () => Math.round(ctx.clock.monotonic() - heardAt);
-    const [said, promoted] = await Promise.all([this.askSentinels(decided), this.untilPromoted(decided)]);
+    const isOwnedByOperation =
+      operation !== null && (operation.kind !== "practise" || this.events.isRequestingFailover());
+    if (decided.forced && isOwnedByOperation) return `\`${operation.name}\` has asked for it`;
+    const receivedAt = ctx.clock.monotonic();
+    const elapsedMs = () => Math.round(ctx.clock.monotonic() - receivedAt);
+    const [replies, promoted] = await Promise.all([
+      this.querySentinels(decided),
+      this.waitForPromotion(decided),
+    ]);
     if (!promoted) return "it told of the promotion itself, or there was none";
-    const promotedMs = since();
+    const promotedMs = elapsedMs();
     // `test-failover` and drills make the master fail to see what the cluster does, and this is part of it.
-    const held = await this.heldBy(operation);
-    const before = this.events.lastLook();
-    const decision = decideSpreading(ctx.topology, decided, { held, ageMs: since(), said, before });
-    if (decision.do === "skip") return decision.why;
+    const blockedReason = await this.findBlockedReason(operation);
+    const lastSnapshot = this.events.getLastSnapshot();
+    const decision = decidePropagation(ctx.topology, decided, {
+      blockedReason,
+      ageMs: elapsedMs(),
+      replies,
+      lastSnapshot,
+    });
+    if (decision.action === "skip") return decision.reason;
     const leader = requireNode(ctx.topology, decided.leader);
     const { id, promoted: to, others } = decision;
-    this.events.spreading(to.id, decided.epoch);
-    await spread(ctx, { leader, id, epoch: decided.epoch, promoted: to, others });
-    const from = nodeAt(ctx.topology, decided.from.host, decided.from.port)?.id ?? null;
-    const durationsMs = { promoted: promotedMs, spread: since() };
-    this.events.spread({ leader: leader.id, from, to: to.id, epoch: decided.epoch, durationsMs });
+    this.events.onPropagating(to.id, decided.epoch);
+    await propagateFailover(ctx, {
+      leader,
+      leaderRunId: id,
+      epoch: decided.epoch,
+      promoted: to,
+      otherReplicas: others,
+    });
+    const from = findNodeByAddress(ctx.topology, decided.from.host, decided.from.port)?.id ?? null;
+    const durationsMs = { promoted: promotedMs, spread: elapsedMs() };
+    this.events.onPropagated({ leader: leader.id, from, to: to.id, epoch: decided.epoch, durationsMs });
     return null;
   }
 
   /** True once the chosen replica answers as master while its leader still stands by its choice. */
-  private async untilPromoted(decided: Decided): Promise<boolean> {
+  private async waitForPromotion(decided: DecidedFailover): Promise<boolean> {
     const { ctx } = this;
-    const node = nodeAt(ctx.topology, decided.chosen.host, decided.chosen.port);
+    const node = findNodeByAddress(ctx.topology, decided.selectedReplica.host, decided.selectedReplica.port);
     if (node?.kind !== "redis") return false;
-    const watch = new RoleWatch(ctx, node);
-    const stands = () => {
-      const now = decidedBy(decided.leader, this.told.get(decided.leader) ?? NO_PROGRESS);
-      return now !== null && keyOf(now) === keyOf(decided);
+    const watch = new RolePoller(ctx, node);
+    const isAttemptCurrent = () => {
+      const current = getDecidedFailover(
+        decided.leader,
+        this.progress.get(decided.leader) ?? INITIAL_SENTINEL_PROGRESS,
+      );
+      return current !== null && getAttemptKey(current) === getAttemptKey(decided);
     };
-    const over = new AbortController();
+    const controller = new AbortController();
     try {
-      const role = async () => {
-        if (!stands()) over.abort();
-        return !over.signal.aborted && (await watch.isMaster());
+      const isPromoted = async () => {
+        if (!isAttemptCurrent()) controller.abort();
+        return !controller.signal.aborted && (await watch.isMaster());
       };
       const options = {
-        deadlineMs: PROMOTION_DEADLINE_MS,
-        everyMs: 5,
+        timeoutMs: PROMOTION_TIMEOUT_MS,
+        intervalMs: 5,
         clock: ctx.clock,
-        signal: over.signal,
+        signal: controller.signal,
       };
-      return (await until(role, options)) === true && stands();
+      return (await pollUntil(isPromoted, options)) === true && isAttemptCurrent();
     } finally {
       watch.close();
     }
@@ -145,32 +185,33 @@ export class Spreader {
    * Resolves once the leader and a majority have answered; the list has later answers as they come. A machine that is lost takes a Sentinel
    * along with the master, and to wait for that one took as long as spreading saves.
    */
-  private askSentinels({ leader }: Decided): Promise<SentinelSaid[]> {
+  private querySentinels({ leader }: DecidedFailover): Promise<SentinelFailoverReply[]> {
     const { topology } = this.ctx;
-    const said: SentinelSaid[] = [];
+    const replies: SentinelFailoverReply[] = [];
     return new Promise((resolve) => {
-      const asking = topology.sentinel.nodes.map(async (node) => {
-        said.push(await this.ask(node));
-        if (areEnough(topology, said) && said.some((each) => each.node === leader)) resolve(said);
+      const queries = topology.sentinel.nodes.map(async (node) => {
+        replies.push(await this.querySentinel(node));
+        if (hasEnoughSentinelReplies(topology, replies) && replies.some((each) => each.node === leader))
+          resolve(replies);
       });
-      void Promise.allSettled(asking).then(() => resolve(said));
+      void Promise.allSettled(queries).then(() => resolve(replies));
     });
   }
 
-  private async ask(node: SentinelNode): Promise<SentinelSaid> {
+  private async querySentinel(node: SentinelNode): Promise<SentinelFailoverReply> {
     const { name } = this.ctx.topology;
     const [id, entry, debug] = await withNode(
       this.ctx,
       node,
       (redis) =>
-        redis.callAll([
+        redis.callPipelined([
           ["SENTINEL", "MYID"],
           ["SENTINEL", "MASTER", name],
           ["SENTINEL", "DEBUG"],
         ]),
-      COMMAND_DEADLINE_MS,
+      FAILOVER_COMMAND_TIMEOUT_MS,
     );
-    const master = parseMaster(entry);
+    const master = parseSentinelMaster(entry);
     return {
       node: node.id,
       id: String(id),
@@ -178,11 +219,11 @@ export class Spreader {
       epoch: master?.configEpoch ?? null,
       downAfterMs: master?.downAfterMs ?? null,
       quorum: master?.quorum ?? null,
-      pingMs: parsePeriods(debug)?.ping ?? null,
+      pingMs: parseSentinelPeriods(debug)?.ping ?? null,
     };
   }
 }
 
-function keyOf({ leader, epoch }: Decided): string {
+function getAttemptKey({ leader, epoch }: DecidedFailover): string {
   return `${leader} ${epoch}`;
 }

@@ -1,11 +1,11 @@
-import { leastDownAfterMs } from "../topology/failover-profiles.ts";
-import { votesNeeded } from "../cluster/replaceable.ts";
-import { nodeAt, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
+import { getMinDownAfterMs } from "../topology/failover-profiles.ts";
+import { getRequiredFailoverVotes } from "../cluster/replaceable.ts";
+import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { Decided } from "./election.ts";
+import type { DecidedFailover } from "./election.ts";
 
 /** The answer of one Sentinel while the chosen replica was being promoted. */
-export interface SentinelSaid {
+export interface SentinelFailoverReply {
   node: NodeId;
   /** The id under which it votes, which is not the run id of its INFO. */
   id: string;
@@ -18,85 +18,105 @@ export interface SentinelSaid {
   pingMs: number | null;
 }
 
-export interface SpreadFacts {
+export interface PropagationInput {
   /** Why nothing may be done now, as a clause, or null. */
-  held: string | null;
+  blockedReason: string | null;
   /** Since we heard of the choice: ms, monotonic. */
   ageMs: number;
   /** Those that answered. */
-  said: readonly SentinelSaid[];
+  replies: readonly SentinelFailoverReply[];
   /** The last look, which may be from before the failover. */
-  before: Snapshot | null;
+  lastSnapshot: Snapshot | null;
 }
 
-export type SpreadDecision =
-  | { do: "spread"; id: string; promoted: RedisNode; others: RedisNode[] }
-  | { do: "skip"; why: string };
+export type PropagationDecision =
+  | { action: "spread"; id: string; promoted: RedisNode; others: RedisNode[] }
+  | { action: "skip"; reason: string };
 
 /** A promotion takes a few of Sentinel's ticks; whoever learns of it later than this was frozen, or it failed: ms. */
-export const PROMOTION_DEADLINE_MS = 3_000;
+export const PROMOTION_TIMEOUT_MS = 3_000;
 
 /** sentinel_ping_period where nobody can change it: ms. */
-const STOCK_PING_MS = 1000;
+const DEFAULT_PING_PERIOD_MS = 1000;
 
 /** Judges whether the steward carries a Sentinel's own decision to the others. In every doubt it is left alone. */
-export function decideSpreading(topology: Topology, decided: Decided, facts: SpreadFacts): SpreadDecision {
-  const { said, before } = facts;
-  const why = ourOwnState(topology, facts) ?? whatTheLeaderSays(topology, decided, said) ?? unsafe(said);
-  if (why !== null) return { do: "skip", why };
-  const id = said.find((each) => each.node === decided.leader)?.id;
-  const promoted = nodeAt(topology, decided.chosen.host, decided.chosen.port);
+export function decidePropagation(
+  topology: Topology,
+  decided: DecidedFailover,
+  facts: PropagationInput,
+): PropagationDecision {
+  const { replies, lastSnapshot } = facts;
+  const reason =
+    findSupervisorBlocker(topology, facts) ??
+    findSentinelBlocker(topology, decided, replies) ??
+    findUnsafeDownAfter(replies);
+  if (reason !== null) return { action: "skip", reason };
+  const id = replies.find((each) => each.node === decided.leader)?.id;
+  const promoted = findNodeByAddress(topology, decided.selectedReplica.host, decided.selectedReplica.port);
   if (id === undefined || promoted?.kind !== "redis")
-    return { do: "skip", why: "the chosen replica is no node of this cluster" };
-  if (before === null) return { do: "skip", why: "the steward has not looked around yet" };
-  return { do: "spread", id, promoted, others: followers(topology, decided, promoted, before) };
+    return { action: "skip", reason: "the chosen replica is no node of this cluster" };
+  if (lastSnapshot === null) return { action: "skip", reason: "the steward has not looked around yet" };
+  return {
+    action: "spread",
+    id,
+    promoted,
+    others: listReplicasToReconfigure(topology, decided, promoted, lastSnapshot),
+  };
 }
 
-function ourOwnState(topology: Topology, { held, ageMs }: SpreadFacts): string | null {
+function findSupervisorBlocker(
+  topology: Topology,
+  { blockedReason, ageMs }: PropagationInput,
+): string | null {
   if (!topology.failover.spread) return "spreadDecision is off";
-  if (held !== null) return held;
-  return ageMs > PROMOTION_DEADLINE_MS ? "we were frozen, or the promotion took too long" : null;
+  if (blockedReason !== null) return blockedReason;
+  return ageMs > PROMOTION_TIMEOUT_MS ? "we were frozen, or the promotion took too long" : null;
 }
 
 /** Whether they could elect a leader. */
-export function areEnough(topology: Topology, said: readonly SentinelSaid[]): boolean {
-  const answering = said.map(({ quorum }) => ({ up: true, quorum }));
-  return said.length >= votesNeeded(topology, answering);
+export function hasEnoughSentinelReplies(
+  topology: Topology,
+  replies: readonly SentinelFailoverReply[],
+): boolean {
+  const answering = replies.map(({ quorum }) => ({ up: true, quorum }));
+  return replies.length >= getRequiredFailoverVotes(topology, answering);
 }
 
-function whatTheLeaderSays(
+function findSentinelBlocker(
   topology: Topology,
-  decided: Decided,
-  said: readonly SentinelSaid[],
+  decided: DecidedFailover,
+  replies: readonly SentinelFailoverReply[],
 ): string | null {
-  if (!areEnough(topology, said)) return `only ${said.length} Sentinels answer`;
-  const leader = said.find((each) => each.node === decided.leader);
+  if (!hasEnoughSentinelReplies(topology, replies)) return `only ${replies.length} Sentinels answer`;
+  const leader = replies.find((each) => each.node === decided.leader);
   if (leader === undefined) return `${decided.leader}, which leads it, does not answer`;
   if (!leader.flags.includes("failover_in_progress")) return `${decided.leader} leads no failover any more`;
-  const later = said.find((each) => (each.epoch ?? Infinity) >= decided.epoch);
+  const later = replies.find((each) => (each.epoch ?? Infinity) >= decided.epoch);
   return later === undefined ? null : `${later.node} is at epoch ${later.epoch ?? "unknown"} already`;
 }
 
 /** Rule A on what is in force: otherwise a Sentinel that is told early takes the new master for down. */
-function unsafe(said: readonly SentinelSaid[]): string | null {
-  const hasty = said.find(
-    ({ downAfterMs, pingMs }) => (downAfterMs ?? 0) < leastDownAfterMs(pingMs ?? STOCK_PING_MS),
+function findUnsafeDownAfter(replies: readonly SentinelFailoverReply[]): string | null {
+  const tooShort = replies.find(
+    ({ downAfterMs, pingMs }) => (downAfterMs ?? 0) < getMinDownAfterMs(pingMs ?? DEFAULT_PING_PERIOD_MS),
   );
-  return hasty === undefined ? null : `the down-after of ${hasty.node} is too short for its ping period`;
+  return tooShort === undefined
+    ? null
+    : `the down-after of ${tooShort.node} is too short for its ping period`;
 }
 
 /** Every replica that was up, but for the old master and the new one. */
-function followers(
+function listReplicasToReconfigure(
   topology: Topology,
-  { from }: Decided,
+  { from }: DecidedFailover,
   promoted: RedisNode,
   { nodes }: Snapshot,
 ): RedisNode[] {
-  const old = nodeAt(topology, from.host, from.port);
+  const oldMaster = findNodeByAddress(topology, from.host, from.port);
   return topology.redis.nodes.filter(
     ({ id }) =>
       id !== promoted.id &&
-      id !== old?.id &&
-      nodes.some((seen) => seen.node === id && seen.state === "up" && seen.role === "replica"),
+      id !== oldMaster?.id &&
+      nodes.some((status) => status.node === id && status.state === "up" && status.role === "replica"),
   );
 }

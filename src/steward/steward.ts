@@ -1,52 +1,57 @@
-import { acting } from "../cluster/view.ts";
-import { unsettled } from "../cluster/settled.ts";
+import { getActiveOperation } from "../cluster/view.ts";
+import { listConvergenceIssues } from "../cluster/settled.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
+import { describeError } from "../errors.ts";
 import { requireNode, type Context } from "../operations/context.ts";
-import { look } from "../operations/look.ts";
-import { MOVED } from "../operations/history/failover-reasons.ts";
+import { observeCluster } from "../operations/look.ts";
+import { DEFAULT_FAILOVER_CAUSE } from "../operations/history/failover-reasons.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
-import { mendedCompanions } from "../operations/actions/companions.ts";
-import { concludeAbandoned } from "../operations/actions/switchover/conclude-switchover.ts";
+import { createRepairingAuxServiceHost } from "../operations/actions/companions.ts";
+import { concludeAbandonedSwitchover } from "../operations/actions/switchover/conclude-switchover.ts";
 import { shortenInfoPeriod } from "../operations/actions/sentinel-timing/sentinel-periods.ts";
-import { whyCompanionEnded, whyEnded } from "../operations/reasons.ts";
-import type { Positions } from "../runtimes/records.ts";
-import { nodeAt, type NodeId } from "../topology/model.ts";
-import { needsFreshest, provenFreshest, notePositions, saysMore } from "./positions.ts";
+import { readAuxServiceExitReason, readNodeExitReason } from "../operations/reasons.ts";
+import type { ReplicationPositions } from "../runtimes/records.ts";
+import { findNodeByAddress, type NodeId } from "../topology/model.ts";
+import {
+  needsFreshestReplica,
+  findFreshestReplicas,
+  updatePositions,
+  havePositionsChanged,
+} from "./positions.ts";
 import { WakeableSleep } from "./wakeable-sleep.ts";
-import { configure } from "./configure.ts";
-import { Decisions, type DecisionEvents } from "./decisions.ts";
-import { currentPause, TimingKeeper } from "./timing-keeper.ts";
-import { LostWritesKeeper } from "./lost-writes-keeper.ts";
-import { MasterWatch } from "./master-watch.ts";
-import { repairs, trackRepairs, type PendingRepair, type Repair } from "./repairs.ts";
-import type { Spread } from "./spreader.ts";
-import { Supervisor, type FailingSince } from "./supervisor.ts";
-import { onRequest, UnrecordedMoves } from "./unrecorded-moves.ts";
+import { setNodeConfig } from "./configure.ts";
+import { FailoverListener, type FailoverListenerEvents } from "./decisions.ts";
+import { reconcilePause, SentinelTimingReconciler } from "./timing-keeper.ts";
+import { LostWritesRecorder } from "./lost-writes-keeper.ts";
+import { MasterWatcher } from "./master-watch.ts";
+import { findStartupRepairs, trackRepairs, type PendingRepair, type StartupRepair } from "./repairs.ts";
+import type { PropagatedFailover } from "./spreader.ts";
+import { ProcessRestarter, type CrashLoopUpdate } from "./supervisor.ts";
+import { getRequestedFailoverFlag, MasterChangeDetector } from "./unrecorded-moves.ts";
 
 /** The steward's needs of the place where the nodes run, beside the runtime interface. */
-export interface StewardPlace {
+export interface SupervisorEnvironment {
   /** False once another steward, or nobody, holds the cluster: then we stop. */
-  stillOurs(): boolean;
-  endingOf(node: NodeId, pid: number | null): string | null;
-  readPositions(): Positions | null;
-  writePositions(positions: Positions): void;
-  noteFailing(node: NodeId, why: string, nextTryAt: number | null): void;
-  noteHolds(node: NodeId): void;
+  holdsLock(): boolean;
+  describeExit(node: NodeId, pid: number | null): string | null;
+  readPositions(): ReplicationPositions | null;
+  writePositions(positions: ReplicationPositions): void;
+  recordCrashLoop(node: NodeId, reason: string, nextTryAt: number | null): void;
+  clearCrashLoop(node: NodeId): void;
   rotateLogs(): void;
   /** Told after each look at the whole cluster. */
-  looked?(snapshot: Snapshot): void;
+  onSnapshot?(snapshot: Snapshot): void;
 }
 
 /** How often processes are looked at, and how often the whole cluster: ms. */
-const PASS_MS = 500;
-const LOOK_MS = 1_000;
+const PASS_INTERVAL_MS = 500;
+const OBSERVE_INTERVAL_MS = 1_000;
 /** While the cluster is whole there is less to see, and looking is most of what the steward costs: ms. */
-const CALM_LOOK_MS = 2_000;
-const HOUSEKEEPING_MS = 10_000;
+const HEALTHY_OBSERVE_INTERVAL_MS = 2_000;
+const HOUSEKEEPING_INTERVAL_MS = 10_000;
 
 /** A pass that comes this late means that we were frozen or the clock jumped: then everybody looks dead. */
-const TILT_MS = 3_000;
+const TILT_THRESHOLD_MS = 3_000;
 
 /**
  * The steward: watches every process and the whole cluster, brings back what ended, writes down what happened.
@@ -54,122 +59,134 @@ const TILT_MS = 3_000;
  * It decides nothing about who is master. As Sentinel does, it observes always and acts conditionally: after a
  * freeze of its own it looks once more before it acts.
  */
-export class Steward {
-  private readonly supervisor: Supervisor;
-  private readonly companions: Supervisor;
-  private readonly masterWatch: MasterWatch;
-  private readonly timing: TimingKeeper;
-  private readonly decisions: Decisions;
+export class Supervisor {
+  private readonly nodeRestarter: ProcessRestarter;
+  private readonly auxServiceRestarter: ProcessRestarter;
+  private readonly masterWatcher: MasterWatcher;
+  private readonly timing: SentinelTimingReconciler;
+  private readonly failoverListener: FailoverListener;
   /** Ends the rest between two passes. */
-  private readonly rest: WakeableSleep;
-  private masterMayHaveEnded = false;
-  private readonly moves: UnrecordedMoves;
-  private readonly lostWrites: LostWritesKeeper;
+  private readonly passSleep: WakeableSleep;
+  private masterMayHaveExited = false;
+  private readonly masterChanges: MasterChangeDetector;
+  private readonly lostWrites: LostWritesRecorder;
   private snapshot: Snapshot | null = null;
   private pendingRepairs: PendingRepair[] = [];
-  private positions: Positions | null;
-  private lastPass: number;
-  private lastLook = -Infinity;
-  private lookEveryMs = LOOK_MS;
+  private positions: ReplicationPositions | null;
+  private lastPassAt: number;
+  private lastObservedAt = -Infinity;
+  private observeIntervalMs = OBSERVE_INTERVAL_MS;
   private lastPids = "";
-  private lastHousekeeping = -Infinity;
+  private lastHousekeepingAt = -Infinity;
 
   constructor(
     private readonly ctx: Context,
-    private readonly place: StewardPlace,
+    private readonly environment: SupervisorEnvironment,
   ) {
-    this.positions = place.readPositions();
-    this.lastPass = ctx.clock.monotonic();
-    this.rest = new WakeableSleep(ctx.clock);
-    this.masterWatch = new MasterWatch(ctx);
-    this.timing = new TimingKeeper(ctx);
-    this.moves = new UnrecordedMoves(ctx.runtime.store);
-    this.lostWrites = new LostWritesKeeper(ctx, this.positions);
+    this.positions = environment.readPositions();
+    this.lastPassAt = ctx.clock.monotonic();
+    this.passSleep = new WakeableSleep(ctx.clock);
+    this.masterWatcher = new MasterWatcher(ctx);
+    this.timing = new SentinelTimingReconciler(ctx);
+    this.masterChanges = new MasterChangeDetector(ctx.runtime.store);
+    this.lostWrites = new LostWritesRecorder(ctx, this.positions);
     const { master, epoch } = this.positions ?? { master: null, epoch: -1 };
-    this.decisions = new Decisions(ctx, master === null ? null : { master, epoch }, this.decisionEvents());
-    const endingOf = (node: NodeId, pid: number | null) => place.endingOf(node, pid);
+    this.failoverListener = new FailoverListener(
+      ctx,
+      master === null ? null : { master, epoch },
+      this.createFailoverCallbacks(),
+    );
+    const describeExit = (node: NodeId, pid: number | null) => environment.describeExit(node, pid);
     const { runtime } = ctx;
-    const own = { endingOf, wordsOf: (node: NodeId) => whyEnded(runtime, node) };
-    const beside = { endingOf, wordsOf: (node: NodeId) => whyCompanionEnded(runtime, node) };
-    this.supervisor = new Supervisor(ctx, this.supervisorEvents(), own);
-    this.companions = new Supervisor(ctx, this.supervisorEvents(), beside, mendedCompanions(ctx));
+    const nodeExits = { describeExit, readExitReason: (node: NodeId) => readNodeExitReason(runtime, node) };
+    const auxServiceExits = {
+      describeExit,
+      readExitReason: (node: NodeId) => readAuxServiceExitReason(runtime, node),
+    };
+    this.nodeRestarter = new ProcessRestarter(ctx, this.createRestarterCallbacks(), nodeExits);
+    this.auxServiceRestarter = new ProcessRestarter(
+      ctx,
+      this.createRestarterCallbacks(),
+      auxServiceExits,
+      createRepairingAuxServiceHost(ctx),
+    );
   }
 
   /** Runs until `signal` aborts or the cluster is no longer ours. */
   async run(signal: AbortSignal): Promise<void> {
-    this.remember({ kind: "steward", cause: "started" });
-    while (!signal.aborted && this.place.stillOurs()) {
-      await this.pass();
-      await this.rest.sleep(PASS_MS, signal);
+    this.recordEvent({ kind: "steward", cause: "started" });
+    while (!signal.aborted && this.environment.holdsLock()) {
+      await this.runPass();
+      await this.passSleep.sleep(PASS_INTERVAL_MS, signal);
     }
-    this.decisions.close();
-    if (this.place.stillOurs()) this.remember({ kind: "steward", cause: "stopped" });
+    this.failoverListener.close();
+    if (this.environment.holdsLock()) this.recordEvent({ kind: "steward", cause: "stopped" });
   }
 
   /** Told that something has happened to a node's process. */
-  processChanged(): void {
-    this.rest.wake();
+  onProcessChanged(): void {
+    this.passSleep.wake();
   }
 
   /** Told that a kept connection has ended. Only a hint: what counts is whether the process is there. */
-  connectionEnded(host: string, port: number): void {
-    if (nodeAt(this.ctx.topology, host, port)?.id === this.snapshot?.master?.node)
-      this.masterMayHaveEnded = true;
-    this.rest.wake();
+  onConnectionClosed(host: string, port: number): void {
+    if (findNodeByAddress(this.ctx.topology, host, port)?.id === this.snapshot?.master?.node)
+      this.masterMayHaveExited = true;
+    this.passSleep.wake();
   }
 
   /** The master has moved: until we have looked we would not know its successor's death for what it is. */
-  private lookSoon(): void {
-    this.lastLook = -Infinity;
-    this.rest.wake();
+  private requestObservation(): void {
+    this.lastObservedAt = -Infinity;
+    this.passSleep.wake();
   }
 
-  private async pass(): Promise<void> {
+  private async runPass(): Promise<void> {
     const now = this.ctx.clock.monotonic();
-    const tilted = now - this.lastPass > TILT_MS;
+    const tilted = now - this.lastPassAt > TILT_THRESHOLD_MS;
     if (tilted) this.ctx.report("was frozen or the clock jumped: looks again before it acts");
     try {
-      const processes = await this.processes();
-      await this.react(processes, tilted);
+      const processes = await this.inspectProcesses();
+      await this.reactToMasterExit(processes, tilted);
       const pids = processes.map((each) => each.pid).join();
-      if (tilted || pids !== this.lastPids || now - this.lastLook >= this.lookEveryMs)
-        await this.lookAround(processes, tilted);
+      if (tilted || pids !== this.lastPids || now - this.lastObservedAt >= this.observeIntervalMs)
+        await this.observeAndReconcile(processes, tilted);
       this.lastPids = pids;
-      const mayAct = (await currentPause(this.ctx)) === null && !tilted && this.snapshot !== null;
-      await this.supervisor.pass(processes, this.snapshot, mayAct);
-      const beside =
+      const canAct = (await reconcilePause(this.ctx)) === null && !tilted && this.snapshot !== null;
+      await this.nodeRestarter.runPass(processes, this.snapshot, canAct);
+      const auxServices =
         this.snapshot?.companions.filter((each) => (each.missing ?? each.blocked) === null) ?? [];
-      await this.companions.pass(beside, null, mayAct);
-      if (now - this.lastHousekeeping >= HOUSEKEEPING_MS) {
-        this.lastHousekeeping = now;
-        this.place.rotateLogs();
+      await this.auxServiceRestarter.runPass(auxServices, null, canAct);
+      if (now - this.lastHousekeepingAt >= HOUSEKEEPING_INTERVAL_MS) {
+        this.lastHousekeepingAt = now;
+        this.environment.rotateLogs();
       }
     } catch (error) {
       // A full disk must not end supervision.
-      this.ctx.report(`this pass failed: ${explain(error)}`);
+      this.ctx.report(`this pass failed: ${describeError(error)}`);
     }
     // A pass that takes long because it waits for others is no freeze of ours.
-    this.lastPass = this.ctx.clock.monotonic();
+    this.lastPassAt = this.ctx.clock.monotonic();
   }
 
-  private processes(): Promise<NodeProcess[]> {
-    const isEnding = this.masterMayHaveEnded;
-    this.masterMayHaveEnded = false;
-    return isEnding ? this.masterWatch.lastMoments() : this.ctx.runtime.inspect();
+  private inspectProcesses(): Promise<NodeProcess[]> {
+    const mayHaveExited = this.masterMayHaveExited;
+    this.masterMayHaveExited = false;
+    return mayHaveExited ? this.masterWatcher.waitForMasterExit() : this.ctx.runtime.inspect();
   }
 
-  private async react(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
-    const reaction = await this.masterWatch.react(processes, tilted);
+  private async reactToMasterExit(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
+    const reaction = await this.masterWatcher.handleMasterExit(processes, tilted);
     if (reaction === null) return;
-    this.lastLook = -Infinity;
+    this.lastObservedAt = -Infinity;
     const { from } = reaction;
-    if ("left" in reaction) {
-      this.ctx.report(`the master ${from} has ended; left to Sentinel's own pace: ${reaction.left}`);
+    if ("skipReason" in reaction) {
+      this.ctx.report(`the master ${from} has ended; left to Sentinel's own pace: ${reaction.skipReason}`);
       return;
     }
     const { promoted: to, epoch, askedAt, durationsMs } = reaction.promotion;
-    this.moves.tell(to, epoch);
-    this.remember({
+    this.masterChanges.markRecorded(to, epoch);
+    this.recordEvent({
       kind: "failover",
       from,
       to,
@@ -181,48 +198,61 @@ export class Steward {
     });
   }
 
-  private async lookAround(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
+  private async observeAndReconcile(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
     const startedAt = this.ctx.clock.monotonic();
-    this.lastLook = startedAt;
-    const snapshot = await look(this.ctx);
-    this.decisions.note(snapshot);
-    await this.noticeMaster(snapshot);
-    this.lostWrites.looked(snapshot);
+    this.lastObservedAt = startedAt;
+    const snapshot = await observeCluster(this.ctx);
+    this.failoverListener.onSnapshot(snapshot);
+    await this.detectMasterChange(snapshot);
+    this.lostWrites.onSnapshot(snapshot);
     const before = this.snapshot;
     this.snapshot = snapshot;
-    this.place.looked?.(snapshot);
-    this.masterWatch.note(snapshot, processes);
-    this.lookEveryMs = unsettled(this.ctx.topology, snapshot).length === 0 ? CALM_LOOK_MS : LOOK_MS;
-    await this.notePositions(snapshot);
+    this.environment.onSnapshot?.(snapshot);
+    this.masterWatcher.onSnapshot(snapshot, processes);
+    this.observeIntervalMs =
+      listConvergenceIssues(this.ctx.topology, snapshot).length === 0
+        ? HEALTHY_OBSERVE_INTERVAL_MS
+        : OBSERVE_INTERVAL_MS;
+    await this.recordPositions(snapshot);
     const due = await this.findDueRepairs(snapshot, startedAt, tilted);
     // An operation sets priorities and periods of its own and takes them back.
-    if (!tilted && snapshot.operation === null) await this.timing.keep(snapshot);
-    if (!tilted && acting(snapshot.operation) === null && snapshot.pause === null) {
-      for (const repair of due) await this.repair(repair);
-      await this.helpFreshest(before, snapshot);
+    if (!tilted && snapshot.operation === null) await this.timing.reconcile(snapshot);
+    if (!tilted && getActiveOperation(snapshot.operation) === null && snapshot.pause === null) {
+      for (const repair of due) await this.applyRepair(repair);
+      await this.makeFreshestPromotable(before, snapshot);
     }
     if (tilted || snapshot.operation !== null) return;
     // A switchover whose command died: what it changed must not stay.
-    const told = await concludeAbandoned(this.ctx, snapshot);
-    if (told !== null) this.remember({ kind: "config", cause: told });
+    const outcome = await concludeAbandonedSwitchover(this.ctx, snapshot);
+    if (outcome !== null) this.recordEvent({ kind: "config", cause: outcome });
   }
 
-  private async noticeMaster(snapshot: Snapshot): Promise<void> {
+  private async detectMasterChange(snapshot: Snapshot): Promise<void> {
     const last = this.snapshot?.master?.node ?? this.positions?.master ?? null;
-    const move = await this.moves.notice(last, snapshot);
-    if (move === null) return;
+    const change = await this.masterChanges.detect(last, snapshot);
+    if (change === null) return;
     const { epoch } = snapshot;
-    const candidates = this.masterWatch.candidates(move.from, move.to, this.snapshot) ?? undefined;
-    this.remember({ kind: "failover", ...move, epoch, cause: MOVED, ...(candidates && { candidates }) });
+    const candidates = this.masterWatcher.getCandidates(change.from, change.to, this.snapshot) ?? undefined;
+    this.recordEvent({
+      kind: "failover",
+      ...change,
+      epoch,
+      cause: DEFAULT_FAILOVER_CAUSE,
+      ...(candidates && { candidates }),
+    });
   }
 
-  private async notePositions(snapshot: Snapshot): Promise<void> {
-    const next = notePositions(this.positions, snapshot, await this.ctx.runtime.dataSets());
-    if (saysMore(this.positions, next)) this.place.writePositions(next);
+  private async recordPositions(snapshot: Snapshot): Promise<void> {
+    const next = updatePositions(this.positions, snapshot, await this.ctx.runtime.readDataIds());
+    if (havePositionsChanged(this.positions, next)) this.environment.writePositions(next);
     this.positions = next;
   }
 
-  private async findDueRepairs(snapshot: Snapshot, startedAt: number, tilted: boolean): Promise<Repair[]> {
+  private async findDueRepairs(
+    snapshot: Snapshot,
+    startedAt: number,
+    tilted: boolean,
+  ): Promise<StartupRepair[]> {
     const { topology, runtime, clock } = this.ctx;
     const held: NodeId[] = [];
     for (const { node, fenced } of snapshot.nodes) {
@@ -232,72 +262,83 @@ export class Steward {
     // The time that this process was frozen confirms nothing.
     const before = tilted ? [] : this.pendingRepairs;
     const observation = { startedAt, finishedAt: clock.monotonic() };
-    const { pending, due } = trackRepairs(before, repairs(topology, snapshot, held), observation);
+    const { pending, due } = trackRepairs(before, findStartupRepairs(topology, snapshot, held), observation);
     this.pendingRepairs = pending;
     return due;
   }
 
-  private async repair(repair: Repair): Promise<void> {
-    await configure(this.ctx, repair.node, repair.settings);
-    this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.why}`);
+  private async applyRepair(repair: StartupRepair): Promise<void> {
+    await setNodeConfig(this.ctx, repair.node, repair.settings);
+    this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.reason}`);
   }
 
-  private async helpFreshest(before: Snapshot | null, snapshot: Snapshot): Promise<void> {
-    if (!needsFreshest(this.ctx.topology, before, snapshot)) return;
-    const records = await this.ctx.runtime.records();
-    const freshest = provenFreshest(this.ctx.topology, snapshot, { ...records, positions: this.positions });
+  private async makeFreshestPromotable(before: Snapshot | null, snapshot: Snapshot): Promise<void> {
+    if (!needsFreshestReplica(this.ctx.topology, before, snapshot)) return;
+    const records = await this.ctx.runtime.readRecords();
+    const freshest = findFreshestReplicas(this.ctx.topology, snapshot, {
+      ...records,
+      positions: this.positions,
+    });
     for (const id of freshest) {
       const node = requireNode(this.ctx.topology, id);
       if (node.kind !== "redis") continue;
-      await configure(this.ctx, id, ["replica-priority", String(node.priority)]);
+      await setNodeConfig(this.ctx, id, ["replica-priority", String(node.priority)]);
       const cause = "may be promoted: by the recorded positions no surviving node holds newer data";
-      this.remember({ kind: "config", node: id, epoch: snapshot.epoch, cause });
+      this.recordEvent({ kind: "config", node: id, epoch: snapshot.epoch, cause });
     }
     // By their last poll, which may be 10 s old, nobody may be promoted. `timing` takes it back.
     if (freshest.length > 0) await shortenInfoPeriod(this.ctx);
   }
 
-  private decisionEvents(): DecisionEvents {
+  private createFailoverCallbacks(): FailoverListenerEvents {
     return {
-      lastLook: () => this.snapshot,
-      isAsking: () => this.masterWatch.isAsking,
-      announced: () => this.lookSoon(),
-      spreading: (to, epoch) => this.moves.tell(to, epoch),
-      spread: (done) => this.rememberSpread(done),
-      replaced: (node, epoch) => this.lostWrites.replaced(node, epoch),
-      obeyed: (node, { master, epoch }) => {
-        this.lostWrites.obeyed(node);
+      getLastSnapshot: () => this.snapshot,
+      isRequestingFailover: () => this.masterWatcher.isRequestingFailover,
+      onMasterAnnounced: () => this.requestObservation(),
+      onPropagating: (to, epoch) => this.masterChanges.markRecorded(to, epoch),
+      onPropagated: (result) => this.recordPropagatedFailover(result),
+      onMasterReplaced: (node, epoch) => this.lostWrites.onMasterReplaced(node, epoch),
+      onDemoted: (node, { master, epoch }) => {
+        this.lostWrites.onDemoted(node);
         const cause = `still acted as master; now a replica of ${master}`;
-        this.remember({ kind: "config", node, epoch, cause });
+        this.recordEvent({ kind: "config", node, epoch, cause });
       },
     };
   }
 
-  private rememberSpread({ leader, from, to, epoch, durationsMs }: Spread): void {
+  private recordPropagatedFailover({ leader, from, to, epoch, durationsMs }: PropagatedFailover): void {
     const cause = `the Sentinels moved the master (${leader} led), and their decision was spread at once`;
-    this.remember({ kind: "failover", from, to, epoch, durationsMs, cause });
-    this.lookSoon();
+    this.recordEvent({ kind: "failover", from, to, epoch, durationsMs, cause });
+    this.requestObservation();
   }
 
-  private supervisorEvents() {
+  private createRestarterCallbacks() {
     return {
-      down: (node: NodeId, cause: string) => this.remember({ kind: "node-down", node, cause }),
-      up: (node: NodeId, pid: number) => this.remember({ kind: "node-up", node, cause: `pid ${pid}` }),
-      failing: (node: NodeId, why: string, { nextTryAt, first }: FailingSince) => {
-        if (first) this.remember({ kind: "gave-up", node, cause: why });
-        this.place.noteFailing(node, why, nextTryAt);
+      onDown: (node: NodeId, cause: string) => this.recordEvent({ kind: "node-down", node, cause }),
+      onUp: (node: NodeId, pid: number) => this.recordEvent({ kind: "node-up", node, cause: `pid ${pid}` }),
+      onCrashLoop: (node: NodeId, reason: string, { nextTryAt, isFirstReport }: CrashLoopUpdate) => {
+        if (isFirstReport) this.recordEvent({ kind: "gave-up", node, cause: reason });
+        this.environment.recordCrashLoop(node, reason, nextTryAt);
       },
-      holds: (node: NodeId) => this.place.noteHolds(node),
-      failed: (node: NodeId, why: string) => this.ctx.report(`could not restart ${node}: ${why}`),
+      onRecovered: (node: NodeId) => this.environment.clearCrashLoop(node),
+      onStartFailed: (node: NodeId, reason: string) =>
+        this.ctx.report(`could not restart ${node}: ${reason}`),
     };
   }
 
-  private remember(event: Omit<HistoryEvent, "time" | "by">): void {
+  private recordEvent(event: Omit<HistoryEvent, "time" | "by">): void {
     // The state was deleted under us: it must not come back because we had something to write down.
-    if (!this.place.stillOurs()) return;
+    if (!this.environment.holdsLock()) return;
     this.ctx.runtime.store
-      .tell({ time: this.ctx.clock.now(), ...event, ...onRequest(event, this.snapshot), by: "steward" })
-      .catch((error: unknown) => this.ctx.report(`could not write into the history: ${explain(error)}`));
+      .appendEvent({
+        time: this.ctx.clock.now(),
+        ...event,
+        ...getRequestedFailoverFlag(event, this.snapshot),
+        by: "steward",
+      })
+      .catch((error: unknown) =>
+        this.ctx.report(`could not write into the history: ${describeError(error)}`),
+      );
     this.ctx.report(
       [event.kind, event.node, event.from && `${event.from} -> ${event.to}`, event.cause]
         .filter(Boolean)

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { areScarce, toEnd } from "./strangers.ts";
+import { areConnectionSlotsScarce, selectClientsToKill } from "./strangers.ts";
 
 /** As Redis 7.0.15 has them: two that have said nothing or the wrong thing, one that came in, and the one who asks. */
 const LIST = [
@@ -13,29 +13,38 @@ const LIST = [
 
 describe("strangers", () => {
   it("are asked for where places become few", () => {
-    expect(areScarce({ clients: 501, maxClients: 1000 })).toBe(true);
-    expect(areScarce({ clients: 500, maxClients: 1000 })).toBe(false);
-    expect(areScarce({ clients: null, maxClients: null })).toBe(false);
+    expect(areConnectionSlotsScarce({ clients: 501, maxClients: 1000 })).toBe(true);
+    expect(areConnectionSlotsScarce({ clients: 500, maxClients: 1000 })).toBe(false);
+    expect(areConnectionSlotsScarce({ clients: null, maxClients: null })).toBe(false);
   });
 
   it("are those who have not said who they are for a while, a shorter one where there is hardly a place left", () => {
-    expect(toEnd(LIST, "acl", "app", { clients: 60, maxClients: 100 })).toEqual(["3"]);
-    expect(toEnd(LIST, "acl", "app", { clients: 99, maxClients: 100 })).toEqual(["3", "4"]);
+    expect(selectClientsToKill(LIST, "acl", "app", { clients: 60, maxClients: 100 })).toEqual(["3"]);
+    expect(selectClientsToKill(LIST, "acl", "app", { clients: 99, maxClients: 100 })).toEqual(["3", "4"]);
   });
 
   it("are only those who never said a word where all have one password, and nobody where there is none", () => {
-    expect(toEnd(LIST, "password", "app", { clients: 99, maxClients: 100 })).toEqual(["3"]);
-    expect(toEnd(LIST, "off", "app", { clients: 99, maxClients: 100 })).toEqual([]);
+    expect(selectClientsToKill(LIST, "password", "app", { clients: 99, maxClients: 100 })).toEqual(["3"]);
+    expect(selectClientsToKill(LIST, "off", "app", { clients: 99, maxClients: 100 })).toEqual([]);
   });
 
   it("are followed by the application's where no place is left, those first that have been idle for longest", () => {
     const client = (id: number, user: string, flags = "N") =>
       `id=${id} addr=127.0.0.1:${id} name= age=900 idle=${id} flags=${flags} db=0 cmd=subscribe user=${user} redir=-1 resp=2`;
-    const apps = Array.from({ length: 96 }, (_, at) => client(at, "app", at % 2 ? "P" : "N"));
-    const ours = [client(201, "sentinel"), client(202, "replication", "S"), client(203, "(superuser)", "M")];
-    const list = [...apps, ...ours].join("\n");
-    expect(toEnd(list, "acl", "app", { clients: 99, maxClients: 100 })).toEqual(["95", "94", "93", "92"]);
-    expect(toEnd(list, "acl", "app", { clients: 99, maxClients: 110 })).toEqual([]);
-    expect(toEnd(list, "password", "app", { clients: 99, maxClients: 100 })).toEqual([]);
+    const apps = Array.from({ length: 96 }, (_, index) => client(index, "app", index % 2 ? "P" : "N"));
+    const clusterClients = [
+      client(201, "sentinel"),
+      client(202, "replication", "S"),
+      client(203, "(superuser)", "M"),
+    ];
+    const list = [...apps, ...clusterClients].join("\n");
+    expect(selectClientsToKill(list, "acl", "app", { clients: 99, maxClients: 100 })).toEqual([
+      "95",
+      "94",
+      "93",
+      "92",
+    ]);
+    expect(selectClientsToKill(list, "acl", "app", { clients: 99, maxClients: 110 })).toEqual([]);
+    expect(selectClientsToKill(list, "password", "app", { clients: 99, maxClients: 100 })).toEqual([]);
   });
 });

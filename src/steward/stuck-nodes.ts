@@ -1,16 +1,16 @@
-import { acting } from "../cluster/view.ts";
-import type { RedisSeen, Snapshot } from "../cluster/snapshot.ts";
-import { explain } from "../errors.ts";
+import { getActiveOperation } from "../cluster/view.ts";
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import { describeError } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import type { NodeId } from "../topology/model.ts";
 
 /** Beyond what Sentinels may take to move the master: ms. */
-const PATIENCE_MS = 10_000;
+const GRACE_PERIOD_MS = 10_000;
 
 /** Less than this goes all the time, as the allocator returns pages and the kernel takes some back (4 kB to 4 MB were seen): bytes. */
-const GIVEN_BACK_BYTES = 16 * 1024 * 1024;
+const MIN_MEMORY_DROP_BYTES = 16 * 1024 * 1024;
 
-interface Silence {
+interface UnresponsiveState {
   pid: number;
   /** Monotonic ms. */
   since: number;
@@ -22,57 +22,57 @@ interface Silence {
  * such as `string.find` with a pattern of many `.-`, hears no SCRIPT KILL (the hook of luaMaskCountHook counts steps of Lua alone) and no
  * SIGTERM, and an application can have one run at every node: then nobody is left to be promoted.
  */
-export class StuckNodes {
-  private readonly silent = new Map<NodeId, Silence>();
+export class StuckNodeKiller {
+  private readonly unresponsive = new Map<NodeId, UnresponsiveState>();
 
   constructor(
     private readonly ctx: Context,
     /** Told who is about to be killed: what they are started with may have to change first. */
-    private readonly onStuck: (nodes: readonly NodeId[], seen: Snapshot) => Promise<void>,
+    private readonly onStuck: (nodes: readonly NodeId[], snapshot: Snapshot) => Promise<void>,
   ) {}
 
-  async looked(snapshot: Snapshot): Promise<void> {
-    if (acting(snapshot.operation) !== null || snapshot.pause !== null) return;
-    const are = await Promise.all(snapshot.nodes.map((seen) => this.isStuck(seen)));
-    const stuck = snapshot.nodes.filter((_, i) => are[i]);
+  async onSnapshot(snapshot: Snapshot): Promise<void> {
+    if (getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null) return;
+    const results = await Promise.all(snapshot.nodes.map((status) => this.isStuck(status)));
+    const stuck = snapshot.nodes.filter((_, i) => results[i]);
     if (stuck.length === 0) return;
-    for (const { node } of stuck) this.silent.delete(node);
+    for (const { node } of stuck) this.unresponsive.delete(node);
     await this.onStuck(
       stuck.map(({ node }) => node),
       snapshot,
     );
     for (const { node } of stuck)
-      await this.end(node, snapshot).catch((error: unknown) =>
-        this.ctx.report(`${node}: could not end what it computes: ${explain(error)}`),
+      await this.kill(node, snapshot).catch((error: unknown) =>
+        this.ctx.report(`${node}: could not end what it computes: ${describeError(error)}`),
       );
   }
 
-  private async isStuck({ node, state, pid, progress }: RedisSeen): Promise<boolean> {
-    const usage = state === "unreachable" && progress === null ? await this.ctx.runtime.usage(node) : null;
-    const known = this.silent.get(node);
+  private async isStuck({ node, state, pid, progress }: RedisStatus): Promise<boolean> {
+    const usage = state === "unreachable" && progress === null ? await this.ctx.runtime.getUsage(node) : null;
+    const known = this.unresponsive.get(node);
     const now = this.ctx.clock.monotonic();
-    if (pid === null || !usage?.computes) {
-      this.silent.delete(node);
+    if (pid === null || !usage?.isRunnable) {
+      this.unresponsive.delete(node);
       return false;
     }
     // A node that gives memory back empties its data: that ends. Small keys free no page until the last (5 GB: none in 34 s); a replica
     // that empties them for its master's has that file open, and shows `progress`.
-    if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > GIVEN_BACK_BYTES) {
-      this.silent.set(node, { pid, since: now, memoryBytes: usage.memoryBytes });
+    if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > MIN_MEMORY_DROP_BYTES) {
+      this.unresponsive.set(node, { pid, since: now, memoryBytes: usage.memoryBytes });
       return false;
     }
     const { downAfterMs, failoverTimeoutMs } = this.ctx.topology.sentinel;
-    return now - known.since > PATIENCE_MS + downAfterMs + 2 * failoverTimeoutMs;
+    return now - known.since > GRACE_PERIOD_MS + downAfterMs + 2 * failoverTimeoutMs;
   }
 
   /** Not one that has the only copy in its memory. */
-  private async end(node: NodeId, { nodes, master }: Snapshot): Promise<void> {
+  private async kill(node: NodeId, { nodes, master }: Snapshot): Promise<void> {
     const { runtime, report } = this.ctx;
-    const copied = nodes.some(
+    const hasOtherMaster = nodes.some(
       (each) => each.node !== node && each.node === master?.node && each.state === "up",
     );
-    if (!copied && !(await runtime.startsFromAppendOnly(node))) return;
+    if (!hasOtherMaster && !(await runtime.startsFromAof(node))) return;
     report(`${node}: is killed, to be started again: it has computed for long and heard nobody`);
-    await runtime.fault(node, "kill");
+    await runtime.injectFault(node, "kill");
   }
 }

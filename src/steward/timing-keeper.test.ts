@@ -1,21 +1,29 @@
 import { expect, it } from "vitest";
-import { cluster } from "../../test/kit/cluster.ts";
-import { setBack } from "./timing-keeper.ts";
+import { createClusterBuilder } from "../../test/kit/cluster.ts";
+import { findSentinelWithClockSetBack } from "./timing-keeper.ts";
 
-const BACK = { silentMs: -7_200_000 };
-const late = (build: (built: ReturnType<typeof cluster>) => unknown) => {
-  const built = cluster().master("redis-master").replica("redis-slave-1");
+const CLOCK_SET_BACK = { silentMs: -7_200_000 };
+const findSetBackNode = (build: (built: ReturnType<typeof createClusterBuilder>) => unknown) => {
+  const built = createClusterBuilder().master("redis-master").replica("redis-slave-1");
   build(built);
-  return setBack(built.snapshot)?.node ?? null;
+  return findSentinelWithClockSetBack(built.snapshot)?.node ?? null;
 };
 
 it("Sentinels whose clock was set back are restarted one at a time, and outside of pauses", () => {
-  expect(late((it) => it.sentinels(3))).toBeNull();
-  expect(late((it) => it.sentinels(1).sentinels(2, BACK))).toBe("redis-sentinel-2");
-  expect(late((it) => it.sentinels(2).sentinel("asks nobody", { silentMs: 60_000 }))).toBe("asks nobody");
-  expect(late((it) => it.sentinels(2).sentinel("asked", { silentMs: 60_000, pendingMs: 59_000 }))).toBeNull();
-  const peers = [{ host: "10.0.0.2", port: 26379, up: true, ...BACK }];
-  expect(late((it) => it.sentinels(2).sentinel("named another master since", { peers }))).not.toBeNull();
-  expect(late((it) => it.sentinels(1, BACK).sentinels(1).sentinelDown("redis-sentinel-3"))).toBeNull();
-  expect(late((it) => it.sentinels(3, BACK).paused())).toBeNull();
+  expect(findSetBackNode((it) => it.sentinels(3))).toBeNull();
+  expect(findSetBackNode((it) => it.sentinels(1).sentinels(2, CLOCK_SET_BACK))).toBe("redis-sentinel-2");
+  expect(findSetBackNode((it) => it.sentinels(2).sentinel("asks nobody", { silentMs: 60_000 }))).toBe(
+    "asks nobody",
+  );
+  expect(
+    findSetBackNode((it) => it.sentinels(2).sentinel("asked", { silentMs: 60_000, pendingMs: 59_000 })),
+  ).toBeNull();
+  const peers = [{ host: "10.0.0.2", port: 26379, up: true, ...CLOCK_SET_BACK }];
+  expect(
+    findSetBackNode((it) => it.sentinels(2).sentinel("named another master since", { peers })),
+  ).not.toBeNull();
+  expect(
+    findSetBackNode((it) => it.sentinels(1, CLOCK_SET_BACK).sentinels(1).sentinelDown("redis-sentinel-3")),
+  ).toBeNull();
+  expect(findSetBackNode((it) => it.sentinels(3, CLOCK_SET_BACK).paused())).toBeNull();
 });

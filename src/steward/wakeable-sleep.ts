@@ -17,10 +17,10 @@ export class WakeableSleep {
     const waker = new AbortController();
     this.waker = waker;
     // Not AbortSignal.any: Node.js 20 keeps 57 bytes of each call for as long as `signal` lives, which was 10 MB a day.
-    const end = () => waker.abort();
-    signal.addEventListener("abort", end);
+    const onAbort = () => waker.abort();
+    signal.addEventListener("abort", onAbort);
     if (!this.woken && !signal.aborted) await this.clock.sleep(ms, waker.signal);
-    signal.removeEventListener("abort", end);
+    signal.removeEventListener("abort", onAbort);
     this.woken = false;
   }
 }

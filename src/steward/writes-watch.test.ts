@@ -1,36 +1,39 @@
 import { expect, it } from "vitest";
-import { noticed } from "./writes-watch.ts";
+import { trackWriteOutage } from "./writes-watch.ts";
 
-const first = { at: 1_000, reason: "the master a does not answer" };
+const firstFailure = { at: 1_000, reason: "the master a does not answer" };
 const MIN = 60_000;
 
 it("tells once that writes have stopped, after a second look, and once that they work again", () => {
-  expect(noticed(null, first, 1_000)).toEqual({ tell: [], outage: null });
-  const begun = noticed(null, first, 2_000);
-  expect(begun).toEqual({
-    tell: [{ time: 1_000, kind: "writes-stopped", cause: first.reason }],
+  expect(trackWriteOutage(null, firstFailure, 1_000)).toEqual({ events: [], outage: null });
+  const started = trackWriteOutage(null, firstFailure, 2_000);
+  expect(started).toEqual({
+    events: [{ time: 1_000, kind: "writes-stopped", cause: firstFailure.reason }],
     outage: { since: 1_000, seenAt: 2_000 },
   });
-  const later = noticed(begun.outage, first, 9_000);
-  expect(later).toEqual({ tell: [], outage: { since: 1_000, seenAt: 9_000 } });
-  expect(noticed(later.outage, null, 11_000)).toEqual({
-    tell: [{ time: 11_000, kind: "writes-again", cause: "after 10s" }],
+  const later = trackWriteOutage(started.outage, firstFailure, 9_000);
+  expect(later).toEqual({ events: [], outage: { since: 1_000, seenAt: 9_000 } });
+  expect(trackWriteOutage(later.outage, null, 11_000)).toEqual({
+    events: [{ time: 11_000, kind: "writes-again", cause: "after 10s" }],
     outage: null,
   });
 });
 
 it("ends what another steward saw begin where that one saw it last, and begins anew if it is still so", () => {
-  const left = { since: 1_000, seenAt: 5_000 };
-  const ended = {
+  const inherited = { since: 1_000, seenAt: 5_000 };
+  const endEvent = {
     time: 5_000,
     kind: "writes-again",
     cause: "after 4s or later: nobody watched from then on",
   };
-  expect(noticed(left, null, 5 * MIN)).toEqual({ tell: [ended], outage: null });
-  expect(noticed(left, { ...first, at: 5 * MIN }, 5 * MIN)).toEqual({ tell: [ended], outage: null });
+  expect(trackWriteOutage(inherited, null, 5 * MIN)).toEqual({ events: [endEvent], outage: null });
+  expect(trackWriteOutage(inherited, { ...firstFailure, at: 5 * MIN }, 5 * MIN)).toEqual({
+    events: [endEvent],
+    outage: null,
+  });
   // A steward that was restarted at once goes on with it.
-  expect(noticed(left, { ...first, at: 8_000 }, 9_000)).toEqual({
-    tell: [],
+  expect(trackWriteOutage(inherited, { ...firstFailure, at: 8_000 }, 9_000)).toEqual({
+    events: [],
     outage: { since: 1_000, seenAt: 9_000 },
   });
 });

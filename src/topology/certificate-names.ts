@@ -1,16 +1,16 @@
-import { containerName } from "./docker.ts";
+import { getContainerName } from "./docker.ts";
 import type { ConsoleSettings } from "./console.ts";
 import type { ClusterNode, Topology } from "./model.ts";
-import { bindAddress, isWildcard } from "./names.ts";
-import { PROXY, type ProxySettings } from "./proxy.ts";
+import { parseBindEntry, isWildcardAddress } from "./names.ts";
+import { PROXY_ID, type ProxySettings } from "./proxy.ts";
 
-const HERE = ["localhost", "127.0.0.1", "::1"];
+const LOOPBACK_NAMES = ["localhost", "127.0.0.1", "::1"];
 
 /** Under which clients may call the proxy. */
-export function proxyNames({ name, runtime }: Topology, { bind }: ProxySettings): string[] {
-  const bound = bind.map(bindAddress).filter((address) => !isWildcard(address));
-  const inContainer = runtime === "docker" ? [containerName(name, PROXY)] : [];
-  return [...new Set([...bound, PROXY, ...inContainer, ...HERE])];
+export function listProxyCertificateNames({ name, runtime }: Topology, { bind }: ProxySettings): string[] {
+  const bound = bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
+  const containerNames = runtime === "docker" ? [getContainerName(name, PROXY_ID)] : [];
+  return [...new Set([...bound, PROXY_ID, ...containerNames, ...LOOPBACK_NAMES])];
 }
 
 /**
@@ -18,23 +18,23 @@ export function proxyNames({ name, runtime }: Topology, { bind }: ProxySettings)
  *
  * @param own all addresses of this machine, on which it listens where it listens on all
  */
-export function consoleNames(
+export function listConsoleCertificateNames(
   { redis }: Topology,
   { bind }: ConsoleSettings,
-  own: readonly string[],
+  hostAddresses: readonly string[],
 ): string[] {
   const bound = [
-    bindAddress(bind),
+    parseBindEntry(bind),
     ...redis.nodes.map(({ host }) => host),
-    ...(isWildcard(bindAddress(bind)) ? own : []),
+    ...(isWildcardAddress(parseBindEntry(bind)) ? hostAddresses : []),
   ];
-  return [...new Set([...bound.filter((address) => !isWildcard(address)), ...HERE])];
+  return [...new Set([...bound.filter((address) => !isWildcardAddress(address)), ...LOOPBACK_NAMES])];
 }
 
 /** Every name and address under which somebody may call a node, which its certificate must have. */
-export function certificateNames(topology: Topology, node: ClusterNode): string[] {
-  const bound = node.bind.map(bindAddress).filter((address) => !isWildcard(address));
-  const inContainer = topology.runtime === "docker" ? [containerName(topology.name, node.id)] : [];
-  const all = [node.host, node.reach.host, ...bound, node.id, ...inContainer, ...HERE];
+export function listNodeCertificateNames(topology: Topology, node: ClusterNode): string[] {
+  const bound = node.bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
+  const containerNames = topology.runtime === "docker" ? [getContainerName(topology.name, node.id)] : [];
+  const all = [node.host, node.reach.host, ...bound, node.id, ...containerNames, ...LOOPBACK_NAMES];
   return [...new Set(all)];
 }

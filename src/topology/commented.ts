@@ -1,4 +1,4 @@
-import { COMPANION_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "./images.ts";
+import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "./images.ts";
 
 /**
  * The file that `vedette init` writes: every key with its default and what it is for.
@@ -9,12 +9,12 @@ import { COMPANION_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "./images.ts";
  * @param schema where editors find the JSON Schema, relative to the file
  * @param secure with `security: on`, which is not the default
  */
-export function commentedTopology(schema: string | null = null, secure = false): string {
-  const modeline = schema === null ? "" : `# yaml-language-server: $schema=${schema}\n`;
-  return modeline + (secure ? TEXT.replace(/^security:$/m, "security: on") : TEXT);
+export function renderConfigTemplate(schemaPath: string | null = null, secure = false): string {
+  const modeline = schemaPath === null ? "" : `# yaml-language-server: $schema=${schemaPath}\n`;
+  return modeline + (secure ? CONFIG_TEMPLATE.replace(/^security:$/m, "security: on") : CONFIG_TEMPLATE);
 }
 
-const TEXT = `# The settings of this Redis cluster. Every key is optional; what stands here is the default.
+const CONFIG_TEMPLATE = `# The settings of this Redis cluster. Every key is optional; what stands here is the default.
 # Check it with \`vedette validate\`, see every effective value and its origin with \`vedette config show\`.
 # Durations have a unit (500ms, 5s, 2m); sizes are read as Redis reads them (1k = 1000, 1kb = 1024).
 
@@ -222,11 +222,11 @@ docker:
     # Of Redis nodes and Sentinels; the default follows from engine. Only a fixed tag is taken.
     # redis: ${ENGINE_IMAGES.redis}
     # Of the proxy, and of what watches them: docs/monitoring.md tells what was tried.
-    # proxy: ${COMPANION_IMAGES.proxy}
-    # exporter: ${COMPANION_IMAGES.exporter}
-    # prometheus: ${COMPANION_IMAGES.prometheus}
-    # alertmanager: ${COMPANION_IMAGES.alertmanager}
-    # grafana: ${COMPANION_IMAGES.grafana}
+    # proxy: ${AUX_SERVICE_IMAGES.proxy}
+    # exporter: ${AUX_SERVICE_IMAGES.exporter}
+    # prometheus: ${AUX_SERVICE_IMAGES.prometheus}
+    # alertmanager: ${AUX_SERVICE_IMAGES.alertmanager}
+    # grafana: ${AUX_SERVICE_IMAGES.grafana}
   # Limits of each Redis container. By default the memory is twice maxmemory and 128mb, for what a save copies.
   # memory: 640mb
   # cpus: 2

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { renderAlertmanager } from "../render/alertmanager.ts";
+import { renderAlertmanagerConfig } from "../render/alertmanager.ts";
 import { parseTopology } from "./load.ts";
-import { companions, isOurs } from "./companions.ts";
+import { listAuxServices, hasNodeOrAuxService } from "./companions.ts";
 
 const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
 
 describe("what watches a cluster", () => {
   it("is by default the seed's, and Sentinels' exporters after those of the nodes", () => {
-    const all = companions(load(""));
-    expect(all.map(({ id, port }) => `${id} ${port}`)).toEqual([
+    const services = listAuxServices(load(""));
+    expect(services.map(({ id, port }) => `${id} ${port}`)).toEqual([
       "redis-console 6500",
       "redis-exporter-master 9121",
       "redis-exporter-slave-1 9122",
@@ -20,12 +20,12 @@ describe("what watches a cluster", () => {
       "redis-prometheus 9092",
       "redis-grafana 3001",
     ]);
-    expect(isOurs(load(""), "redis-prometheus")).toBe(true);
+    expect(hasNodeOrAuxService(load(""), "redis-prometheus")).toBe(true);
   });
 
   it("is nothing when it is off, as a whole or in part", () => {
-    expect(companions(load("monitoring: off\nconsole: off"))).toEqual([]);
-    const kinds = companions(load("monitoring: { prometheus: off, grafana: off }\nconsole: off")).map(
+    expect(listAuxServices(load("monitoring: off\nconsole: off"))).toEqual([]);
+    const kinds = listAuxServices(load("monitoring: { prometheus: off, grafana: off }\nconsole: off")).map(
       ({ kind }) => kind,
     );
     expect(new Set(kinds)).toEqual(new Set(["exporter"]));
@@ -71,10 +71,10 @@ describe("what watches a cluster", () => {
     const text = `monitoring: { alertmanager: { slack: { channel: '#r', urlFile: url }, email: { to: a@b, from: c@d, smarthost: 'm:25', passwordFile: pw } } }`;
     const settings = load(text).monitoring?.alertmanager;
     if (settings == null) throw new Error("it has an Alertmanager");
-    const yaml = renderAlertmanager(settings, 1, {
-      secret: (file) => file,
-      link: (file) => ({ url_file: file }),
-      through: (to) => ("file" in to ? { http_config: { proxy_url: `http://to.${to.file}` } } : {}),
+    const yaml = renderAlertmanagerConfig(settings, 1, {
+      resolveSecretPath: (file) => file,
+      resolveSecretUrl: (file) => ({ url_file: file }),
+      resolveHttpProxy: (to) => ("file" in to ? { http_config: { proxy_url: `http://to.${to.file}` } } : {}),
     });
     expect(yaml).toContain("proxy_url: http://to./srv/app/url");
     expect(yaml).toContain("api_url_file: /srv/app/url");

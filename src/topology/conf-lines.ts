@@ -7,7 +7,7 @@ export interface ConfLine {
 }
 
 /** A directive and the line (from 1) it was read from. */
-export interface ParsedLine extends ConfLine {
+export interface NumberedConfLine extends ConfLine {
   line: number;
 }
 
@@ -17,14 +17,14 @@ export interface ParsedLine extends ConfLine {
  *
  * @throws VedetteError naming the line that Redis would refuse
  */
-export function parseConf(text: string): ParsedLine[] {
-  return text.split("\n").flatMap((written, index) => {
-    const line = written.replaceAll(/^[ \t\r]+|[ \t\r]+$/g, "");
+export function parseRedisConf(text: string): NumberedConfLine[] {
+  return text.split("\n").flatMap((rawLine, index) => {
+    const line = rawLine.replaceAll(/^[ \t\r]+|[ \t\r]+$/g, "");
     if (line === "" || line.startsWith("#")) return [];
-    const words = splitArguments(line);
-    if (words === null)
+    const tokens = splitArguments(line);
+    if (tokens === null)
       throw new VedetteError(`reading a configuration: line ${index + 1} has unbalanced quotes`);
-    const [name, ...args] = words;
+    const [name, ...args] = tokens;
     return name === undefined ? [] : [{ name: name.toLowerCase(), args, line: index + 1 }];
   });
 }
@@ -33,8 +33,8 @@ const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 const ESCAPES: Record<string, number> = { n: 10, r: 13, t: 9, b: 8, a: 7 };
 const BACKSLASH = 0x5c;
-const DOUBLE = 0x22;
-const SINGLE = 0x27;
+const DOUBLE_QUOTE = 0x22;
+const SINGLE_QUOTE = 0x27;
 
 /**
  * The words of one line exactly as Redis' sdssplitargs reads them, or null when its quotes do not balance.
@@ -42,70 +42,73 @@ const SINGLE = 0x27;
  * It works on bytes, as Redis does: CONFIG REWRITE writes every byte of a non-ASCII character as `\xHH`.
  */
 export function splitArguments(text: string): string[] | null {
-  const bytes = cString(ENCODER.encode(text));
-  const words: string[] = [];
-  let at = 0;
+  const bytes = truncateAtNul(ENCODER.encode(text));
+  const args: string[] = [];
+  let offset = 0;
   for (;;) {
-    while (isSpace(bytes[at])) at++;
-    if (at >= bytes.length) return words;
-    const word = readWord(bytes, at);
-    if (word === null) return null;
-    words.push(DECODER.decode(Uint8Array.from(word.bytes)));
-    at = word.end;
+    while (isSpace(bytes[offset])) offset++;
+    if (offset >= bytes.length) return args;
+    const token = readToken(bytes, offset);
+    if (token === null) return null;
+    args.push(DECODER.decode(Uint8Array.from(token.bytes)));
+    offset = token.end;
   }
 }
 
-interface Word {
+interface Token {
   bytes: number[];
   /** Index after the word. */
   end: number;
 }
 
 /** One word: plain and quoted pieces may follow one another, but a closing quote must end it. */
-function readWord(text: Uint8Array, start: number): Word | null {
+function readToken(text: Uint8Array, start: number): Token | null {
   const bytes: number[] = [];
-  let at = start;
+  let offset = start;
   for (;;) {
-    const byte = text[at];
+    const byte = text[offset];
     if (byte === undefined || byte === 32 || byte === 10 || byte === 13 || byte === 9)
-      return { bytes, end: at };
-    if (byte === DOUBLE || byte === SINGLE) {
-      const end = byte === DOUBLE ? readDouble(text, at + 1, bytes) : readSingle(text, at + 1, bytes);
+      return { bytes, end: offset };
+    if (byte === DOUBLE_QUOTE || byte === SINGLE_QUOTE) {
+      const end =
+        byte === DOUBLE_QUOTE
+          ? readDoubleQuoted(text, offset + 1, bytes)
+          : readSingleQuoted(text, offset + 1, bytes);
       if (end === null || (end < text.length && !isSpace(text[end]))) return null;
       return { bytes, end };
     }
     bytes.push(byte);
-    at++;
+    offset++;
   }
 }
 
-function readDouble(text: Uint8Array, start: number, into: number[]): number | null {
-  for (let at = start; at < text.length; at++) {
-    const byte = text[at];
-    if (byte === DOUBLE) return at + 1;
-    if (byte !== BACKSLASH || at + 1 >= text.length) {
-      into.push(byte ?? 0);
+function readDoubleQuoted(text: Uint8Array, start: number, output: number[]): number | null {
+  for (let offset = start; offset < text.length; offset++) {
+    const byte = text[offset];
+    if (byte === DOUBLE_QUOTE) return offset + 1;
+    if (byte !== BACKSLASH || offset + 1 >= text.length) {
+      output.push(byte ?? 0);
       continue;
     }
-    const hex = String.fromCharCode(...text.subarray(at + 1, at + 4));
+    const hex = String.fromCharCode(...text.subarray(offset + 1, offset + 4));
     if (/^x[0-9a-fA-F]{2}$/.test(hex)) {
-      into.push(Number.parseInt(hex.slice(1), 16));
-      at += 3;
+      output.push(Number.parseInt(hex.slice(1), 16));
+      offset += 3;
     } else {
-      const next = text[at + 1] ?? 0;
-      into.push(ESCAPES[String.fromCharCode(next)] ?? next);
-      at += 1;
+      const next = text[offset + 1] ?? 0;
+      output.push(ESCAPES[String.fromCharCode(next)] ?? next);
+      offset += 1;
     }
   }
   return null;
 }
 
-function readSingle(text: Uint8Array, start: number, into: number[]): number | null {
-  for (let at = start; at < text.length; at++) {
-    const byte = text[at] ?? 0;
-    if (byte === SINGLE) return at + 1;
-    if (byte === BACKSLASH && text[at + 1] === SINGLE) at++;
-    into.push(text[at] ?? 0);
+function readSingleQuoted(text: Uint8Array, start: number, output: number[]): number | null {
+  for (let offset = start; offset < text.length; offset++) {
+    const byte = text[offset] ?? 0;
+    if (byte === SINGLE_QUOTE) return offset + 1;
+    if (byte === BACKSLASH && text[offset + 1] === SINGLE_QUOTE) offset++;
+    output.push(text[offset] ?? 0);
   }
   return null;
 }
@@ -116,7 +119,7 @@ function isSpace(byte: number | undefined): boolean {
 }
 
 /** C strings end at the first NUL. */
-function cString(bytes: Uint8Array): Uint8Array {
+function truncateAtNul(bytes: Uint8Array): Uint8Array {
   const nul = bytes.indexOf(0);
   return nul === -1 ? bytes : bytes.subarray(0, nul);
 }

@@ -1,34 +1,41 @@
-import { defaulted, port } from "./keys.ts";
-import { hostHere, isLoopback } from "./names.ts";
-import { section, shownWhenOn, switchable, type ValuesOf } from "./sections.ts";
-import { host } from "./shapes.ts";
+import { keyWithDefault, portKey } from "./keys.ts";
+import { getLocalConnectHost, isLoopback } from "./names.ts";
+import { defineSection, withEnabledRow, switchableSection, type ResolvedValues } from "./sections.ts";
+import { hostSchema } from "./shapes.ts";
 
 const KEYS = {
-  bind: defaulted(host, "127.0.0.1", "The address on which it listens; others than loopback need TLS"),
-  port: port(6500, "Its port"),
+  bind: keyWithDefault(
+    hostSchema,
+    "127.0.0.1",
+    "The address on which it listens; others than loopback need TLS",
+  ),
+  port: portKey(6500, "Its port"),
 };
 
-export type ConsoleSettings = ValuesOf<typeof KEYS>;
+export type ConsoleSettings = ResolvedValues<typeof KEYS>;
 
-export const CONSOLE_KEY = shownWhenOn(
-  switchable(section(KEYS), "on", "A page for the browser that shows how the cluster is; on"),
+export const CONSOLE_KEY = withEnabledRow(
+  switchableSection(defineSection(KEYS), "on", "A page for the browser that shows how the cluster is; on"),
 );
 
 /** The name of its process. */
-export const CONSOLE = "redis-console";
+export const CONSOLE_ID = "redis-console";
 
 /** Whether the console listens on loopback only, where it serves plain HTTP. */
-export function isPrivate({ bind }: Pick<ConsoleSettings, "bind">): boolean {
+export function isConsoleOnLoopback({ bind }: Pick<ConsoleSettings, "bind">): boolean {
   return isLoopback(bind);
 }
 
 /** Whether reading needs a login. Anonymous access is allowed only where the same user can read Redis directly. */
-export function isLoginRequired(place: Pick<ConsoleSettings, "bind">, security: { auth: string }): boolean {
-  return security.auth !== "off" || !isPrivate(place);
+export function isLoginRequired(
+  settings: Pick<ConsoleSettings, "bind">,
+  security: { auth: string },
+): boolean {
+  return security.auth !== "off" || !isConsoleOnLoopback(settings);
 }
 
 /** Where people and programs of this machine go. */
-export function consoleUrl({ bind, port }: ConsoleSettings): string {
-  const host = hostHere(bind);
-  return `http${isPrivate({ bind }) ? "" : "s"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+export function getConsoleUrl({ bind, port }: ConsoleSettings): string {
+  const host = getLocalConnectHost(bind);
+  return `http${isConsoleOnLoopback({ bind }) ? "" : "s"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
 }

@@ -9,13 +9,13 @@
  */
 type DirectiveShape = "word" | "line" | "lines";
 
-const LINE = `bind latency-tracking-info-percentiles oom-score-adj-values replicaof shutdown-on-sigint
+const MULTI_ARG_DIRECTIVES = `bind latency-tracking-info-percentiles oom-score-adj-values replicaof shutdown-on-sigint
   shutdown-on-sigterm`;
 
-const LINES = "client-output-buffer-limit include loadmodule rename-command save user";
+const REPEATABLE_DIRECTIVES = "client-output-buffer-limit include loadmodule rename-command save user";
 
 /** Redis 7.0, config.c */
-const WORD = `acl-pubsub-default aclfile acllog-max-len active-defrag-cycle-max active-defrag-cycle-min
+const SINGLE_ARG_DIRECTIVES = `acl-pubsub-default aclfile acllog-max-len active-defrag-cycle-max active-defrag-cycle-min
   active-defrag-ignore-bytes active-defrag-max-scan-fields active-defrag-threshold-lower
   active-defrag-threshold-upper active-expire-effort activedefrag activerehashing always-show-logo
   aof-disable-auto-gc aof-load-truncated aof-rewrite-incremental-fsync aof-timestamp-enabled
@@ -84,16 +84,16 @@ const SENTINEL_DIRECTIVES: Record<string, { shape: DirectiveShape; named: boolea
   "resolve-hostnames": { shape: "word", named: false },
 };
 
-export type ConfigFile = "redis" | "sentinel";
+export type ConfFileKind = "redis" | "sentinel";
 
-let tables: Record<ConfigFile, Map<string, DirectiveShape>> | null = null;
+let tables: Record<ConfFileKind, Map<string, DirectiveShape>> | null = null;
 
-function knownTables(): Record<ConfigFile, Map<string, DirectiveShape>> {
+function getDirectiveTables(): Record<ConfFileKind, Map<string, DirectiveShape>> {
   if (tables !== null) return tables;
   const redis = new Map<string, DirectiveShape>();
-  for (const name of WORD.split(/\s+/)) redis.set(name, "word");
-  for (const name of LINE.split(/\s+/)) redis.set(name, "line");
-  for (const name of LINES.split(/\s+/)) redis.set(name, "lines");
+  for (const name of SINGLE_ARG_DIRECTIVES.split(/\s+/)) redis.set(name, "word");
+  for (const name of MULTI_ARG_DIRECTIVES.split(/\s+/)) redis.set(name, "line");
+  for (const name of REPEATABLE_DIRECTIVES.split(/\s+/)) redis.set(name, "lines");
   const sentinel = new Map(redis);
   for (const [name, { shape }] of Object.entries(SENTINEL_DIRECTIVES)) sentinel.set(name, shape);
   tables = { redis, sentinel };
@@ -101,22 +101,22 @@ function knownTables(): Record<ConfigFile, Map<string, DirectiveShape>> {
 }
 
 /** Lower case, and today's name for one of the old ones. */
-export function canonicalDirective(name: string): string {
+export function normalizeDirectiveName(name: string): string {
   const lower = name.toLowerCase();
   return Object.hasOwn(ALIASES, lower) ? (ALIASES[lower] ?? lower) : lower;
 }
 
 /** Null for a directive that we do not know: of a module, or of a newer Redis. */
-export function directiveShape(file: ConfigFile, name: string): DirectiveShape | null {
-  return knownTables()[file].get(name) ?? null;
+export function getDirectiveShape(file: ConfFileKind, name: string): DirectiveShape | null {
+  return getDirectiveTables()[file].get(name) ?? null;
 }
 
-export function knownDirectives(file: ConfigFile): string[] {
-  return [...knownTables()[file].keys()];
+export function listKnownDirectives(file: ConfFileKind): string[] {
+  return [...getDirectiveTables()[file].keys()];
 }
 
 /** `named` when the line reads `sentinel KEY <master name> …`, `global` for `sentinel KEY …`, else `plain`. */
-export function sentinelForm(name: string): "plain" | "named" | "global" {
+export function getSentinelDirectiveForm(name: string): "plain" | "named" | "global" {
   const entry = Object.hasOwn(SENTINEL_DIRECTIVES, name) ? SENTINEL_DIRECTIVES[name] : undefined;
   if (entry === undefined) return "plain";
   return entry.named ? "named" : "global";

@@ -9,14 +9,14 @@ import type { DirectiveSet } from "./profiles.ts";
  * - `confirmed` is for clients that ask with WAIT: a majority of the nodes has what they call written, and a master
  *   without that many replicas refuses writes.
  */
-export const DURABILITIES = ["async", "fenced", "confirmed"] as const;
-export type Durability = (typeof DURABILITIES)[number];
+export const DURABILITY_LEVELS = ["async", "fenced", "confirmed"] as const;
+export type Durability = (typeof DURABILITY_LEVELS)[number];
 
 /** Seconds. With it a master that was cut off stops 4 s later at the latest, before a downAfter of 5 s is over. */
 const MAX_LAG_S = 3;
 
 /** Replicas that must be connected for a write: with `confirmed`, those that make a majority of the nodes with it. */
-export function neededReplicas(durability: Durability, replicas: number): number {
+export function getMinReplicasToWrite(durability: Durability, replicas: number): number {
   switch (durability) {
     case "async":
       return 0;
@@ -27,10 +27,10 @@ export function neededReplicas(durability: Durability, replicas: number): number
   }
 }
 
-export function durabilityDirectives(durability: Durability, replicas: number): DirectiveSet {
+export function getDurabilityDirectives(durability: Durability, replicas: number): DirectiveSet {
   if (durability === "async") return {};
   return {
-    "min-replicas-to-write": [[String(neededReplicas(durability, replicas))]],
+    "min-replicas-to-write": [[String(getMinReplicasToWrite(durability, replicas))]],
     "min-replicas-max-lag": [[String(MAX_LAG_S)]],
   };
 }
@@ -39,4 +39,4 @@ export function durabilityDirectives(durability: Durability, replicas: number): 
  * `min-replicas-to-write` of a master whose start the Sentinels have not confirmed yet: more replicas than any
  * cluster has, so every write is refused with NOREPLICAS while replicas may already sync.
  */
-export const START_FENCE = 1000;
+export const START_FENCE_MIN_REPLICAS = 1000;

@@ -1,5 +1,5 @@
 import { expect, it, describe } from "vitest";
-import { withKey, fillKeys, setKeys } from "./edit-file.ts";
+import { withConfigKey, addMissingConfigKeys, setConfigKeys } from "./edit-file.ts";
 import { parseTopology } from "./load.ts";
 
 const FILE = `# ours
@@ -8,27 +8,27 @@ docker: { images: { redis: redis:7.4.2 } } # pinned
 `;
 
 it("changes one value, and leaves the rest of the file as it was written", () => {
-  const next = withKey(FILE, ["docker", "images", "redis"], "valkey/valkey:8.0.2");
-  expect(next).toBe(FILE.replace("redis:7.4.2", "valkey/valkey:8.0.2"));
+  const edited = withConfigKey(FILE, ["docker", "images", "redis"], "valkey/valkey:8.0.2");
+  expect(edited).toBe(FILE.replace("redis:7.4.2", "valkey/valkey:8.0.2"));
 });
 
 it("adds what is not there, and takes it out again", () => {
-  const more = withKey(FILE, ["programs"], "/opt/my redis/bin");
-  expect(more).toBe(`${FILE}programs: /opt/my redis/bin\n`);
-  expect(withKey(more, ["programs"], null)).toBe(FILE);
-  expect(withKey("", ["docker", "images", "redis"], "redis:8.0.1")).toBe(
+  const extended = withConfigKey(FILE, ["programs"], "/opt/my redis/bin");
+  expect(extended).toBe(`${FILE}programs: /opt/my redis/bin\n`);
+  expect(withConfigKey(extended, ["programs"], null)).toBe(FILE);
+  expect(withConfigKey("", ["docker", "images", "redis"], "redis:8.0.1")).toBe(
     "docker:\n  images:\n    redis: redis:8.0.1\n",
   );
 });
 
-function topologyOf(text: string) {
+function loadYaml(text: string) {
   return parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
 }
 
 describe("a topology's text", () => {
   it.each(["", "# nothing\n", "redis:\nsentinel:\n", "name: x\n"])("takes keys that it lacks: %j", (text) => {
-    const filled = topologyOf(
-      fillKeys(text, { "redis.port": 20_000, "redis.replicas": 1, "sentinel.port": 20_100 }),
+    const filled = loadYaml(
+      addMissingConfigKeys(text, { "redis.port": 20_000, "redis.replicas": 1, "sentinel.port": 20_100 }),
     );
     expect(filled.redis.nodes.map((node) => node.port)).toEqual([20_000, 20_001]);
     expect(filled.sentinel.nodes[0].port).toBe(20_100);
@@ -36,9 +36,9 @@ describe("a topology's text", () => {
 
   it("keeps what it says, unless it is told otherwise", () => {
     const text = "redis: { port: 7000, replicas: 0 } # mine\n";
-    expect(fillKeys(text, { "redis.port": 20_000 })).toContain("port: 7000");
-    const told = setKeys(text, { "redis.replicas": 2, "redis.port": undefined });
-    expect(topologyOf(told).redis.nodes.map((node) => node.port)).toEqual([7000, 7001, 7002]);
-    expect(told).toContain("# mine");
+    expect(addMissingConfigKeys(text, { "redis.port": 20_000 })).toContain("port: 7000");
+    const overwritten = setConfigKeys(text, { "redis.replicas": 2, "redis.port": undefined });
+    expect(loadYaml(overwritten).redis.nodes.map((node) => node.port)).toEqual([7000, 7001, 7002]);
+    expect(overwritten).toContain("# mine");
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { explainTopology } from "./explain.ts";
+import { listEffectiveSettings } from "./explain.ts";
 import { loadTopology, parseTopology } from "./load.ts";
 
 describe("config show", () => {
@@ -17,8 +17,8 @@ sentinel:
   config: { notification-script: /bin/page }
 durability: fenced
 `;
-  const rows = explainTopology(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml"));
-  const row = (key: string) =>
+  const rows = listEffectiveSettings(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml"));
+  const findRows = (key: string) =>
     rows.filter((candidate) => candidate.key === key).map((r) => `${r.value} | ${r.origin}`);
 
   it.each([
@@ -35,12 +35,12 @@ durability: fenced
     ["redis.nodes.redis-master.bind", "127.0.0.1 | derived: the same for all nodes"],
     ["sentinel.config.notification-script", "/bin/page | vedette.yaml:12:13"],
     ["security.passwordFile", "/srv/pw | vedette.yaml:3:13"],
-  ])("%s", (key, expected) => expect(row(key)).toEqual([expected]));
+  ])("%s", (key, expected) => expect(findRows(key)).toEqual([expected]));
 
   it("tells of what is switched off, or to no time at all, where the file says so", () => {
     const file = "monitoring: { grafana: off, alerts: { RedisNodeDown: off, RedisEvicting: { for: 0s } } }";
-    const shown = explainTopology(parseTopology(file, "/srv/vedette.yaml", "vedette.yaml"));
-    expect(shown.filter(({ origin }) => origin.startsWith("vedette.yaml"))).toEqual([
+    const settings = listEffectiveSettings(parseTopology(file, "/srv/vedette.yaml", "vedette.yaml"));
+    expect(settings.filter(({ origin }) => origin.startsWith("vedette.yaml"))).toEqual([
       { key: "monitoring", value: "on", origin: "vedette.yaml:1:1" },
       { key: "monitoring.grafana", value: "off", origin: "vedette.yaml:1:15" },
       { key: "monitoring.alerts.RedisNodeDown", value: "off", origin: "vedette.yaml:1:39" },
@@ -50,12 +50,14 @@ durability: fenced
 
   it("has each key once and hides what may hold a secret", () => {
     expect(new Set(rows.map(({ key }) => key)).size).toBe(rows.length);
-    expect(row("redis.config.user")).toEqual(["(hidden) | vedette.yaml:7:5"]);
+    expect(findRows("redis.config.user")).toEqual(["(hidden) | vedette.yaml:7:5"]);
     expect(JSON.stringify(rows)).not.toContain("0123");
   });
 
   it("shows defaults as defaults", () => {
-    const origins = new Set(explainTopology(loadTopology(null, "/x")).map((r) => r.origin.split(":")[0]));
+    const origins = new Set(
+      listEffectiveSettings(loadTopology(null, "/x")).map((r) => r.origin.split(":")[0]),
+    );
     expect(origins).toEqual(new Set(["default", "derived"]));
   });
 });
@@ -63,7 +65,9 @@ durability: fenced
 it("shows of a link to post alerts to no more than whose it is", () => {
   const text =
     "monitoring: { alertmanager: { webhook: 'https://user:pw@chat.example/hooks/T0K3N?key=hush' } }";
-  const shown = JSON.stringify(explainTopology(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml")));
-  expect(shown).toContain("https://chat.example/...");
-  for (const secret of ["pw@", "T0K3N", "hush"]) expect(shown).not.toContain(secret);
+  const output = JSON.stringify(
+    listEffectiveSettings(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml")),
+  );
+  expect(output).toContain("https://chat.example/...");
+  for (const secret of ["pw@", "T0K3N", "hush"]) expect(output).not.toContain(secret);
 });

@@ -1,9 +1,9 @@
-import { REDIS, SENTINEL } from "./node-keys.ts";
-import { isSensitive } from "./owned-directives.ts";
+import { REDIS_SECTION, SENTINEL_SECTION } from "./node-keys.ts";
+import { isSensitiveDirective } from "./owned-directives.ts";
 import type { ClusterNode, Directive, ResolvedTopology, Topology } from "./model.ts";
-import type { Row } from "./keys.ts";
-import { SETTINGS } from "./settings.ts";
-import type { Origin } from "./values-with-origin.ts";
+import type { SettingRow } from "./keys.ts";
+import { ROOT_SECTION } from "./settings.ts";
+import type { SettingOrigin } from "./values-with-origin.ts";
 
 /** One line of `vedette config show`. */
 export interface ConfigRow {
@@ -15,25 +15,25 @@ export interface ConfigRow {
 }
 
 /** Every effective value with its origin. Passwords never appear: Vedette knows only the path of their file. */
-export function explainTopology(resolved: ResolvedTopology): ConfigRow[] {
+export function listEffectiveSettings(resolved: ResolvedTopology): ConfigRow[] {
   const { topology } = resolved;
   return [
-    ...settings(topology).map(([key, value]) => {
+    ...listSettingRows(topology).map(([key, value]) => {
       return {
         key,
         value,
         origin: describeOrigin(resolved.origins.get(key) ?? { from: "default" }, topology),
       };
     }),
-    ...directiveRows(topology, topology.redis.nodes, "redis"),
-    ...nodeRows(resolved, topology.redis.nodes),
-    ...directiveRows(topology, topology.sentinel.nodes, "sentinel"),
-    ...nodeRows(resolved, topology.sentinel.nodes),
+    ...listDirectiveRows(topology, topology.redis.nodes, "redis"),
+    ...listNodeRows(resolved, topology.redis.nodes),
+    ...listDirectiveRows(topology, topology.sentinel.nodes, "sentinel"),
+    ...listNodeRows(resolved, topology.sentinel.nodes),
   ];
 }
 
 /** `default`, `profile store`, `vedette.yaml:12:3`, … */
-export function describeOrigin(origin: Origin, topology: Topology): string {
+export function describeOrigin(origin: SettingOrigin, topology: Topology): string {
   switch (origin.from) {
     case "default":
       return "default";
@@ -47,17 +47,24 @@ export function describeOrigin(origin: Origin, topology: Topology): string {
     case "file":
       break;
   }
-  return origin.included ?? `${fileName(topology)}:${origin.line}:${origin.column}`;
+  return origin.included ?? `${getConfigFileName(topology)}:${origin.line}:${origin.column}`;
 }
 
-function fileName(topology: Topology): string {
+function getConfigFileName(topology: Topology): string {
   return topology.file?.split("/").at(-1) ?? "vedette.yaml";
 }
 
-function settings({ docker, kubernetes, failover, redis, sentinel, ...topology }: Topology): Row[] {
+function listSettingRows({
+  docker,
+  kubernetes,
+  failover,
+  redis,
+  sentinel,
+  ...topology
+}: Topology): SettingRow[] {
   const { nodes, ...timing } = sentinel;
   return [
-    ...SETTINGS.rows(
+    ...ROOT_SECTION.toRows(
       {
         ...topology,
         ...(topology.runtime !== "local" && { docker }),
@@ -68,13 +75,13 @@ function settings({ docker, kubernetes, failover, redis, sentinel, ...topology }
       },
       "",
     ),
-    ...REDIS.rows({ replicas: redis.nodes.length - 1 }, "redis"),
-    ...SENTINEL.rows({ ...timing, count: nodes.length }, "sentinel"),
+    ...REDIS_SECTION.toRows({ replicas: redis.nodes.length - 1 }, "redis"),
+    ...SENTINEL_SECTION.toRows({ ...timing, count: nodes.length }, "sentinel"),
   ];
 }
 
 /** Directives once for all nodes where they agree, and per node where they differ. */
-function directiveRows(
+function listDirectiveRows(
   topology: Topology,
   nodes: readonly ClusterNode[],
   kind: "redis" | "sentinel",
@@ -84,31 +91,35 @@ function directiveRows(
   return [...names].flatMap((name) => {
     const values = perNode.map(({ node, grouped }) => ({ node, group: grouped.get(name) ?? null }));
     const [first] = values;
-    const same = first?.group != null && values.every(({ group }) => group?.value === first.group?.value);
-    if (same && first.group !== null) return [row(`${kind}.config.${name}`, first.group, topology)];
+    const isUniform =
+      first?.group != null && values.every(({ group }) => group?.value === first.group?.value);
+    if (isUniform && first.group !== null)
+      return [createRow(`${kind}.config.${name}`, first.group, topology)];
     return values.flatMap(({ node, group }) =>
-      group === null ? [] : [row(`${kind}.nodes.${node.id}.config.${name}`, group, topology)],
+      group === null ? [] : [createRow(`${kind}.nodes.${node.id}.config.${name}`, group, topology)],
     );
   });
 }
 
-interface Group {
+interface DirectiveGroup {
   value: string;
-  origin: Origin;
+  origin: SettingOrigin;
 }
 
-function row(key: string, group: Group, topology: Topology): ConfigRow {
+function createRow(key: string, group: DirectiveGroup, topology: Topology): ConfigRow {
   return { key, value: group.value, origin: describeOrigin(group.origin, topology) };
 }
 
-function groupDirectives(directives: readonly Directive[], master: string): Map<string, Group> {
-  const groups = new Map<string, Group>();
+function groupDirectives(directives: readonly Directive[], master: string): Map<string, DirectiveGroup> {
+  const groups = new Map<string, DirectiveGroup>();
   for (const directive of directives) {
-    const { name, args } = configKey(directive, master);
-    const value = isSensitive(name) ? "(hidden)" : args.map((arg) => (arg === "" ? '""' : arg)).join(" ");
-    const before = groups.get(name);
+    const { name, args } = toConfigKey(directive, master);
+    const value = isSensitiveDirective(name)
+      ? "(hidden)"
+      : args.map((arg) => (arg === "" ? '""' : arg)).join(" ");
+    const previous = groups.get(name);
     groups.set(name, {
-      value: before === undefined ? value : `${before.value}, ${value}`,
+      value: previous === undefined ? value : `${previous.value}, ${value}`,
       origin: directive.origin,
     });
   }
@@ -116,13 +127,13 @@ function groupDirectives(directives: readonly Directive[], master: string): Map<
 }
 
 /** `sentinel notification-script mymaster /path` is written `notification-script: /path`. */
-function configKey({ name, args }: Directive, master: string): { name: string; args: string[] } {
+function toConfigKey({ name, args }: Directive, master: string): { name: string; args: string[] } {
   const [key, ...rest] = args;
   if (name !== "sentinel" || key === undefined) return { name, args };
   return { name: key, args: rest[0] === master ? rest.slice(1) : rest };
 }
 
-function nodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[]): ConfigRow[] {
+function listNodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[]): ConfigRow[] {
   const { topology, origins } = resolved;
   return nodes.flatMap((node) => {
     const key = `${node.kind}.nodes.${node.id}`;
@@ -133,8 +144,8 @@ function nodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[]): Co
       ...(node.kind === "redis" ? [["dataDir", node.dataDir] satisfies [string, string]] : []),
     ];
     return values.map(([setting, value]) => {
-      const derived: Origin = { from: "derived", why: "nodes are on different addresses" };
-      const fallback: Origin = setting === "announce" ? derived : { from: "default" };
+      const derived: SettingOrigin = { from: "derived", why: "nodes are on different addresses" };
+      const fallback: SettingOrigin = setting === "announce" ? derived : { from: "default" };
       const origin = origins.get(`${key}.${setting}`) ?? fallback;
       return { key: `${key}.${setting}`, value, origin: describeOrigin(origin, topology) };
     });

@@ -1,11 +1,11 @@
-import { allNodes, type Topology } from "./model.ts";
-import { bindAddress, isLoopback } from "./names.ts";
+import { listAllNodes, type Topology } from "./model.ts";
+import { parseBindEntry, isLoopback } from "./names.ts";
 
 /** Describes the settings that decide which clients can connect: listen addresses, authentication and TLS. */
 export function describeExposure(topology: Topology): string {
   const { auth, tls } = topology.security;
-  const bind = new Set(allNodes(topology).flatMap((node) => node.bind));
-  const proxyBind = (topology.proxy?.bind ?? []).filter((address) => !isLoopback(bindAddress(address)));
+  const bind = new Set(listAllNodes(topology).flatMap((node) => node.bind));
+  const proxyBind = (topology.proxy?.bind ?? []).filter((address) => !isLoopback(parseBindEntry(address)));
   return [
     `bind ${[...bind].join(" ")}`,
     ...(proxyBind.length === 0 ? [] : [`proxy.bind ${proxyBind.join(" ")}`]),
@@ -29,6 +29,6 @@ export function canKeepLegacyAccess(
   { exposure, users }: { exposure?: string | undefined; users: { redis: readonly string[][] } },
 ): boolean {
   if (exposure !== undefined) return exposure === describeExposure(topology);
-  const binds = [...allNodes(topology).flatMap((node) => node.bind), ...(topology.proxy?.bind ?? [])];
-  return !hasAnonymousUser(users.redis) || binds.every((address) => isLoopback(bindAddress(address)));
+  const binds = [...listAllNodes(topology).flatMap((node) => node.bind), ...(topology.proxy?.bind ?? [])];
+  return !hasAnonymousUser(users.redis) || binds.every((address) => isLoopback(parseBindEntry(address)));
 }

@@ -13,7 +13,7 @@ export type SentinelPeriods = SentinelSettings["periods"];
  * It finds hangs and dead hosts in about 1.4 s. A failover timeout of 4 s lets a failed attempt be followed by another one
  * after 8 s; all replicas follow at once, for with a short timeout Sentinel would make them anyway.
  */
-export function fastTiming(replicas: number): Record<string, number> {
+export function getFastFailoverTiming(replicas: number): Record<string, number> {
   return {
     "sentinel.downAfter": 1000,
     "sentinel.failoverTimeout": 4000,
@@ -32,14 +32,14 @@ export function fastTiming(replicas: number): Record<string, number> {
  * After a switch a Sentinel may not have reconnected to the new master for one ping period
  * (sentinelReconnectInstance looks at a time that sentinelResetMaster leaves as it was).
  */
-export function leastDownAfterMs(pingMs: number): number {
+export function getMinDownAfterMs(pingMs: number): number {
   return pingMs + 200;
 }
 
 /** The lowest down-after that a Sentinel can start with: it begins with its stock ping period of 1 s, and rule A wants some air. ms. */
-const SAFE_AT_START_MS = 1500;
+const MIN_START_DOWN_AFTER_MS = 1500;
 
 /** The down-after that stands on disk: ms. `SENTINEL SET` persists and `SENTINEL DEBUG` does not. */
-export function startDownAfterMs(downAfterMs: number): number {
-  return Math.max(SAFE_AT_START_MS, downAfterMs);
+export function getStartDownAfterMs(downAfterMs: number): number {
+  return Math.max(MIN_START_DOWN_AFTER_MS, downAfterMs);
 }

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { knownDirectives } from "./directives.ts";
+import { listKnownDirectives } from "./directives.ts";
 import { parseTopology } from "./load.ts";
 import { TopologyError } from "./problems.ts";
-import { keysAt } from "./schema.ts";
+import { listConfigKeys } from "./schema.ts";
 
 const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
 
@@ -33,32 +33,35 @@ describe("any text", () => {
     "passwordFile profile size logs stateDir redis-master redis-slave-2 redis-sentinel-1 save user __proto__";
   const key = fc.oneof(fc.constantFrom(...KEYS.split(" ")), fc.string());
   /** Known keys in their places with any values: gets further than random documents do. */
-  const anyOf = (keys: readonly string[], value: fc.Arbitrary<unknown>) =>
+  const arbitraryMapping = (keys: readonly string[], value: fc.Arbitrary<unknown>) =>
     fc.dictionary(fc.constantFrom(...keys), value, { maxKeys: 5 });
   const value = fc.oneof(leaf, fc.array(leaf, { maxLength: 3 }));
-  const side = (kind: "redis" | "sentinel", ids: string[]) => {
-    const config = anyOf(knownDirectives(kind), value);
+  const arbitrarySection = (kind: "redis" | "sentinel", ids: string[]) => {
+    const config = arbitraryMapping(listKnownDirectives(kind), value);
     const node = fc.record(
       { port: value, bind: value, announce: value, dataDir: value, config },
       { requiredKeys: [] },
     );
-    const nodes = anyOf(ids, node);
+    const nodes = arbitraryMapping(ids, node);
     return fc
-      .tuple(anyOf(keysAt([kind]), value), fc.record({ config, nodes }, { requiredKeys: [] }))
-      .map(([some, more]) => ({ ...some, ...more }));
+      .tuple(
+        arbitraryMapping(listConfigKeys([kind]), value),
+        fc.record({ config, nodes }, { requiredKeys: [] }),
+      )
+      .map(([settings, nested]) => ({ ...settings, ...nested }));
   };
-  const shaped = fc
+  const structuredDocument = fc
     .tuple(
-      anyOf(keysAt([]), value),
+      arbitraryMapping(listConfigKeys([]), value),
       fc.record(
         {
-          redis: side("redis", ["redis-master", "redis-slave-1"]),
-          sentinel: side("sentinel", ["redis-sentinel-1"]),
+          redis: arbitrarySection("redis", ["redis-master", "redis-slave-1"]),
+          sentinel: arbitrarySection("sentinel", ["redis-sentinel-1"]),
         },
         { requiredKeys: [] },
       ),
     )
-    .map(([some, more]) => ({ ...some, ...more }));
+    .map(([settings, nested]) => ({ ...settings, ...nested }));
   const document = fc.letrec<{ node: unknown }>((tie) => ({
     node: fc.oneof(
       { depthSize: "medium" },
@@ -69,7 +72,7 @@ describe("any text", () => {
   })).node;
 
   /** Loading either works or ends in a UsageError whose problems are all one line each. */
-  function loadsOrExplains(text: string): void {
+  function expectTopologyOrProblems(text: string): void {
     try {
       load(text);
     } catch (error) {
@@ -81,14 +84,14 @@ describe("any text", () => {
 
   it("never ends in anything but a topology or a list of problems: documents", () => {
     fc.assert(
-      fc.property(document, (value) => loadsOrExplains(JSON.stringify(value))),
+      fc.property(document, (value) => expectTopologyOrProblems(JSON.stringify(value))),
       { numRuns: 400 },
     );
   });
 
   it("never ends in anything but a topology or a list of problems: known keys", () => {
     fc.assert(
-      fc.property(shaped, (value) => loadsOrExplains(JSON.stringify(value))),
+      fc.property(structuredDocument, (value) => expectTopologyOrProblems(JSON.stringify(value))),
       { numRuns: 500 },
     );
   });
@@ -114,14 +117,14 @@ describe("any text", () => {
     );
     fc.assert(
       fc.property(fc.array(fc.oneof(piece, fc.string()), { maxLength: 30 }), (pieces) =>
-        loadsOrExplains(pieces.join("")),
+        expectTopologyOrProblems(pieces.join("")),
       ),
       { numRuns: 400 },
     );
-    loadsOrExplains("[".repeat(100_000));
-    loadsOrExplains(
+    expectTopologyOrProblems("[".repeat(100_000));
+    expectTopologyOrProblems(
       "a: &a [1]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c,*c,*c,*c,*c]\n",
     );
-    loadsOrExplains("a: &a [*a]\n");
+    expectTopologyOrProblems("a: &a [*a]\n");
   });
 });

@@ -12,7 +12,7 @@ export const ENGINE_IMAGES = {
 } as const;
 
 /** Alert rules and dashboards were written for these release lines. */
-export const COMPANION_IMAGES = {
+export const AUX_SERVICE_IMAGES = {
   proxy: "haproxy:2.8.31",
   exporter: "oliver006/redis_exporter:v1.67.0-alpine",
   prometheus: "prom/prometheus:v3.1.0",

@@ -1,10 +1,19 @@
 import path from "node:path";
-import { parseConf, type ConfLine } from "./conf-lines.ts";
-import { canonicalDirective, directiveShape, sentinelForm, type ConfigFile } from "./directives.ts";
-import type { Entry, Layer } from "./layers.ts";
-import { isOfAPlace, refusedName, refusedValue } from "./owned-directives.ts";
-import type { Problems } from "./problems.ts";
-import type { Origin } from "./values-with-origin.ts";
+import { parseRedisConf, type ConfLine } from "./conf-lines.ts";
+import {
+  normalizeDirectiveName,
+  getDirectiveShape,
+  getSentinelDirectiveForm,
+  type ConfFileKind,
+} from "./directives.ts";
+import type { DirectiveEntry, DirectiveLayer } from "./layers.ts";
+import {
+  canIgnoreIncludedDirective,
+  validateDirectiveName,
+  validateDirectiveValue,
+} from "./owned-directives.ts";
+import type { ProblemCollector } from "./problems.ts";
+import type { SettingOrigin } from "./values-with-origin.ts";
 
 /**
  * Included files, read into the topology.
@@ -17,89 +26,96 @@ import type { Origin } from "./values-with-origin.ts";
 export type ReadFile = (path: string) => string;
 
 /** The context of an include: which files are read, and on whose behalf. */
-export interface Including {
-  file: ConfigFile;
+export interface IncludeContext {
+  file: ConfFileKind;
   /** `redis.config.include`, and where it stands. */
-  origin: Extract<Origin, { from: "file" }>;
+  origin: Extract<SettingOrigin, { from: "file" }>;
   /** Relative paths start from it. */
   baseDir: string;
   read: ReadFile;
-  problems: Problems;
+  problems: ProblemCollector;
 }
 
-interface Line extends ConfLine {
+interface IncludedLine extends ConfLine {
   /** `/srv/redis/users.conf:3` */
-  at: string;
+  location: string;
 }
 
 /** The directives of the files at `paths`, a later one before an earlier one. Every problem names the file and the line. */
-export function includedLayer(paths: readonly string[], including: Including): Layer {
-  const layer: Layer = new Map();
-  const places: string[] = [];
-  for (const line of paths.flatMap((each) => linesOf(each, including, []))) {
-    const { name, args } = withoutPrefix(line);
-    if (isOfAPlace(including.file, name)) {
-      places.push(`${name} (${line.at})`);
+export function readIncludedLayer(paths: readonly string[], context: IncludeContext): DirectiveLayer {
+  const layer: DirectiveLayer = new Map();
+  const ignored: string[] = [];
+  for (const line of paths.flatMap((includePath) => readIncludedLines(includePath, context, []))) {
+    const { name, args } = stripSentinelPrefix(line);
+    if (canIgnoreIncludedDirective(context.file, name)) {
+      ignored.push(`${name} (${line.location})`);
       continue;
     }
-    const wrong = refusedName(including.file, name) ?? refusedValue(name, [args]);
-    if (wrong === null) layer.set(name, joined(layer.get(name), name, args, line.at, including));
+    const rejection = validateDirectiveName(context.file, name) ?? validateDirectiveValue(name, [args]);
+    if (rejection === null) layer.set(name, addLine(layer.get(name), name, args, line.location, context));
     else
-      including.problems.error(including.origin.key, `${line.at} ${name} ${wrong.message}`, {
-        hint: wrong.hint,
+      context.problems.error(context.origin.key, `${line.location} ${name} ${rejection.message}`, {
+        hint: rejection.hint,
       });
   }
-  if (places.length > 0) {
+  if (ignored.length > 0) {
     const hint = "Vedette writes that itself: see `vedette config show`";
-    including.problems.info(
-      including.origin.key,
-      `has settings that count for nothing: ${places.join(", ")}`,
-      { hint },
-    );
+    context.problems.info(context.origin.key, `has settings that count for nothing: ${ignored.join(", ")}`, {
+      hint,
+    });
   }
   return layer;
 }
 
-function linesOf(written: string, including: Including, above: readonly string[]): Line[] {
-  const { problems, origin, baseDir, read } = including;
-  const file = path.resolve(baseDir, written);
-  if (above.includes(file)) {
+function readIncludedLines(
+  includePath: string,
+  context: IncludeContext,
+  ancestors: readonly string[],
+): IncludedLine[] {
+  const { problems, origin, baseDir, read } = context;
+  const file = path.resolve(baseDir, includePath);
+  if (ancestors.includes(file)) {
     problems.error(origin.key, `${file} includes itself`);
     return [];
   }
   let lines;
   try {
-    lines = parseConf(read(file));
+    lines = parseRedisConf(read(file));
   } catch {
     // A server that is about to start says what is wrong with it, or has it in its image; nobody else needs it.
-    return [{ name: "include", args: [file], at: above.at(-1) ?? file }];
+    return [{ name: "include", args: [file], location: ancestors.at(-1) ?? file }];
   }
   return lines.flatMap(({ name, args, line }) =>
     name === "include"
-      ? args.flatMap((each) => linesOf(path.resolve(path.dirname(file), each), including, [...above, file]))
-      : [{ name: canonicalDirective(name), args, at: `${file}:${line}` }],
+      ? args.flatMap((nestedPath) =>
+          readIncludedLines(path.resolve(path.dirname(file), nestedPath), context, [...ancestors, file]),
+        )
+      : [{ name: normalizeDirectiveName(name), args, location: `${file}:${line}` }],
   );
 }
 
 /** `sentinel notification-script mymaster /x` → `notification-script /x`, as the topology file has it. */
-function withoutPrefix(line: Line): ConfLine {
+function stripSentinelPrefix(line: IncludedLine): ConfLine {
   const [key = "", ...args] = line.args;
   if (line.name !== "sentinel") return line;
   return {
     name: key.toLowerCase(),
-    args: sentinelForm(key.toLowerCase()) === "named" ? args.slice(1) : args,
+    args: getSentinelDirectiveForm(key.toLowerCase()) === "named" ? args.slice(1) : args,
   };
 }
 
 /** Of what may stand once, the last line counts. */
-function joined(
-  before: Entry | undefined,
+function addLine(
+  previous: DirectiveEntry | undefined,
   name: string,
   args: string[],
-  at: string,
-  including: Including,
-): Entry {
-  const { file, origin } = including;
-  const once = ["word", "line"].includes(directiveShape(file, name) ?? "");
-  return { lines: once ? [args] : [...(before?.lines ?? []), args], origin: { ...origin, included: at } };
+  location: string,
+  context: IncludeContext,
+): DirectiveEntry {
+  const { file, origin } = context;
+  const isSingleLine = ["word", "line"].includes(getDirectiveShape(file, name) ?? "");
+  return {
+    lines: isSingleLine ? [args] : [...(previous?.lines ?? []), args],
+    origin: { ...origin, included: location },
+  };
 }

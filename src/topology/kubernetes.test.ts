@@ -1,14 +1,14 @@
 import { expect, it } from "vitest";
-import { Problems, TopologyError } from "./problems.ts";
+import { ProblemCollector, TopologyError } from "./problems.ts";
 import { parseTopology } from "./load.ts";
 import { resolveTopology } from "./resolve.ts";
 
 const KUBERNETES = "name: cache\nruntime: kubernetes\n";
-const topologyOf = (text: string) => parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
+const loadYaml = (text: string) => parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
 
-function complaintsOf(text: string): string[] {
+function listErrors(text: string): string[] {
   try {
-    topologyOf(text);
+    loadYaml(text);
     return [];
   } catch (error) {
     if (!(error instanceof TopologyError)) throw error;
@@ -17,7 +17,7 @@ function complaintsOf(text: string): string[] {
 }
 
 it("calls nodes as their pods are called, and each has all ports to itself", () => {
-  const { redis, sentinel } = topologyOf(KUBERNETES);
+  const { redis, sentinel } = loadYaml(KUBERNETES);
   expect(redis.nodes.map(({ id, host, port }) => [id, host, port])).toEqual(
     [0, 1, 2, 3].map((n) => [`redis-${n}`, `cache-redis-${n}`, 6379]),
   );
@@ -29,7 +29,7 @@ it("knows nodes in a pod by the addresses that Kubernetes tells there, and asks 
     ["REDIS_0", "REDIS_1", "SENTINEL_0"].map((id, n) => [`CACHE_${id}_SERVICE_HOST`, `10.96.0.${n + 1}`]),
   );
   const raw = { name: "cache", redis: { replicas: 1 }, sentinel: { count: 1 } };
-  const sources = { baseDir: "/state", problems: new Problems("x"), read: () => "" };
+  const sources = { baseDir: "/state", problems: new ProblemCollector("x"), read: () => "" };
   const { resolved, errors } = resolveTopology(raw, null, sources, "kubernetes", env);
   expect(errors).toEqual([]);
   const { redis, sentinel } = resolved.topology;
@@ -42,36 +42,36 @@ it("knows nodes in a pod by the addresses that Kubernetes tells there, and asks 
 });
 
 it("asks for passwords where the network is everybody's, unless the file says otherwise", () => {
-  expect(topologyOf(KUBERNETES).security.auth).toBe("acl");
-  expect(topologyOf(`${KUBERNETES}security: off\n`).security.auth).toBe("off");
-  expect(topologyOf("name: cache\n").security.auth).toBe("off");
+  expect(loadYaml(KUBERNETES).security.auth).toBe("acl");
+  expect(loadYaml(`${KUBERNETES}security: off\n`).security.auth).toBe("off");
+  expect(loadYaml("name: cache\n").security.auth).toBe("off");
 });
 
 it("refuses what has no meaning there, and what is not possible yet, all at once", () => {
-  const found = complaintsOf(
+  const errors = listErrors(
     `name: My.Cache\nruntime: kubernetes\nbind: 10.0.0.1\nsecurity: { auth: acl, tls: on, certificates: { ca: a, cert: b, key: c } }\nproxy: on\n`,
   );
-  expect(found).toHaveLength(4);
-  expect(found.join("\n")).toMatch(
+  expect(errors).toHaveLength(4);
+  expect(errors.join("\n")).toMatch(
     /name: .*lower-case[^]*bind: has no meaning[^]*security\.certificates: has no meaning[^]*proxy: has no meaning/,
   );
 });
 
 it("says where another master comes before one that is cut off can know", () => {
-  const advice = (text: string) =>
+  const listAdvice = (text: string) =>
     parseTopology(`${KUBERNETES}${text}\n`, "/srv/vedette.yaml", "vedette.yaml").advice.map(
       ({ message }) => message,
     );
-  expect(advice("failover: fast").join()).toMatch(/cut off goes on for up to 5s/);
-  expect(advice("").join()).not.toMatch(/cut off/);
+  expect(listAdvice("failover: fast").join()).toMatch(/cut off goes on for up to 5s/);
+  expect(listAdvice("").join()).not.toMatch(/cut off/);
 });
 
 it("takes labels, but none by which pods are found, and of pods only what says where they run", () => {
-  const { kubernetes } = topologyOf(
+  const { kubernetes } = loadYaml(
     `${KUBERNETES}kubernetes: { labels: { team: shop }, pods: { priorityClassName: high } }\n`,
   );
   expect(kubernetes).toMatchObject({ labels: { team: "shop" }, pods: { priorityClassName: "high" } });
-  const refused = (text: string) => complaintsOf(`${KUBERNETES}kubernetes: ${text}\n`).join("\n");
-  expect(refused("{ pods: { containers: [] } }")).toMatch(/containers: is not a key/);
-  expect(refused("{ labels: { vedette.io/role: master } }")).toMatch(/labels: .*that Vedette sets/);
+  const getErrorText = (text: string) => listErrors(`${KUBERNETES}kubernetes: ${text}\n`).join("\n");
+  expect(getErrorText("{ pods: { containers: [] } }")).toMatch(/containers: is not a key/);
+  expect(getErrorText("{ labels: { vedette.io/role: master } }")).toMatch(/labels: .*that Vedette sets/);
 });

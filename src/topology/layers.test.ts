@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { load, problemsOf } from "../../test/kit/topology-text.ts";
-import { limitReplies, ownLayer } from "./layers.ts";
+import { parseTestTopology, listTopologyProblems } from "../../test/kit/topology-text.ts";
+import { limitReplySize, createBuiltInLayer } from "./layers.ts";
 import { parseTopology } from "./load.ts";
-import { settingOf } from "./model.ts";
+import { getDirectiveValue } from "./model.ts";
 import type { DirectiveSet } from "./profiles.ts";
 
 describe("directives", () => {
-  const config = (line: string) =>
-    problemsOf(`redis:\n  config:\n    ${line}\n`).map((p) => p.slice("vedette.yaml:".length));
+  const listConfigProblems = (line: string) =>
+    listTopologyProblems(`redis:\n  config:\n    ${line}\n`).map((p) => p.slice("vedette.yaml:".length));
 
   it.each([
     ["port: 1", "3:5 redis.config.port: is written by Vedette itself; set redis.port"],
@@ -44,15 +44,15 @@ describe("directives", () => {
       "4:5 redis.config.replica-priority: sets replica-priority a second time",
     ],
   ])("refuses %s", (line, expected) => {
-    const found = config(line);
-    expect(found.map((problem) => problem.slice(0, expected.length))).toEqual([expected]);
-    expect(found.join("")).not.toContain("hunter2");
+    const problems = listConfigProblems(line);
+    expect(problems.map((problem) => problem.slice(0, expected.length))).toEqual([expected]);
+    expect(problems.join("")).not.toContain("hunter2");
   });
 
   it("refuses what Vedette owns of sentinel.conf, and points at the right key", () => {
     const text =
       "sentinel:\n  config:\n    down-after-milliseconds: 1000\n    monitor: x\n    requirepass: y\n";
-    expect(problemsOf(text)).toEqual([
+    expect(listTopologyProblems(text)).toEqual([
       "vedette.yaml:3:5 sentinel.config.down-after-milliseconds: is written by Vedette itself; set sentinel.downAfter",
       "vedette.yaml:4:5 sentinel.config.monitor: is written by Vedette itself; set name, redis.port and sentinel.quorum",
       expect.stringContaining(
@@ -61,8 +61,8 @@ describe("directives", () => {
     ]);
   });
 
-  const argsOf = (yaml: string, name: string) =>
-    load(`redis:\n  config:\n    ${yaml}\n`)
+  const parseArgs = (yaml: string, name: string) =>
+    parseTestTopology(`redis:\n  config:\n    ${yaml}\n`)
       .topology.redis.nodes[0].directives.filter((directive) => directive.name === name)
       .map(({ args }) => args);
 
@@ -105,15 +105,15 @@ describe("directives", () => {
     ["unixsocketperm: 700", "unixsocketperm", [["700"]]],
     ["maxmemory-clients: 5%", "maxmemory-clients", [["5%"]]],
   ])("reads %s", (yaml, name, expected) => {
-    expect(argsOf(yaml, name)).toEqual(expected);
+    expect(parseArgs(yaml, name)).toEqual(expected);
   });
 });
 
 const NAME = "client-output-buffer-limit";
 
-function limits(directives: DirectiveSet): string[] | undefined {
-  const layer = ownLayer(directives, { from: "default" });
-  limitReplies(layer);
+function getOutputLimits(directives: DirectiveSet): string[] | undefined {
+  const layer = createBuiltInLayer(directives, { from: "default" });
+  limitReplySize(layer);
   return layer.get(NAME)?.lines.map((args) => args.join(" "));
 }
 
@@ -136,7 +136,9 @@ it.each<[string, DirectiveSet, string[] | undefined]>([
   ],
   ["not without maxmemory", { maxmemory: [["0"]], "maxmemory-clients": [["25%"]] }, undefined],
   ["not where clients have no limit", { maxmemory: [["1gb"]], "maxmemory-clients": [["0"]] }, undefined],
-])("an answer is limited %s", (_, given, wanted) => expect(limits(given)).toEqual(wanted));
+])("an answer is limited %s", (_, directives, expected) =>
+  expect(getOutputLimits(directives)).toEqual(expected),
+);
 
 it.each([
   ["", "64mb"],
@@ -149,5 +151,5 @@ it.each([
   ["redis: { config: { maxmemory: 64mb, repl-backlog-size: 48mb } }", "48mb"],
 ])("sets the replication backlog for %j to %s", (yaml, expected) => {
   const [master] = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml").topology.redis.nodes;
-  expect(settingOf(master, "repl-backlog-size")).toBe(expected);
+  expect(getDirectiveValue(master, "repl-backlog-size")).toBe(expected);
 });

@@ -1,79 +1,83 @@
-import { sentinelForm } from "./directives.ts";
+import { getSentinelDirectiveForm } from "./directives.ts";
 import type { Directive } from "./model.ts";
 import {
   PROFILE_DIRECTIVES,
-  profileConflicts,
-  redisDefaults,
+  findProfileConflicts,
+  getRedisDefaults,
   SIZE_DIRECTIVES,
   type DirectiveSet,
-  type Profile,
+  type WorkloadProfile,
 } from "./profiles.ts";
-import type { Origin } from "./values-with-origin.ts";
-import type { Problems } from "./problems.ts";
+import type { SettingOrigin } from "./values-with-origin.ts";
+import type { ProblemCollector } from "./problems.ts";
 import { formatSize, parseSize } from "./units.ts";
-import type { Settings } from "./settings.ts";
-import { archiveDirectives } from "./backup.ts";
-import { durabilityDirectives } from "./durability.ts";
+import type { ClusterSettings } from "./settings.ts";
+import { getPointInTimeDirectives } from "./backup.ts";
+import { getDurabilityDirectives } from "./durability.ts";
 
 /** Directives laid over one another: a later layer replaces all lines that an earlier one gave to a name. */
 
-export interface Entry {
+export interface DirectiveEntry {
   lines: string[][];
-  origin: Origin;
+  origin: SettingOrigin;
 }
 
-export type Layer = Map<string, Entry>;
+export type DirectiveLayer = Map<string, DirectiveEntry>;
 
 /** A layer of our own (defaults, a size, a profile), all with one origin. */
-export function ownLayer(directives: DirectiveSet, origin: Origin): Layer {
+export function createBuiltInLayer(directives: DirectiveSet, origin: SettingOrigin): DirectiveLayer {
   return new Map(Object.entries(directives).map(([name, lines]) => [name, { lines, origin }]));
 }
 
 /** The layers that every data node has before `redis.config`, the lowest first. */
-export function redisLayers(
-  { size, profile, durability, backup }: Settings,
+export function listBuiltInRedisLayers(
+  { size, profile, durability, backup }: ClusterSettings,
   replicas: number,
-  problems: Problems,
-): Layer[] {
-  const profiles: Profile[] = [profile ?? []].flat();
-  for (const conflict of profileConflicts(profiles)) {
+  problems: ProblemCollector,
+): DirectiveLayer[] {
+  const profiles: WorkloadProfile[] = [profile ?? []].flat();
+  for (const conflict of findProfileConflicts(profiles)) {
     problems.error("profile", `names profiles that contradict each other: ${conflict}`);
   }
-  const defaults = ownLayer(redisDefaults(replicas), { from: "default" });
-  const followers = defaults.get("repl-diskless-sync-max-replicas");
-  if (followers !== undefined) followers.origin = { from: "derived", why: "the number of replicas" };
+  const defaults = createBuiltInLayer(getRedisDefaults(replicas), { from: "default" });
+  const maxSyncReplicas = defaults.get("repl-diskless-sync-max-replicas");
+  if (maxSyncReplicas !== undefined)
+    maxSyncReplicas.origin = { from: "derived", why: "the number of replicas" };
   return [
     defaults,
-    ...(size === null ? [] : [ownLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
-    ...profiles.map((name) => ownLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
+    ...(size === null ? [] : [createBuiltInLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
+    ...profiles.map((name) => createBuiltInLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
     // Above the profiles: `store` asks for one replica, and whoever asks for more durability means it.
-    ownLayer(durabilityDirectives(durability, replicas), { from: "durability", name: durability }),
-    ownLayer(archiveDirectives(backup), { from: "derived", why: "backup.pointInTime" }),
+    createBuiltInLayer(getDurabilityDirectives(durability, replicas), {
+      from: "durability",
+      name: durability,
+    }),
+    createBuiltInLayer(getPointInTimeDirectives(backup), { from: "derived", why: "backup.pointInTime" }),
   ];
 }
 
 /** The effective directives, in the order in which names first appear. */
-export function merge(layers: Layer[]): Layer {
-  const merged: Layer = new Map();
+export function mergeDirectiveLayers(layers: DirectiveLayer[]): DirectiveLayer {
+  const merged: DirectiveLayer = new Map();
   for (const layer of layers) for (const [name, entry] of layer) merged.set(name, entry);
   return merged;
 }
 
-export function toDirectives(layer: Layer): Directive[] {
+export function toDirectives(layer: DirectiveLayer): Directive[] {
   return [...layer].flatMap(([name, { lines, origin }]) => lines.map((args) => ({ name, args, origin })));
 }
 
 /** `sentinel.config` as the lines of sentinel.conf: some stand alone, some under the master's name. */
-export function toSentinelDirectives(layer: Layer, master: string): Directive[] {
+export function toSentinelDirectives(layer: DirectiveLayer, master: string): Directive[] {
   return toDirectives(layer).map(({ name, args, origin }) => {
-    const form = sentinelForm(name);
+    const form = getSentinelDirectiveForm(name);
     if (form === "plain") return { name, args, origin };
     return { name: "sentinel", args: form === "named" ? [name, master, ...args] : [name, ...args], origin };
   });
 }
 
 /** `replica-announced no`, which has Sentinels keep a replica from their clients. */
-export function isHidden(layer: Layer): boolean {
+export function hasReplicaAnnouncedOff(layer: DirectiveLayer): boolean {
   return layer.get("replica-announced")?.lines[0]?.[0]?.toLowerCase() === "no";
 }
 
@@ -81,7 +85,7 @@ export function isHidden(layer: Layer): boolean {
  * Sentinel itself would promote a hidden replica. Then clients would be sent to a node that they were not to know, and
  * until then nobody could see whether the Sentinels find it fit.
  */
-export function neverPromote(layer: Layer, problems: Problems): void {
+export function preventHiddenPromotion(layer: DirectiveLayer, problems: ProblemCollector): void {
   const priority = layer.get("replica-priority");
   if (priority?.origin.from === "file" && priority.lines[0]?.[0] !== "0")
     problems.error(
@@ -106,7 +110,7 @@ const MIN_BACKLOG_BYTES = 1024 * 1024;
  * Caps the replication backlog of a default, size or profile at a quarter of `maxmemory`. The backlog counts toward `maxmemory`, so a
  * fixed size leaves a small node no memory for data. A value from the topology file is not changed.
  */
-export function limitBacklog(layer: Layer): void {
+export function limitBacklog(layer: DirectiveLayer): void {
   const readSize = (name: string) => parseSize(layer.get(name)?.lines.at(-1)?.[0] ?? "0") ?? 0;
   const maxMemory = readSize("maxmemory");
   const limit = Math.max(MIN_BACKLOG_BYTES, Math.floor(maxMemory / 4));
@@ -123,15 +127,18 @@ const OUTPUT_LIMIT = "client-output-buffer-limit";
  * Lets the answer to one command grow no larger than all clients together may (`maxmemory-clients`), which is looked at only
  * between commands: `SRANDMEMBER key -4000000000000000000` filled the machine's memory.
  */
-export function limitReplies(layer: Layer): void {
-  const value = (name: string) => layer.get(name)?.lines.at(-1)?.[0] ?? "0";
-  const clients = value("maxmemory-clients");
-  const memory = parseSize(value("maxmemory")) ?? 0;
+export function limitReplySize(layer: DirectiveLayer): void {
+  const getValue = (name: string) => layer.get(name)?.lines.at(-1)?.[0] ?? "0";
+  const clients = getValue("maxmemory-clients");
+  const memory = parseSize(getValue("maxmemory")) ?? 0;
   const bytes = clients.endsWith("%")
     ? Math.floor((memory * Number.parseInt(clients)) / 100)
     : parseSize(clients);
-  const given = layer.get(OUTPUT_LIMIT);
-  if (!bytes || given?.lines.some((args) => args.includes("normal"))) return;
-  const lines = [["normal", String(bytes), "0", "0"], ...(given?.lines ?? [])];
-  layer.set(OUTPUT_LIMIT, { lines, origin: given?.origin ?? { from: "derived", why: "maxmemory-clients" } });
+  const existing = layer.get(OUTPUT_LIMIT);
+  if (!bytes || existing?.lines.some((args) => args.includes("normal"))) return;
+  const lines = [["normal", String(bytes), "0", "0"], ...(existing?.lines ?? [])];
+  layer.set(OUTPUT_LIMIT, {
+    lines,
+    origin: existing?.origin ?? { from: "derived", why: "maxmemory-clients" },
+  });
 }

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { explain, UsageError } from "../errors.ts";
+import { describeError, UsageError } from "../errors.ts";
 import { loadTopology } from "./load.ts";
 
 describe("files", () => {
@@ -17,13 +17,13 @@ describe("files", () => {
   });
 
   it("reads vedette.yml as well, and refuses to choose between the two", () => {
-    const other = path.join(dir, "vedette.yml");
-    writeFileSync(other, "name: short\n");
-    expect(loadTopology(null, dir).topology).toMatchObject({ name: "short", file: other });
+    const ymlPath = path.join(dir, "vedette.yml");
+    writeFileSync(ymlPath, "name: short\n");
+    expect(loadTopology(null, dir).topology).toMatchObject({ name: "short", file: ymlPath });
     writeFileSync(path.join(dir, "vedette.yaml"), "name: long\n");
     expect(() => loadTopology(null, dir)).toThrow("there are vedette.yaml and vedette.yml");
     expect(loadTopology("vedette.yml", dir).topology.name).toBe("short");
-    rmSync(other);
+    rmSync(ymlPath);
     rmSync(path.join(dir, "vedette.yaml"));
   });
 
@@ -43,7 +43,7 @@ describe("files", () => {
     try {
       loadTopology("nowhere.yaml", dir);
     } catch (error) {
-      expect(explain(error)).toContain(`reading ${path.join(dir, "nowhere.yaml")}: ENOENT`);
+      expect(describeError(error)).toContain(`reading ${path.join(dir, "nowhere.yaml")}: ENOENT`);
     }
     expect(() => loadTopology(".", dir)).toThrow(UsageError);
   });

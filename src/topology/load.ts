@@ -1,24 +1,24 @@
 import { closeSync, existsSync, fstatSync, lstatSync, openSync, readFileSync, statSync } from "node:fs";
 import { devNull } from "node:os";
 import path from "node:path";
-import { errorCode, orNull, UsageError } from "../errors.ts";
-import { parseTopologyText } from "./document.ts";
+import { getErrorCode, tryOrNull, UsageError } from "../errors.ts";
+import { parseYamlDocument } from "./document.ts";
 import type { ReadFile } from "./included.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "./model.ts";
 import { assertTrustedOwners, listCheckedDirectories, type OwnedPath } from "./ownership.ts";
-import { Problems, TopologyError } from "./problems.ts";
+import { ProblemCollector, TopologyError } from "./problems.ts";
 import { resolveTopology, type CheckedTopology } from "./resolve.ts";
-import { checkShape } from "./schema.ts";
+import { validateConfigSchema } from "./schema.ts";
 
 const DEFAULT_FILE = "vedette.yaml";
 /** The name that others give such a file; the defaults in its place would be another cluster than the one that was meant. */
-const OTHER_NAME = "vedette.yml";
+const ALTERNATIVE_FILE = "vedette.yml";
 
 export const WORLD_WRITABLE = 0o002;
 const STICKY = 0o1000;
 
 /** The environment variable that holds the namespace in the supervisor's pod. */
-export const IN_POD = "VEDETTE_NAMESPACE";
+export const POD_NAMESPACE_ENV = "VEDETTE_NAMESPACE";
 
 /**
  * Loads the topology file at `file`, or `vedette.yaml` (`vedette.yml`) in `cwd`, or the built-in defaults if there is none.
@@ -28,16 +28,16 @@ export const IN_POD = "VEDETTE_NAMESPACE";
  *   controls it or the state directory (see `assertTrustedOwners`)
  */
 export function loadTopology(file: string | null, cwd: string, runtime?: RuntimeKind): ResolvedTopology {
-  return sound(checkTopology(file, cwd, runtime));
+  return requireValidTopology(checkTopology(file, cwd, runtime));
 }
 
 /** As `loadTopology`, for those who want to look further in spite of problems. */
 export function checkTopology(file: string | null, cwd: string, runtime?: RuntimeKind): CheckedTopology {
   const { checked, opened } = readTopologyFiles(file, cwd, runtime);
-  const self = process.geteuid?.();
+  const currentUid = process.geteuid?.();
   // A pod has only one user, and the owners on its volumes depend on the storage driver.
-  if (checked.resolved !== null && self !== undefined && !isInPod())
-    assertTrustedFiles(self, checked.resolved.topology, opened);
+  if (checked.resolved !== null && currentUid !== undefined && !isInPod())
+    assertTrustedFiles(currentUid, checked.resolved.topology, opened);
   return checked;
 }
 
@@ -50,12 +50,12 @@ export function loadUntrustedTopology(
   cwd: string,
   runtime?: RuntimeKind,
 ): ResolvedTopology {
-  return sound(readTopologyFiles(file, cwd, runtime).checked);
+  return requireValidTopology(readTopologyFiles(file, cwd, runtime).checked);
 }
 
 /** Returns whether this process runs in the supervisor's pod. */
 export function isInPod(): boolean {
-  return process.env[IN_POD] !== undefined;
+  return process.env[POD_NAMESPACE_ENV] !== undefined;
 }
 
 /** A file that was read, with the owner and mode of the open descriptor: the path may point to another file by the time of the check. */
@@ -68,7 +68,7 @@ function readTopologyFiles(
   cwd: string,
   runtime?: RuntimeKind,
 ): { checked: CheckedTopology; opened: OpenedFile[] } {
-  const absolute = path.resolve(cwd, file ?? defaultFile(cwd));
+  const absolute = path.resolve(cwd, file ?? findDefaultFile(cwd));
   const opened: OpenedFile[] = [];
   const read = (name: string) => {
     const fd = openSync(name, "r");
@@ -83,14 +83,17 @@ function readTopologyFiles(
       closeSync(fd);
     }
   };
-  const text = readTopology(absolute, file !== null, read);
+  const text = readConfigFile(absolute, file !== null, read);
   if (text !== null)
-    return { checked: checkText(text, absolute, displayName(absolute, cwd), read, runtime), opened };
-  const sources = { baseDir: path.resolve(cwd), problems: new Problems(DEFAULT_FILE), read };
+    return {
+      checked: validateConfigText(text, absolute, formatDisplayPath(absolute, cwd), read, runtime),
+      opened,
+    };
+  const sources = { baseDir: path.resolve(cwd), problems: new ProblemCollector(DEFAULT_FILE), read };
   return { checked: resolveTopology({}, null, sources, runtime, process.env), opened };
 }
 
-function assertTrustedFiles(self: number, topology: Topology, opened: readonly OpenedFile[]): void {
+function assertTrustedFiles(currentUid: number, topology: Topology, opened: readonly OpenedFile[]): void {
   const directories = listCheckedDirectories(topology);
   const writable =
     opened.find(({ mode }) => (mode & WORLD_WRITABLE) !== 0) ??
@@ -103,22 +106,22 @@ function assertTrustedFiles(self: number, topology: Topology, opened: readonly O
         next: `review the contents, then run: chmod o-w ${writable.path}`,
       },
     );
-  assertTrustedOwners(self, [
+  assertTrustedOwners(currentUid, [
     ...opened,
-    ...opened.flatMap((each) => findOwners(each.path, each.role)),
-    ...directories.flatMap((each) => findOwners(each.path, each.role)),
+    ...opened.flatMap((each) => findPathOwners(each.path, each.role)),
+    ...directories.flatMap((each) => findPathOwners(each.path, each.role)),
   ]);
 }
 
 /** Without the sticky bit, any user can rename the entries of a world-writable directory, also after their owners were checked. */
 function canAnyUserReplaceEntries(directory: string): boolean {
-  const mode = orNull(() => statSync(directory).mode) ?? 0;
+  const mode = tryOrNull(() => statSync(directory).mode) ?? 0;
   return (mode & (WORLD_WRITABLE | STICKY)) === WORLD_WRITABLE;
 }
 
 /** Returns the owner of a path and, for a symbolic link, also of its target; nothing if the path is missing or inaccessible. */
-export function findOwners(name: string, role: OwnedPath["role"]): OwnedPath[] {
-  const [link, target] = [orNull(() => lstatSync(name)), orNull(() => statSync(name))];
+export function findPathOwners(name: string, role: OwnedPath["role"]): OwnedPath[] {
+  const [link, target] = [tryOrNull(() => lstatSync(name)), tryOrNull(() => statSync(name))];
   return [
     ...(link?.isSymbolicLink() === true && link.uid !== 0 ? [{ path: name, uid: link.uid, role }] : []),
     ...(target === null ? [] : [{ path: name, uid: target.uid, role }]),
@@ -132,33 +135,35 @@ export function parseTopology(
   display: string,
   runtime?: RuntimeKind,
 ): ResolvedTopology {
-  return sound(checkText(text, absolute, display, readFile, runtime));
+  return requireValidTopology(validateConfigText(text, absolute, display, readFile, runtime));
 }
 
-function defaultFile(cwd: string): string {
-  const [usual, other] = [DEFAULT_FILE, OTHER_NAME].map((name) => existsSync(path.resolve(cwd, name)));
-  if (usual === true && other === true)
-    throw new UsageError(`choosing the cluster's file: there are ${DEFAULT_FILE} and ${OTHER_NAME}`, {
+function findDefaultFile(cwd: string): string {
+  const [hasDefault, hasAlternative] = [DEFAULT_FILE, ALTERNATIVE_FILE].map((name) =>
+    existsSync(path.resolve(cwd, name)),
+  );
+  if (hasDefault === true && hasAlternative === true)
+    throw new UsageError(`choosing the cluster's file: there are ${DEFAULT_FILE} and ${ALTERNATIVE_FILE}`, {
       next: "delete one of them, or name the one that counts with -f",
     });
-  return other === true ? OTHER_NAME : DEFAULT_FILE;
+  return hasAlternative === true ? ALTERNATIVE_FILE : DEFAULT_FILE;
 }
 
-function checkText(
+function validateConfigText(
   text: string,
   absolute: string,
   display: string,
   read: ReadFile,
   runtime?: RuntimeKind,
 ): CheckedTopology {
-  const { value, sound: readable, problems } = parseTopologyText(text, display);
-  if (!readable) return { resolved: null, errors: problems.errors };
-  const raw = checkShape(value, problems);
+  const { value, isWellFormed: isValidYaml, problems } = parseYamlDocument(text, display);
+  if (!isValidYaml) return { resolved: null, errors: problems.errors };
+  const raw = validateConfigSchema(value, problems);
   const sources = { baseDir: path.dirname(absolute), problems, read };
   return resolveTopology(raw, absolute, sources, runtime, process.env);
 }
 
-function sound({ resolved, errors }: CheckedTopology): ResolvedTopology {
+function requireValidTopology({ resolved, errors }: CheckedTopology): ResolvedTopology {
   if (resolved === null || errors.length > 0) throw new TopologyError(errors);
   return resolved;
 }
@@ -167,18 +172,18 @@ function readFile(file: string): string {
   return readFileSync(file, "utf8");
 }
 
-function readTopology(file: string, required: boolean, read: ReadFile): string | null {
+function readConfigFile(file: string, required: boolean, read: ReadFile): string | null {
   try {
     return read(file);
   } catch (cause) {
-    if (errorCode(cause) === "ENOENT" && !required) return null;
-    const next = errorCode(cause) === "ENOENT" ? "Write a commented one with: vedette init" : undefined;
+    if (getErrorCode(cause) === "ENOENT" && !required) return null;
+    const next = getErrorCode(cause) === "ENOENT" ? "Write a commented one with: vedette init" : undefined;
     throw new UsageError(`reading ${file}`, { cause, ...(next === undefined ? {} : { next }) });
   }
 }
 
 /** The path as the user would type it. */
-export function displayName(absolute: string, cwd: string): string {
+export function formatDisplayPath(absolute: string, cwd: string): string {
   const relative = path.relative(cwd, absolute);
   return relative.startsWith("..") ? absolute : relative;
 }

@@ -1,8 +1,8 @@
 import type { FailoverProfile } from "./failover-profiles.ts";
-import type { Problem } from "./problems.ts";
+import type { ConfigProblem } from "./problems.ts";
 import type { SecuritySettings } from "./security.ts";
-import type { Settings } from "./settings.ts";
-import type { Origin } from "./values-with-origin.ts";
+import type { ClusterSettings } from "./settings.ts";
+import type { SettingOrigin } from "./values-with-origin.ts";
 import { parseSize } from "./units.ts";
 import type { SentinelSettings } from "./node-keys.ts";
 
@@ -20,7 +20,7 @@ export type NodeId = string;
 export interface Directive {
   name: string;
   args: string[];
-  origin: Origin;
+  origin: SettingOrigin;
 }
 
 interface NodeBase {
@@ -33,7 +33,7 @@ interface NodeBase {
   /** Where this machine reaches it: in a container's own network that is a published port. */
   reach: { host: string; port: number };
   /** Why the node must be told its own address; null where peers find out by themselves. */
-  announced: Origin | null;
+  announced: SettingOrigin | null;
   directives: Directive[];
 }
 
@@ -58,10 +58,10 @@ export interface SentinelNode extends NodeBase {
 export type ClusterNode = RedisNode | SentinelNode;
 
 /** Where nodes run: as plain processes, in containers, or as pods. */
-export type RuntimeKind = Settings["runtime"];
+export type RuntimeKind = ClusterSettings["runtime"];
 
 /** Keys that are worked into the nodes, or into `failover`. */
-type WorkedIn =
+type AbsorbedSettingKey =
   | "naming"
   | "profile"
   | "size"
@@ -72,7 +72,7 @@ type WorkedIn =
   | "spreadDecision";
 
 /** The keys of settings.ts under their own names, a section that is off as null, and what follows from them. */
-export interface Topology extends Omit<Settings, WorkedIn> {
+export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
   failover: {
     /** Where the settings of `sentinel` come from that the file does not give. */
     profile: FailoverProfile;
@@ -106,46 +106,46 @@ export interface Topology extends Omit<Settings, WorkedIn> {
 /** A topology together with the origin of each key, `redis.port` → where it came from. */
 export interface ResolvedTopology {
   topology: Topology;
-  origins: Map<string, Origin>;
+  origins: Map<string, SettingOrigin>;
   /** Advice on settings that the file allows but its author may not have meant; every item has level `info`. */
-  advice: Problem[];
+  advice: ConfigProblem[];
 }
 
-type Configured = Pick<ClusterNode, "directives">;
+type NodeWithDirectives = Pick<ClusterNode, "directives">;
 
 /** The first word of a directive, as the server would take it: the last line counts. */
-export function settingOf({ directives }: Configured, directive: string): string | undefined {
+export function getDirectiveValue({ directives }: NodeWithDirectives, directive: string): string | undefined {
   return directives.findLast(({ name }) => name === directive)?.args[0];
 }
 
 /** How many clients a node is to take (`maxclients`); its process may lower it when it starts, for want of open files. */
-export function maxClientsOf(node: Configured): number {
-  const given = Number(settingOf(node, "maxclients"));
-  return given > 0 ? given : 10_000;
+export function getMaxClients(node: NodeWithDirectives): number {
+  const configured = Number(getDirectiveValue(node, "maxclients"));
+  return configured > 0 ? configured : 10_000;
 }
 
 /** `maxmemory`: bytes, 0 for no limit. */
-export function maxMemoryOf(node: Configured): number {
-  return parseSize(settingOf(node, "maxmemory") ?? "0") ?? 0;
+export function getMaxMemory(node: NodeWithDirectives): number {
+  return parseSize(getDirectiveValue(node, "maxmemory") ?? "0") ?? 0;
 }
 
-export function allNodes(topology: Topology): ClusterNode[] {
+export function listAllNodes(topology: Topology): ClusterNode[] {
   return [...topology.redis.nodes, ...topology.sentinel.nodes];
 }
 
 /** The same cluster with what `change` makes of each of its nodes. */
-export function mapNodes(topology: Topology, change: <T extends ClusterNode>(node: T) => T): Topology {
+export function mapNodes(topology: Topology, transform: <T extends ClusterNode>(node: T) => T): Topology {
   const [redis, ...replicas] = topology.redis.nodes;
   const [sentinel, ...sentinels] = topology.sentinel.nodes;
   return {
     ...topology,
-    redis: { nodes: [change(redis), ...replicas.map(change)] },
-    sentinel: { ...topology.sentinel, nodes: [change(sentinel), ...sentinels.map(change)] },
+    redis: { nodes: [transform(redis), ...replicas.map(transform)] },
+    sentinel: { ...topology.sentinel, nodes: [transform(sentinel), ...sentinels.map(transform)] },
   };
 }
 
 export function findNode(topology: Topology, id: NodeId): ClusterNode | null {
-  return allNodes(topology).find((node) => node.id === id) ?? null;
+  return listAllNodes(topology).find((node) => node.id === id) ?? null;
 }
 
 /** Whether Sentinels keep a node from their clients, on purpose. */
@@ -154,9 +154,9 @@ export function isHiddenNode(topology: Topology, id: NodeId): boolean {
 }
 
 /** The node that listens on this address, or null for an address that is none of ours. */
-export function nodeAt(topology: Topology, host: string, port: number): ClusterNode | null {
+export function findNodeByAddress(topology: Topology, host: string, port: number): ClusterNode | null {
   return (
-    allNodes(topology).find(
+    listAllNodes(topology).find(
       (node) =>
         (node.port === port && (node.host === host || node.bind.includes(host))) ||
         (node.reach.port === port && node.reach.host === host),
@@ -165,54 +165,54 @@ export function nodeAt(topology: Topology, host: string, port: number): ClusterN
 }
 
 /** The fields needed to connect to a server. */
-export type Dialled = Pick<ClusterNode, "host" | "port" | "reach">;
+export type ServerEndpoint = Pick<ClusterNode, "host" | "port" | "reach">;
 
 /** How to connect to a node: under the address by which it is known, through the one at which it is reached. */
-export function dial({ host, port, reach }: Dialled) {
+export function getConnectTarget({ host, port, reach }: ServerEndpoint) {
   return { host, port, via: reach };
 }
 
 /** The same for an address that a Sentinel told. */
-export function dialAt(topology: Topology, { host, port }: { host: string; port: number }) {
-  return { host, port, via: nodeAt(topology, host, port)?.reach ?? { host, port } };
+export function resolveConnectTarget(topology: Topology, { host, port }: { host: string; port: number }) {
+  return { host, port, via: findNodeByAddress(topology, host, port)?.reach ?? { host, port } };
 }
 
 /** Where this machine finds the nodes that are known under another address: `host:port` → address, as a natMap has it. */
-export function natMapOf(topology: Topology): Record<string, { host: string; port: number }> {
-  const elsewhere = allNodes(topology).filter(
+export function createNatMap(topology: Topology): Record<string, { host: string; port: number }> {
+  const translated = listAllNodes(topology).filter(
     ({ host, port, reach }) => reach.host !== host || reach.port !== port,
   );
-  return Object.fromEntries(elsewhere.map(({ host, port, reach }) => [`${host}:${port}`, reach]));
+  return Object.fromEntries(translated.map(({ host, port, reach }) => [`${host}:${port}`, reach]));
 }
 
 /** Nodes are in a network of their own, where each has an address that other machines do not see. */
-export function isBridged(topology: Topology): boolean {
+export function usesBridgeNetwork(topology: Topology): boolean {
   return topology.runtime === "docker" && topology.docker.network === "bridge";
 }
 
 /** Nodes listen on all addresses of a container of their own, where nobody else does. */
-export function isAlone(topology: Topology): boolean {
-  return topology.runtime === "kubernetes" || isBridged(topology);
+export function hasIsolatedNetwork(topology: Topology): boolean {
+  return topology.runtime === "kubernetes" || usesBridgeNetwork(topology);
 }
 
 /** Votes a Sentinel needs to lead a failover. */
-export function majority(topology: Topology): number {
-  return majorityOf(topology.sentinel.nodes.length);
+export function getSentinelMajority(topology: Topology): number {
+  return getMajority(topology.sentinel.nodes.length);
 }
 
 /** With which clients of the proxy may come; null for plain text alone. */
-export function proxyTls({ security, proxiesBothWays }: Topology): SecuritySettings["tls"] {
+export function getProxyTls({ security, proxiesBothWays }: Topology): SecuritySettings["tls"] {
   return security.tls ?? proxiesBothWays ?? null;
 }
 
 /** More than half of `count` voters. */
-export function majorityOf(count: number): number {
+export function getMajority(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
 /** Neither an append-only file nor a save point: without help such a node would lose everything at its end. */
-export function keepsNothing(node: RedisNode): boolean {
-  const saves = node.directives.filter((each) => each.name === "save");
+export function isPersistenceDisabled(node: RedisNode): boolean {
+  const saves = node.directives.filter((directive) => directive.name === "save");
   // The last line counts: `save ""` takes back all save points before it.
   return !node.appendOnly && saves.at(-1)?.args.join("") === "";
 }

@@ -1,88 +1,97 @@
 import * as z from "zod";
-import { withoutDefault, duration, key, port, whole } from "./keys.ts";
-import { section, type ValuesOf } from "./sections.ts";
+import { nullableKey, durationKey, defineKey, portKey, integerKey } from "./keys.ts";
+import { defineSection, type ResolvedValues } from "./sections.ts";
 import * as shapes from "./shapes.ts";
-import { MAPPING, must } from "./shapes.ts";
+import { MAPPING_ERROR, mustError } from "./shapes.ts";
 
 /** The topology file's keys for nodes: `redis` and `sentinel`. */
 
-function directives(id: string, what: string) {
-  const message = must("be a text, a number, true or false, or a list of them");
+function directivesSchema(id: string, fileName: string) {
+  const message = mustError("be a text, a number, true or false, or a list of them");
   const scalar = z.union([z.string(), z.number(), z.boolean()], message);
-  const value = z.union([scalar, z.array(scalar, message).min(1, must("not be an empty list"))], message);
+  const value = z.union(
+    [scalar, z.array(scalar, message).min(1, mustError("not be an empty list"))],
+    message,
+  );
   return z
-    .record(z.string(), value, must("be a mapping of directives to values"))
+    .record(z.string(), value, mustError("be a mapping of directives to values"))
     .meta({
       id,
-      description: `Any ${what} directive. A list gives a directive several times where Redis allows it.`,
+      description: `Any ${fileName} directive. A list gives a directive several times where Redis allows it.`,
     })
     .nullable();
 }
 
-const redisConfig = directives("redisConfig", "redis.conf");
-const sentinelConfig = directives("sentinelConfig", "sentinel.conf");
+const redisConfigSchema = directivesSchema("redisConfig", "redis.conf");
+const sentinelConfigSchema = directivesSchema("sentinelConfig", "sentinel.conf");
 
-function nodeShape(config: typeof redisConfig) {
+function createNodeShape(config: typeof redisConfigSchema) {
   return {
-    port: shapes.port().describe("The port this node listens on").optional(),
-    bind: shapes.addresses().describe("Addresses this node listens on").optional(),
-    announce: shapes.host().describe("The address peers, Sentinels and clients use for this node").optional(),
+    port: shapes.portSchema().describe("The port this node listens on").optional(),
+    bind: shapes.bindAddressesSchema().describe("Addresses this node listens on").optional(),
+    announce: shapes
+      .hostSchema()
+      .describe("The address peers, Sentinels and clients use for this node")
+      .optional(),
     config: config.optional(),
   };
 }
 
-function redisNodes() {
-  const dataDir = shapes.path("a directory").describe("Where RDB and AOF live").optional();
-  const node = z.strictObject({ ...nodeShape(redisConfig), dataDir }, MAPPING);
-  return z.record(z.string(), node.nullable(), MAPPING).describe("Settings of one node").nullable();
+function redisNodesSchema() {
+  const dataDir = shapes.pathSchema("a directory").describe("Where RDB and AOF live").optional();
+  const node = z.strictObject({ ...createNodeShape(redisConfigSchema), dataDir }, MAPPING_ERROR);
+  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Settings of one node").nullable();
 }
 
-function sentinelNodes() {
-  const node = z.strictObject(nodeShape(sentinelConfig), MAPPING);
-  return z.record(z.string(), node.nullable(), MAPPING).describe("Settings of one Sentinel").nullable();
+function sentinelNodesSchema() {
+  const node = z.strictObject(createNodeShape(sentinelConfigSchema), MAPPING_ERROR);
+  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Settings of one Sentinel").nullable();
 }
 
 const REDIS_KEYS = {
-  replicas: whole(0, 99, 3, "Number of replicas beside the initial master"),
-  port: port(6379, "The initial master's port; replicas take the next ones"),
-  dataDir: key(
-    () => shapes.path("a directory"),
+  replicas: integerKey(0, 99, 3, "Number of replicas beside the initial master"),
+  port: portKey(6379, "The initial master's port; replicas take the next ones"),
+  dataDir: defineKey(
+    () => shapes.pathSchema("a directory"),
     "Each node's data is kept in dataDir/NODE",
-    (written, path, values) => values.optionalPath(path, written),
+    (raw, path, values) => values.resolveOptionalPath(path, raw),
   ),
-  config: withoutDefault(() => redisConfig),
-  nodes: withoutDefault(redisNodes),
+  config: nullableKey(() => redisConfigSchema),
+  nodes: nullableKey(redisNodesSchema),
 };
 
 const SENTINEL_KEYS = {
-  count: whole(1, 99, 3, "Number of Sentinels"),
-  port: port(26_379, "The first Sentinel's port; the others take the next ones"),
-  quorum: withoutDefault(() => shapes.whole(1, 99), "Sentinels that must find the master down; a majority"),
+  count: integerKey(1, 99, 3, "Number of Sentinels"),
+  port: portKey(26_379, "The first Sentinel's port; the others take the next ones"),
+  quorum: nullableKey(
+    () => shapes.integerSchema(1, 99),
+    "Sentinels that must find the master down; a majority",
+  ),
   /** In force while the cluster runs. */
-  downAfterMs: duration("downAfter", "5s", "Silence after which a Sentinel takes a node for down"),
-  failoverTimeoutMs: duration("failoverTimeout", "10s", "Limit of each failover phase"),
-  parallelSyncs: whole(1, 99, 1, "Replicas that follow a new master at the same time"),
+  downAfterMs: durationKey("downAfter", "5s", "Silence after which a Sentinel takes a node for down"),
+  failoverTimeoutMs: durationKey("failoverTimeout", "10s", "Limit of each failover phase"),
+  parallelSyncs: integerKey(1, 99, 1, "Replicas that follow a new master at the same time"),
   // The defaults are Sentinel's own, sentinel.c 81-103.
-  periods: section(
+  periods: defineSection(
     {
-      ping: duration("ping", "1s", "Sentinel's PING period"),
-      info: duration("info", "10s", "Sentinel's INFO period"),
-      ask: duration("ask", "1s", "Sentinel's question to its peers period"),
-      publish: duration("publish", "2s", "Sentinel's hello period"),
+      ping: durationKey("ping", "1s", "Sentinel's PING period"),
+      info: durationKey("info", "10s", "Sentinel's INFO period"),
+      ask: durationKey("ask", "1s", "Sentinel's question to its peers period"),
+      publish: durationKey("publish", "2s", "Sentinel's hello period"),
       /** How long it acts on nothing after its clock jumped. */
-      tilt: duration("tilt", "30s", "Sentinel's TILT period"),
+      tilt: durationKey("tilt", "30s", "Sentinel's TILT period"),
     },
     "Sentinel's own timers, set through SENTINEL DEBUG",
   ),
-  config: withoutDefault(() => sentinelConfig),
-  nodes: withoutDefault(sentinelNodes),
+  config: nullableKey(() => sentinelConfigSchema),
+  nodes: nullableKey(sentinelNodesSchema),
 };
 
-export const REDIS = section(REDIS_KEYS);
-export type RedisSettings = ValuesOf<typeof REDIS_KEYS>;
+export const REDIS_SECTION = defineSection(REDIS_KEYS);
+export type RedisSettings = ResolvedValues<typeof REDIS_KEYS>;
 
-export const SENTINEL = section(SENTINEL_KEYS);
-export type SentinelSettings = ValuesOf<typeof SENTINEL_KEYS>;
+export const SENTINEL_SECTION = defineSection(SENTINEL_KEYS);
+export type SentinelSettings = ResolvedValues<typeof SENTINEL_KEYS>;
 
 /** The settings that both kinds of nodes may have of their own. */
-export type NodeSettings = z.infer<z.ZodObject<ReturnType<typeof nodeShape>>>;
+export type NodeSettings = z.infer<z.ZodObject<ReturnType<typeof createNodeShape>>>;

@@ -1,18 +1,18 @@
 import { expect, it } from "vitest";
-import { knownDirectives } from "./directives.ts";
-import { isPassword, isSensitive } from "./owned-directives.ts";
+import { listKnownDirectives } from "./directives.ts";
+import { isPasswordSetting, isSensitiveDirective } from "./owned-directives.ts";
 
 it.each(
   "requirepass masterauth tls-key-file-pass tls-client-key-file-pass user auth-pass sentinel-pass RequirePass USER search-oss-global-password primaryauth".split(
     " ",
   ),
-)("%s holds a secret", (name) => expect(isSensitive(name)).toBe(true));
+)("%s holds a secret", (name) => expect(isSensitiveDirective(name)).toBe(true));
 
 it("every directive whose name sounds like a secret is one, or is known to be none", () => {
-  const sounds = /pass|auth|user|secret|token|cred|key-file/;
-  const names = new Set([...knownDirectives("redis"), ...knownDirectives("sentinel")]);
-  const open = [...names].filter((name) => sounds.test(name) && !isSensitive(name));
-  expect(open.toSorted()).toEqual([
+  const secretLike = /pass|auth|user|secret|token|cred|key-file/;
+  const names = new Set([...listKnownDirectives("redis"), ...listKnownDirectives("sentinel")]);
+  const exceptions = [...names].filter((name) => secretLike.test(name) && !isSensitiveDirective(name));
+  expect(exceptions.toSorted()).toEqual([
     "lazyfree-lazy-user-del",
     "lazyfree-lazy-user-flush",
     "masteruser",
@@ -23,5 +23,5 @@ it("every directive whose name sounds like a secret is one, or is known to be no
 });
 
 it.each(["passwordFile", "passwordEnv", "auth", "maxmemory"])("%s is no password", (name) =>
-  expect(isPassword(name)).toBe(false),
+  expect(isPasswordSetting(name)).toBe(false),
 );

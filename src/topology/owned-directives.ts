@@ -1,57 +1,62 @@
-import { canonicalDirective, directiveShape, sentinelForm, type ConfigFile } from "./directives.ts";
+import {
+  normalizeDirectiveName,
+  getDirectiveShape,
+  getSentinelDirectiveForm,
+  type ConfFileKind,
+} from "./directives.ts";
 
 /** Directives and values that are not the user's to set, and directives whose values nobody may see. */
 
-const WHO_IS_MASTER = "Sentinel decides who is master";
-const PASSWORD = "set security.auth: password or acl, which gives every node and Sentinel what it needs";
-const SUPERVISION = "Vedette runs and supervises the process";
-const ANNOUNCE = "set announce, for all nodes or under nodes";
+const MASTER_ROLE_HINT = "Sentinel decides who is master";
+const PASSWORD_HINT = "set security.auth: password or acl, which gives every node and Sentinel what it needs";
+const SUPERVISION_HINT = "Vedette runs and supervises the process";
+const ANNOUNCE_HINT = "set announce, for all nodes or under nodes";
 
-const OWNED_BY_BOTH: Record<string, string> = {
+const RESERVED_COMMON: Record<string, string> = {
   bind: "set bind, for all nodes or under nodes",
-  daemonize: SUPERVISION,
-  pidfile: SUPERVISION,
-  supervised: SUPERVISION,
+  daemonize: SUPERVISION_HINT,
+  pidfile: SUPERVISION_HINT,
+  supervised: SUPERVISION_HINT,
   logfile: "logs go to the state directory: see logs.maxSize and logs.keep",
-  masterauth: PASSWORD,
-  masteruser: PASSWORD,
-  requirepass: PASSWORD,
+  masterauth: PASSWORD_HINT,
+  masteruser: PASSWORD_HINT,
+  requirepass: PASSWORD_HINT,
 };
 
-const OWNED_REDIS: Record<string, string> = {
-  ...OWNED_BY_BOTH,
+const RESERVED_REDIS: Record<string, string> = {
+  ...RESERVED_COMMON,
   "cluster-enabled": "Vedette runs one master with replicas under Sentinel, not Redis Cluster",
   dir: "set redis.dataDir, or dataDir under redis.nodes",
   port: "set redis.port, or port under redis.nodes",
-  "replica-announce-ip": ANNOUNCE,
-  "replica-announce-port": ANNOUNCE,
-  replicaof: WHO_IS_MASTER,
+  "replica-announce-ip": ANNOUNCE_HINT,
+  "replica-announce-port": ANNOUNCE_HINT,
+  replicaof: MASTER_ROLE_HINT,
   sentinel: "set it in sentinel.config",
 };
 
-const OWNED_SENTINEL: Record<string, string> = {
-  ...OWNED_BY_BOTH,
-  "announce-ip": ANNOUNCE,
-  "announce-port": ANNOUNCE,
-  "auth-pass": PASSWORD,
-  "auth-user": PASSWORD,
-  "config-epoch": WHO_IS_MASTER,
-  "current-epoch": WHO_IS_MASTER,
+const RESERVED_SENTINEL: Record<string, string> = {
+  ...RESERVED_COMMON,
+  "announce-ip": ANNOUNCE_HINT,
+  "announce-port": ANNOUNCE_HINT,
+  "auth-pass": PASSWORD_HINT,
+  "auth-user": PASSWORD_HINT,
+  "config-epoch": MASTER_ROLE_HINT,
+  "current-epoch": MASTER_ROLE_HINT,
   dir: "each Sentinel works in the state directory: set stateDir",
   "down-after-milliseconds": "set sentinel.downAfter",
   "failover-timeout": "set sentinel.failoverTimeout",
-  "known-replica": WHO_IS_MASTER,
-  "known-sentinel": WHO_IS_MASTER,
-  "known-slave": WHO_IS_MASTER,
-  "leader-epoch": WHO_IS_MASTER,
+  "known-replica": MASTER_ROLE_HINT,
+  "known-sentinel": MASTER_ROLE_HINT,
+  "known-slave": MASTER_ROLE_HINT,
+  "leader-epoch": MASTER_ROLE_HINT,
   monitor: "set name, redis.port and sentinel.quorum",
   myid: "each Sentinel makes and keeps its own",
   "parallel-syncs": "set sentinel.parallelSyncs",
   port: "set sentinel.port, or port under sentinel.nodes",
-  replicaof: WHO_IS_MASTER,
+  replicaof: MASTER_ROLE_HINT,
   sentinel: "write the key without the word sentinel, such as notification-script: /path",
-  "sentinel-pass": PASSWORD,
-  "sentinel-user": PASSWORD,
+  "sentinel-pass": PASSWORD_HINT,
+  "sentinel-user": PASSWORD_HINT,
 };
 
 /** A pass phrase in clear would stand in readable rendered files, so these are refused. */
@@ -62,13 +67,13 @@ const SECRET_DIRECTIVES: ReadonlySet<string> = new Set(["tls-key-file-pass", "tl
  * `CONFIG GET` and vedette.yaml. Everything that shows, compares or hands on settings goes by it. By their endings, since
  * modules and newer servers bring their own: `search-oss-global-password`, and `primaryauth` of Valkey.
  */
-export const PASSWORD_NAME = String.raw`[\w.-]{0,60}(?:pass(?:word|phrase|wd)?|masterauth|primaryauth)`;
+export const PASSWORD_SETTING_PATTERN = String.raw`[\w.-]{0,60}(?:pass(?:word|phrase|wd)?|masterauth|primaryauth)`;
 
-const IS_PASSWORD = new RegExp(`^${PASSWORD_NAME}$`, "i");
+const PASSWORD_SETTING_REGEX = new RegExp(`^${PASSWORD_SETTING_PATTERN}$`, "i");
 
 /** The hint on what to do instead of setting a directive that Vedette writes itself; null when it is free to set. */
-export function ownedHint(file: ConfigFile, name: string): string | null {
-  const table = file === "redis" ? OWNED_REDIS : OWNED_SENTINEL;
+export function getReservedDirectiveHint(file: ConfFileKind, name: string): string | null {
+  const table = file === "redis" ? RESERVED_REDIS : RESERVED_SENTINEL;
   return Object.hasOwn(table, name) ? (table[name] ?? null) : null;
 }
 
@@ -76,37 +81,37 @@ export function ownedHint(file: ConfigFile, name: string): string | null {
  * Whether a directive of an included file may count for nothing, because Vedette says itself where and how a process runs.
  * Who is master, and the password, are no such matter: whoever writes them there relies on them.
  */
-export function isOfAPlace(file: ConfigFile, name: string): boolean {
-  const hint = ownedHint(file, name);
-  return hint !== null && hint !== WHO_IS_MASTER && hint !== PASSWORD;
+export function canIgnoreIncludedDirective(file: ConfFileKind, name: string): boolean {
+  const hint = getReservedDirectiveHint(file, name);
+  return hint !== null && hint !== MASTER_ROLE_HINT && hint !== PASSWORD_HINT;
 }
 
 /** Whether the value of a setting is a password. */
-export function isPassword(name: string): boolean {
-  return IS_PASSWORD.test(name);
+export function isPasswordSetting(name: string): boolean {
+  return PASSWORD_SETTING_REGEX.test(name);
 }
 
 /** Whether the lines of a directive hold a password, or the hash of one: those of `user` have it among their rules. */
-export function isSensitive(name: string): boolean {
-  return isPassword(name) || canonicalDirective(name) === "user";
+export function isSensitiveDirective(name: string): boolean {
+  return isPasswordSetting(name) || normalizeDirectiveName(name) === "user";
 }
 
 /** Why a directive is not the user's to set. */
-export interface Refusal {
+export interface DirectiveRejection {
   message: string;
   hint: string | null;
 }
 
 /** Whether a name may stand in the configuration of this kind of node at all. */
-export function refusedName(file: ConfigFile, name: string): Refusal | null {
-  const owned = ownedHint(file, name);
-  if (owned !== null) return { message: "is written by Vedette itself", hint: owned };
+export function validateDirectiveName(file: ConfFileKind, name: string): DirectiveRejection | null {
+  const reservedHint = getReservedDirectiveHint(file, name);
+  if (reservedHint !== null) return { message: "is written by Vedette itself", hint: reservedHint };
   if (SECRET_DIRECTIVES.has(name)) {
     const hint = "use a key file without a pass phrase that only its owner can read";
     return { message: "would put a secret into readable files", hint };
   }
-  if (directiveShape(file, name) !== null) return null;
-  if (file === "redis" && sentinelForm(name) !== "plain") {
+  if (getDirectiveShape(file, name) !== null) return null;
+  if (file === "redis" && getSentinelDirectiveForm(name) !== "plain") {
     return { message: "is a Sentinel directive", hint: "set it in sentinel.config" };
   }
   if (!/^[a-z0-9_][a-z0-9_.-]*$/.test(name)) {
@@ -117,25 +122,25 @@ export function refusedName(file: ConfigFile, name: string): Refusal | null {
 }
 
 /** Vedette decides by these itself, long before a server could complain. */
-const READ_HERE = [
+const VALUE_FORMATS = [
   {
     names: ["replica-priority", "min-replicas-to-write", "min-replicas-max-lag"],
-    form: /^\d{1,9}$/,
+    pattern: /^\d{1,9}$/,
     message: "must be a whole number without a unit",
   },
-  { names: ["appendonly", "replica-announced"], form: /^(?:yes|no)$/i, message: "must be one of yes, no" },
+  { names: ["appendonly", "replica-announced"], pattern: /^(?:yes|no)$/i, message: "must be one of yes, no" },
 ];
 
 /** Whether a directive may have these lines, be they of the topology file or of an included one. */
-export function refusedValue(name: string, lines: string[][]): Refusal | null {
-  if (name === "user") return refusedUser(lines);
-  const read = READ_HERE.find(({ names }) => names.includes(name));
-  if (read === undefined || read.form.test(lines[0]?.[0] ?? "")) return null;
-  return { message: read.message, hint: null };
+export function validateDirectiveValue(name: string, lines: string[][]): DirectiveRejection | null {
+  if (name === "user") return validateUserLines(lines);
+  const format = VALUE_FORMATS.find(({ names }) => names.includes(name));
+  if (format === undefined || format.pattern.test(lines[0]?.[0] ?? "")) return null;
+  return { message: format.message, hint: null };
 }
 
 /** Of `user` lines, which others may read: what stands in them, and whose they are. */
-function refusedUser(lines: string[][]): Refusal | null {
+function validateUserLines(lines: string[][]): DirectiveRejection | null {
   if (lines.some(([name]) => name === "default")) {
     const hint = "every other name is free";
     return { message: "changes the user default, by which Vedette, replicas and Sentinels log in", hint };

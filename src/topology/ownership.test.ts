@@ -1,20 +1,20 @@
 import { describe, expect, it } from "vitest";
-import { assertTrustedOwners, OwnerSwitchRequired, type OwnedPath } from "./ownership.ts";
+import { assertTrustedOwners, OwnerSwitchRequiredError, type OwnedPath } from "./ownership.ts";
 
 const [ROOT, ALICE, BOB] = [0, 1000, 1001];
 type Owners = Partial<Record<OwnedPath["role"], number>>;
 
-function decide(self: number, owners: Owners): string {
+function decide(currentUid: number, owners: Owners): string {
   const paths = (["topology", "state", "other"] as const).flatMap((role) => {
     const uid = owners[role];
     return uid === undefined ? [] : [{ path: `/${role}`, uid, role }];
   });
   try {
-    assertTrustedOwners(self, paths);
+    assertTrustedOwners(currentUid, paths);
     return "allow";
   } catch (error) {
     expect(error).toMatchObject({ exitCode: 2, next: expect.any(String) });
-    return error instanceof OwnerSwitchRequired ? `switch to ${error.uid}` : "refuse";
+    return error instanceof OwnerSwitchRequiredError ? `switch to ${error.uid}` : "refuse";
   }
 }
 
@@ -33,7 +33,7 @@ describe("assertTrustedOwners", () => {
     [BOB, { topology: ALICE }, "refuse"],
     [BOB, { topology: BOB, state: ALICE }, "refuse"],
     [BOB, { topology: BOB, other: ALICE }, "refuse"],
-  ])("as uid %i with owners %j: %s", (self, owners, decision) => {
-    expect(decide(self, owners)).toBe(decision);
+  ])("as uid %i with owners %j: %s", (currentUid, owners, decision) => {
+    expect(decide(currentUid, owners)).toBe(decision);
   });
 });

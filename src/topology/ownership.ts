@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { UsageError } from "../errors.ts";
 import type { Topology } from "./model.ts";
 
-const ROOT = 0;
+const ROOT_UID = 0;
 
 /** A file or directory whose owner controls which programs Vedette executes. */
 export interface OwnedPath {
@@ -25,7 +25,7 @@ export function listCheckedDirectories({ baseDir, stateDir }: Topology): Omit<Ow
 }
 
 /** Root opened another user's cluster. The CLI switches to `uid` and runs the command again; for all other callers this is a refusal. */
-export class OwnerSwitchRequired extends UsageError {
+export class OwnerSwitchRequiredError extends UsageError {
   constructor(
     readonly uid: number,
     path: string,
@@ -42,23 +42,23 @@ export class OwnerSwitchRequired extends UsageError {
  * @throws {OwnerSwitchRequired} if `self` is root and the cluster belongs to exactly one other user
  * @throws {UsageError} for any other path that belongs to another user
  */
-export function assertTrustedOwners(self: number, paths: readonly OwnedPath[]): void {
-  const foreign = paths.filter(({ uid }) => uid !== ROOT && uid !== self);
+export function assertTrustedOwners(currentUid: number, paths: readonly OwnedPath[]): void {
+  const foreign = paths.filter(({ uid }) => uid !== ROOT_UID && uid !== currentUid);
   const [first] = foreign;
   if (first === undefined) return;
   const owner = foreign.find(({ role }) => role !== "other");
-  if (self !== ROOT || owner === undefined)
+  if (currentUid !== ROOT_UID || owner === undefined)
     throw new UsageError(
-      `opening the cluster: ${first.path} belongs to uid ${first.uid}, who could run commands as you (uid ${self})`,
+      `opening the cluster: ${first.path} belongs to uid ${first.uid}, who could run commands as you (uid ${currentUid})`,
       {
-        next: `run the command as that user (sudo -u '#${first.uid}' vedette ...), or review the contents and run: sudo chown -h ${self} ${first.path}`,
+        next: `run the command as that user (sudo -u '#${first.uid}' vedette ...), or review the contents and run: sudo chown -h ${currentUid} ${first.path}`,
       },
     );
   // The owner could not use a state directory that belongs to root.
   const conflict =
     foreign.find(({ uid }) => uid !== owner.uid) ??
-    paths.find(({ role, uid }) => role === "state" && uid === ROOT);
-  if (conflict === undefined) throw new OwnerSwitchRequired(owner.uid, owner.path);
+    paths.find(({ role, uid }) => role === "state" && uid === ROOT_UID);
+  if (conflict === undefined) throw new OwnerSwitchRequiredError(owner.uid, owner.path);
   throw new UsageError(
     `opening the cluster: ${owner.path} belongs to uid ${owner.uid} and ${conflict.path} to uid ${conflict.uid}, so one user could run commands as the other`,
     {

@@ -1,8 +1,8 @@
-import { allNodes, type Topology } from "./model.ts";
-import { isIp } from "./names.ts";
-import type { Problems } from "./problems.ts";
-import { didYouMean } from "./suggest.ts";
-import type { Origin } from "./values-with-origin.ts";
+import { listAllNodes, type Topology } from "./model.ts";
+import { isIpAddress } from "./names.ts";
+import type { ProblemCollector } from "./problems.ts";
+import { formatTypoSuggestion } from "./suggest.ts";
+import type { SettingOrigin } from "./values-with-origin.ts";
 
 /** The consequences for nodes of being several. */
 
@@ -10,23 +10,23 @@ import type { Origin } from "./values-with-origin.ts";
  * Nodes on different addresses of one machine reach each other from whichever address the kernel picks, and a
  * master lists its replicas by that one. So each must announce its own.
  */
-export function announceEverywhere(topology: Topology): void {
-  const nodes = allNodes(topology);
+export function enableAnnounceIfNeeded(topology: Topology): void {
+  const nodes = listAllNodes(topology);
   const hosts = [...new Set(nodes.map((node) => node.host))];
   // A connection to any 127.x.x.x comes from 127.0.0.1.
-  const why =
+  const reason =
     hosts.length > 1
       ? "nodes have different addresses"
       : hosts.some((host) => host.startsWith("127.") && host !== "127.0.0.1")
         ? "the kernel gives 127.0.0.1 for it"
         : null;
-  if (why !== null) for (const node of nodes) node.announced ??= { from: "derived", why };
+  if (reason !== null) for (const node of nodes) node.announced ??= { from: "derived", why: reason };
 }
 
 /** Without this a Sentinel refuses to start with a host name in its configuration. */
-export function resolveHostNames(topology: Topology): void {
-  if (allNodes(topology).every((node) => isIp(node.host))) return;
-  const origin: Origin = { from: "derived", why: "an address is a host name" };
+export function enableSentinelHostnames(topology: Topology): void {
+  if (listAllNodes(topology).every((node) => isIpAddress(node.host))) return;
+  const origin: SettingOrigin = { from: "derived", why: "an address is a host name" };
   for (const sentinel of topology.sentinel.nodes) {
     for (const name of ["resolve-hostnames", "announce-hostnames"]) {
       if (sentinel.directives.some(({ args }) => args[0] === name)) continue;
@@ -40,18 +40,20 @@ export function checkNodeNames(
   kind: "redis" | "sentinel",
   ids: string[],
   nodes: Record<string, unknown>,
-  problems: Problems,
+  problems: ProblemCollector,
 ): void {
-  if (problems.isBroken(kind === "redis" ? "redis.replicas" : "sentinel.count")) return;
-  const foreign = kind === "redis" ? /^redis-sentinel-/ : /^redis-(?:master$|slave-|\d+$)/;
+  if (problems.hasError(kind === "redis" ? "redis.replicas" : "sentinel.count")) return;
+  const otherKindPattern = kind === "redis" ? /^redis-sentinel-/ : /^redis-(?:master$|slave-|\d+$)/;
   for (const id of Object.keys(nodes)) {
     if (ids.includes(id)) continue;
-    const elsewhere = `set it under ${kind === "redis" ? "sentinel" : "redis"}.nodes`;
-    const hint = foreign.test(id) ? elsewhere : (didYouMean(id, ids) ?? `the nodes are ${listed(ids)}`);
+    const otherSectionHint = `set it under ${kind === "redis" ? "sentinel" : "redis"}.nodes`;
+    const hint = otherKindPattern.test(id)
+      ? otherSectionHint
+      : (formatTypoSuggestion(id, ids) ?? `the nodes are ${formatIdList(ids)}`);
     problems.error(`${kind}.nodes.${id}`, "is not a node of this cluster", { atKey: true, hint });
   }
 }
 
-function listed(ids: string[]): string {
+function formatIdList(ids: string[]): string {
   return ids.length <= 2 ? ids.join(" and ") : `${ids.slice(0, 2).join(", ")} … ${ids.at(-1)}`;
 }

@@ -4,15 +4,15 @@
  * A later layer wins: default < size < profile < `redis.config` < `redis.nodes.NODE.config`.
  */
 
-export const SIZES = ["dev", "small", "medium", "large"] as const;
-export const PROFILES = ["cache", "store", "read-heavy", "write-heavy"] as const;
-export type Size = (typeof SIZES)[number];
-export type Profile = (typeof PROFILES)[number];
+export const NODE_SIZES = ["dev", "small", "medium", "large"] as const;
+export const WORKLOAD_PROFILES = ["cache", "store", "read-heavy", "write-heavy"] as const;
+export type NodeSize = (typeof NODE_SIZES)[number];
+export type WorkloadProfile = (typeof WORKLOAD_PROFILES)[number];
 
 /** Directive name → the lines it stands on, each a list of arguments. */
 export type DirectiveSet = Record<string, string[][]>;
 
-function one(...args: string[]): string[][] {
+function singleLine(...args: string[]): string[][] {
   return [args];
 }
 
@@ -21,69 +21,74 @@ function one(...args: string[]): string[][] {
  * again for copied pages. The larger a data set, the longer a full sync, and the more the backlog and the
  * replicas' output buffers must hold so that it ends in success and not in the next one.
  */
-export const SIZE_DIRECTIVES: Record<Size, DirectiveSet> = {
-  dev: { maxmemory: one("256mb") },
-  small: { maxmemory: one("1gb") },
+export const SIZE_DIRECTIVES: Record<NodeSize, DirectiveSet> = {
+  dev: { maxmemory: singleLine("256mb") },
+  small: { maxmemory: singleLine("1gb") },
   medium: {
-    maxmemory: one("4gb"),
-    "repl-backlog-size": one("128mb"),
-    "client-output-buffer-limit": one("replica", "512mb", "256mb", "120"),
+    maxmemory: singleLine("4gb"),
+    "repl-backlog-size": singleLine("128mb"),
+    "client-output-buffer-limit": singleLine("replica", "512mb", "256mb", "120"),
   },
   large: {
-    maxmemory: one("16gb"),
-    "repl-backlog-size": one("256mb"),
-    "client-output-buffer-limit": one("replica", "1gb", "512mb", "120"),
+    maxmemory: singleLine("16gb"),
+    "repl-backlog-size": singleLine("256mb"),
+    "client-output-buffer-limit": singleLine("replica", "1gb", "512mb", "120"),
   },
 };
 
-export const PROFILE_DIRECTIVES: Record<Profile, DirectiveSet> = {
+export const PROFILE_DIRECTIVES: Record<WorkloadProfile, DirectiveSet> = {
   /** Losing a key costs a look-up elsewhere. */
   cache: {
-    "maxmemory-policy": one("allkeys-lru"),
-    "lazyfree-lazy-eviction": one("yes"),
-    "lazyfree-lazy-expire": one("yes"),
+    "maxmemory-policy": singleLine("allkeys-lru"),
+    "lazyfree-lazy-eviction": singleLine("yes"),
+    "lazyfree-lazy-expire": singleLine("yes"),
   },
   /** Losing a key is losing data: no eviction, and a master without replicas stops taking writes. */
   store: {
-    "maxmemory-policy": one("noeviction"),
-    "min-replicas-to-write": one("1"),
-    "min-replicas-max-lag": one("10"),
+    "maxmemory-policy": singleLine("noeviction"),
+    "min-replicas-to-write": singleLine("1"),
+    "min-replicas-max-lag": singleLine("10"),
   },
   /** Freeing memory must not stall readers. Says nothing about eviction, so that it goes with `store`. */
-  "read-heavy": { "lazyfree-lazy-eviction": one("yes"), "lazyfree-lazy-server-del": one("yes") },
+  "read-heavy": {
+    "lazyfree-lazy-eviction": singleLine("yes"),
+    "lazyfree-lazy-server-del": singleLine("yes"),
+  },
   /**
    * Keeps `appendfsync everysec`: `no` would lose what the kernel held, and a kill of the host is what the
    * append-only file is for. Instead it rewrites less often and lets replicas fall further behind.
    */
   "write-heavy": {
-    appendfsync: one("everysec"),
-    "auto-aof-rewrite-min-size": one("256mb"),
-    "repl-backlog-size": one("256mb"),
-    "client-output-buffer-limit": one("replica", "1gb", "512mb", "120"),
+    appendfsync: singleLine("everysec"),
+    "auto-aof-rewrite-min-size": singleLine("256mb"),
+    "repl-backlog-size": singleLine("256mb"),
+    "client-output-buffer-limit": singleLine("replica", "1gb", "512mb", "120"),
   },
 };
 
 /** Directives that two of the profiles set differently, in words; empty when they go together. */
-export function profileConflicts(profiles: readonly Profile[]): string[] {
+export function findProfileConflicts(profiles: readonly WorkloadProfile[]): string[] {
   const conflicts: string[] = [];
   profiles.forEach((first, i) => {
     for (const second of profiles.slice(i + 1)) {
       for (const [name, lines] of Object.entries(PROFILE_DIRECTIVES[first])) {
         const other = PROFILE_DIRECTIVES[second][name];
-        if (other === undefined || text(other) === text(lines)) continue;
-        conflicts.push(`${first} sets ${name} ${text(lines)} and ${second} sets ${name} ${text(other)}`);
+        if (other === undefined || formatLines(other) === formatLines(lines)) continue;
+        conflicts.push(
+          `${first} sets ${name} ${formatLines(lines)} and ${second} sets ${name} ${formatLines(other)}`,
+        );
       }
     }
   });
   return conflicts;
 }
 
-function text(lines: string[][]): string {
+function formatLines(lines: string[][]): string {
   return lines.map((args) => args.join(" ")).join(", ");
 }
 
 /** Directives of every Redis node before sizes, profiles and the file. The order is that of the file. */
-export function redisDefaults(replicas: number): DirectiveSet {
+export function getRedisDefaults(replicas: number): DirectiveSet {
   return {
     "protected-mode": [["yes"]],
     loglevel: [["notice"]],

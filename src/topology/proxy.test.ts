@@ -1,25 +1,27 @@
 import { describe, expect, it } from "vitest";
-import { explainTopology } from "./explain.ts";
+import { listEffectiveSettings } from "./explain.ts";
 import { parseTopology } from "./load.ts";
-import { companions, urlOf as urlOfCompanion } from "./companions.ts";
-import { PROXY, proxyHost, proxyPorts } from "./proxy.ts";
-import { sandboxPorts, sandboxTopology } from "./sandbox.ts";
+import { listAuxServices, getAuxServiceUrl as getServiceUrl } from "./companions.ts";
+import { PROXY_ID, getProxyHost, listProxyPorts } from "./proxy.ts";
+import { countSandboxPorts, renderSandboxConfig } from "./sandbox.ts";
 
-const resolved = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
-const load = (text: string) => resolved(text).topology;
-const urlOf = (text: string) => {
+const resolveYaml = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
+const load = (text: string) => resolveYaml(text).topology;
+const getProxyUrl = (text: string) => {
   const topology = load(text);
-  const proxy = companions(topology).find(({ kind }) => kind === "proxy");
-  return proxy === undefined ? null : urlOfCompanion(topology, proxy);
+  const proxy = listAuxServices(topology).find(({ kind }) => kind === "proxy");
+  return proxy === undefined ? null : getServiceUrl(topology, proxy);
 };
 
 describe("a proxy", () => {
   it("is not there unless it is wanted", () => {
     for (const text of ["", "proxy:", "proxy: off"]) {
       expect(load(text).proxy).toBeNull();
-      expect(companions(load(text)).map(({ id }) => id)).not.toContain(PROXY);
+      expect(listAuxServices(load(text)).map(({ id }) => id)).not.toContain(PROXY_ID);
     }
-    expect(companions(load("proxy: on\nmonitoring: off\nconsole: off")).map(({ id }) => id)).toEqual([PROXY]);
+    expect(listAuxServices(load("proxy: on\nmonitoring: off\nconsole: off")).map(({ id }) => id)).toEqual([
+      PROXY_ID,
+    ]);
   });
 
   it("has its defaults, and each key where the file says so", () => {
@@ -41,20 +43,22 @@ describe("a proxy", () => {
       statsPort: 7002,
       checkMs: 1000,
     });
-    expect(proxyPorts(load(text)).map(({ port }) => port)).toEqual([7000, 7002]);
-    expect(explainTopology(resolved(text))).toContainEqual(
+    expect(listProxyPorts(load(text)).map(({ port }) => port)).toEqual([7000, 7002]);
+    expect(listEffectiveSettings(resolveYaml(text))).toContainEqual(
       expect.objectContaining({ key: "proxy.readPort", value: "off" }),
     );
   });
 
   it("is called by an address at which this machine reaches it", () => {
-    expect(urlOf("proxy: on")).toBe("redis://127.0.0.1:6400");
-    expect(urlOf("proxy: on\nsecurity: { tls: on }")).toBe("rediss://127.0.0.1:6400");
-    const open = (bind: string) => load(`proxy: { bind: '${bind}' }\nsecurity: { auth: acl }`).proxy;
+    expect(getProxyUrl("proxy: on")).toBe("redis://127.0.0.1:6400");
+    expect(getProxyUrl("proxy: on\nsecurity: { tls: on }")).toBe("rediss://127.0.0.1:6400");
+    const loadWithBind = (bind: string) => load(`proxy: { bind: '${bind}' }\nsecurity: { auth: acl }`).proxy;
     expect(
-      [open("*"), open("0.0.0.0"), open("::"), open("10.0.0.5")].map((each) => each && proxyHost(each)),
+      [loadWithBind("*"), loadWithBind("0.0.0.0"), loadWithBind("::"), loadWithBind("10.0.0.5")].map(
+        (proxy) => proxy && getProxyHost(proxy),
+      ),
     ).toEqual(["127.0.0.1", "127.0.0.1", "::1", "10.0.0.5"]);
-    expect(urlOf("proxy: { bind: '::1' }")).toBe("redis://[::1]:6400");
+    expect(getProxyUrl("proxy: { bind: '::1' }")).toBe("redis://[::1]:6400");
   });
 
   it.each([
@@ -77,15 +81,15 @@ describe("a proxy", () => {
   it("goes into a sandbox on ports of its own", () => {
     const text =
       "proxy: { bind: 10.0.0.5, statsPort: 6402 }\nsecurity: { auth: acl }\nredis: { replicas: 2 }";
-    for (const watched of [false, true]) {
+    for (const withMonitoring of [false, true]) {
       const topology = load(text);
-      const copy = load(sandboxTopology(text, topology, 21_000, watched));
-      const [write, read, stats] = proxyPorts(copy).map(({ port }) => port);
-      const last = 21_000 + sandboxPorts(topology, watched) - 1;
+      const copy = load(renderSandboxConfig(text, topology, 21_000, withMonitoring));
+      const [write, read, stats] = listProxyPorts(copy).map(({ port }) => port);
+      const last = 21_000 + countSandboxPorts(topology, withMonitoring) - 1;
       expect([write, read, stats]).toEqual([last - 2, last - 1, last]);
       expect(copy.proxy?.bind).toEqual(["127.0.0.1"]);
     }
-    const plain = load("");
-    expect(load(sandboxTopology("", plain, 21_000, false)).proxy).toBeNull();
+    const withoutProxy = load("");
+    expect(load(renderSandboxConfig("", withoutProxy, 21_000, false)).proxy).toBeNull();
   });
 });

@@ -1,47 +1,49 @@
-import { addresses, duration, port, portOrOff } from "./keys.ts";
-import { hostHere } from "./names.ts";
-import { section, shownWhenOn, switchable, type ValuesOf } from "./sections.ts";
+import { addressListKey, durationKey, portKey, portOrOffKey } from "./keys.ts";
+import { getLocalConnectHost } from "./names.ts";
+import { defineSection, withEnabledRow, switchableSection, type ResolvedValues } from "./sections.ts";
 
 const LOOPBACK = "127.0.0.1";
 
 /** The name in `CLIENT LIST` of the connection that the proxy keeps to each node and Sentinel. */
-export const PROXY_CLIENT = "vedette-proxy";
+export const PROXY_CLIENT_NAME = "vedette-proxy";
 
 const KEYS = {
-  bind: addresses(LOOPBACK, "Addresses on which it takes clients"),
-  writePort: port(6400, "Leads to the master, or nowhere"),
+  bind: addressListKey(LOOPBACK, "Addresses on which it takes clients"),
+  writePort: portKey(6400, "Leads to the master, or nowhere"),
   /** Null without one. */
-  readPort: portOrOff(6401, "Leads to replicas that follow their master"),
+  readPort: portOrOffKey(6401, "Leads to replicas that follow their master"),
   /** Null without one. */
-  statsPort: portOrOff("off", "HAProxy's own page, on 127.0.0.1"),
-  checkMs: duration("check", "500ms", "Between two checks of a node or a Sentinel"),
+  statsPort: portOrOffKey("off", "HAProxy's own page, on 127.0.0.1"),
+  checkMs: durationKey("check", "500ms", "Between two checks of a node or a Sentinel"),
 };
 
-export type ProxySettings = ValuesOf<typeof KEYS>;
+export type ProxySettings = ResolvedValues<typeof KEYS>;
 
-export const PROXY_KEY = shownWhenOn(
-  switchable(
-    section(KEYS),
+export const PROXY_KEY = withEnabledRow(
+  switchableSection(
+    defineSection(KEYS),
     "off",
     "One address that always takes writes, for clients that do not ask Sentinels; off",
   ),
 );
 
 /** The proxy's part of a topology, which model.ts puts together. */
-interface Proxied {
+interface WithProxySettings {
   proxy: ProxySettings | null;
 }
 
 /** The name of its process. */
-export const PROXY = "redis-proxy";
+export const PROXY_ID = "redis-proxy";
 
 /** Where a client of this machine goes. */
-export function proxyHost({ bind }: Pick<ProxySettings, "bind">): string {
-  return hostHere(bind[0] ?? LOOPBACK);
+export function getProxyHost({ bind }: Pick<ProxySettings, "bind">): string {
+  return getLocalConnectHost(bind[0] ?? LOOPBACK);
 }
 
 /** Ports that it listens on, with the key that sets each. */
-export function proxyPorts({ proxy }: Proxied): { key: string; port: number; bind: string[] }[] {
+export function listProxyPorts({
+  proxy,
+}: WithProxySettings): { key: string; port: number; bind: string[] }[] {
   if (proxy === null) return [];
   const { bind, writePort, readPort, statsPort } = proxy;
   return [
@@ -55,6 +57,6 @@ export function proxyPorts({ proxy }: Proxied): { key: string; port: number; bin
  * How long a check waits for an answer: ms. Two in a row must stay away, so that the proxy gives up on a silent master when
  * the Sentinels do. Sooner would drop the clients of one that is only busy, while there is no other to send them to.
  */
-export function checkPatienceMs({ downAfterMs }: { downAfterMs: number }): number {
+export function getProxyCheckTimeoutMs({ downAfterMs }: { downAfterMs: number }): number {
   return Math.max(500, Math.round(downAfterMs / 2));
 }

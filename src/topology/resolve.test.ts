@@ -1,19 +1,19 @@
 import { describe, expect, it } from "vitest";
 import { loadTopology, parseTopology } from "./load.ts";
-import { allNodes, findNode, type RedisNode, type Topology } from "./model.ts";
-import { PROFILES, PROFILE_DIRECTIVES, SIZE_DIRECTIVES } from "./profiles.ts";
-import { directiveLines } from "./file-layer.ts";
+import { listAllNodes, findNode, type RedisNode, type Topology } from "./model.ts";
+import { WORKLOAD_PROFILES, PROFILE_DIRECTIVES, SIZE_DIRECTIVES } from "./profiles.ts";
+import { parseDirectiveValue } from "./file-layer.ts";
 
 const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
 
-function redis(topology: Topology, id: string): RedisNode {
+function getRedisNode(topology: Topology, id: string): RedisNode {
   const node = findNode(topology, id);
   if (node?.kind !== "redis") throw new Error(`no Redis node ${id}`);
   return node;
 }
 
 /** The lines of a directive as text. */
-function lines(node: { directives: { name: string; args: string[] }[] }, name: string): string[] {
+function getLines(node: { directives: { name: string; args: string[] }[] }, name: string): string[] {
   return node.directives.filter((directive) => directive.name === name).map(({ args }) => args.join(" "));
 }
 
@@ -21,7 +21,7 @@ describe("defaults", () => {
   const { topology, advice } = loadTopology(null, "/nowhere");
 
   it("are the seed's cluster", () => {
-    expect(allNodes(topology).map((node) => `${node.id} ${node.host}:${node.port}`)).toEqual([
+    expect(listAllNodes(topology).map((node) => `${node.id} ${node.host}:${node.port}`)).toEqual([
       "redis-master 127.0.0.1:6379",
       "redis-slave-1 127.0.0.1:6380",
       "redis-slave-2 127.0.0.1:6381",
@@ -54,12 +54,12 @@ describe("defaults", () => {
 
   it("keep an append-only file, bound memory and leave room for partial resyncs", () => {
     for (const node of topology.redis.nodes) {
-      expect(lines(node, "appendonly")).toEqual(["yes"]);
-      expect(lines(node, "appendfsync")).toEqual(["everysec"]);
-      expect(lines(node, "maxmemory")).toEqual(["256mb"]);
-      expect(lines(node, "maxmemory-policy")).toEqual(["allkeys-lru"]);
-      expect(lines(node, "repl-backlog-size")).toEqual(["64mb"]);
-      expect(lines(node, "repl-diskless-sync-max-replicas")).toEqual(["3"]);
+      expect(getLines(node, "appendonly")).toEqual(["yes"]);
+      expect(getLines(node, "appendfsync")).toEqual(["everysec"]);
+      expect(getLines(node, "maxmemory")).toEqual(["256mb"]);
+      expect(getLines(node, "maxmemory-policy")).toEqual(["allkeys-lru"]);
+      expect(getLines(node, "repl-backlog-size")).toEqual(["64mb"]);
+      expect(getLines(node, "repl-diskless-sync-max-replicas")).toEqual(["3"]);
       expect(node).toMatchObject({
         priority: 100,
         minReplicas: { toWrite: 0, maxLag: 10 },
@@ -86,14 +86,14 @@ redis:
     redis-slave-2: { config: { maxmemory: 3gb, slave-priority: 0, min-replicas-to-write: 0, appendonly: no } }
 `;
     const topology = load(text);
-    expect(lines(redis(topology, "redis-master"), "maxmemory")).toEqual(["2gb"]);
-    expect(lines(redis(topology, "redis-slave-2"), "maxmemory")).toEqual(["3gb"]);
-    expect(lines(redis(topology, "redis-master"), "maxmemory-policy")).toEqual(["noeviction"]);
-    expect(redis(topology, "redis-slave-1")).toMatchObject({
+    expect(getLines(getRedisNode(topology, "redis-master"), "maxmemory")).toEqual(["2gb"]);
+    expect(getLines(getRedisNode(topology, "redis-slave-2"), "maxmemory")).toEqual(["3gb"]);
+    expect(getLines(getRedisNode(topology, "redis-master"), "maxmemory-policy")).toEqual(["noeviction"]);
+    expect(getRedisNode(topology, "redis-slave-1")).toMatchObject({
       priority: 50,
       minReplicas: { toWrite: 1, maxLag: 10 },
     });
-    expect(redis(topology, "redis-slave-2")).toMatchObject({
+    expect(getRedisNode(topology, "redis-slave-2")).toMatchObject({
       priority: 0,
       minReplicas: { toWrite: 0, maxLag: 10 },
       appendOnly: false,
@@ -116,9 +116,9 @@ redis:
       "1",
     ],
   ])("fence writes as the durability asks: %j", (text, toWrite, maxLag) => {
-    const node = redis(load(text), "redis-slave-1");
-    expect(lines(node, "min-replicas-to-write")).toEqual([toWrite]);
-    expect(lines(node, "min-replicas-max-lag")).toEqual([maxLag]);
+    const node = getRedisNode(load(text), "redis-slave-1");
+    expect(getLines(node, "min-replicas-to-write")).toEqual([toWrite]);
+    expect(getLines(node, "min-replicas-max-lag")).toEqual([maxLag]);
     expect(node.minReplicas, "what lifting the start fence sets").toEqual({
       toWrite: Number(toWrite),
       maxLag: Number(maxLag),
@@ -126,29 +126,36 @@ redis:
   });
 
   it("replace every line of a directive that stands several times", () => {
-    expect(lines(redis(load(""), "redis-master"), "save")).toEqual(["3600 1", "300 100", "60 10000"]);
+    expect(getLines(getRedisNode(load(""), "redis-master"), "save")).toEqual([
+      "3600 1",
+      "300 100",
+      "60 10000",
+    ]);
     const topology = load(
       'redis: { config: { save: [900 1] }, nodes: { redis-slave-1: { config: { save: "" } } } }',
     );
-    expect(lines(redis(topology, "redis-master"), "save")).toEqual(["900 1"]);
-    expect(lines(redis(topology, "redis-slave-1"), "save")).toEqual([""]);
+    expect(getLines(getRedisNode(topology, "redis-master"), "save")).toEqual(["900 1"]);
+    expect(getLines(getRedisNode(topology, "redis-slave-1"), "save")).toEqual([""]);
   });
 
   it("remember where each value came from", () => {
     const topology = load("size: small\nprofile: store\nredis:\n  config:\n    hz: 20\n");
-    const origin = (name: string) =>
-      redis(topology, "redis-master").directives.find((directive) => directive.name === name)?.origin;
-    expect(origin("appendonly")).toEqual({ from: "default" });
-    expect(origin("maxmemory")).toEqual({ from: "size", name: "small" });
-    expect(origin("maxmemory-policy")).toEqual({ from: "profile", name: "store" });
-    expect(origin("hz")).toEqual({ from: "file", key: "redis.config.hz", line: 5, column: 5 });
-    expect(origin("repl-diskless-sync-max-replicas")).toMatchObject({ from: "derived" });
+    const getOrigin = (name: string) =>
+      getRedisNode(topology, "redis-master").directives.find((directive) => directive.name === name)?.origin;
+    expect(getOrigin("appendonly")).toEqual({ from: "default" });
+    expect(getOrigin("maxmemory")).toEqual({ from: "size", name: "small" });
+    expect(getOrigin("maxmemory-policy")).toEqual({ from: "profile", name: "store" });
+    expect(getOrigin("hz")).toEqual({ from: "file", key: "redis.config.hz", line: 5, column: 5 });
+    expect(getOrigin("repl-diskless-sync-max-replicas")).toMatchObject({ from: "derived" });
   });
 
   it("hold only values that a topology file could set as well", () => {
-    const sets = [...Object.values(SIZE_DIRECTIVES), ...PROFILES.map((name) => PROFILE_DIRECTIVES[name])];
+    const sets = [
+      ...Object.values(SIZE_DIRECTIVES),
+      ...WORKLOAD_PROFILES.map((name) => PROFILE_DIRECTIVES[name]),
+    ];
     for (const [name, values] of sets.flatMap((set) => Object.entries(set))) {
-      expect(directiveLines("redis", name, values.map((args) => args.join(" ")).join(""))).toEqual({
+      expect(parseDirectiveValue("redis", name, values.map((args) => args.join(" ")).join(""))).toEqual({
         lines: values,
       });
     }
@@ -163,13 +170,13 @@ describe("addresses", () => {
 
   it("prefer what is announced, else the first bound address; localhost is an address", () => {
     const text = "security: { passwordFile: p }\nbind: [10.0.0.1, 127.0.0.1]\n";
-    expect(redis(load(text), "redis-master")).toMatchObject({ host: "10.0.0.1", announced: null });
-    expect(redis(load(`${text}announce: db.example\n`), "redis-master")).toMatchObject({
+    expect(getRedisNode(load(text), "redis-master")).toMatchObject({ host: "10.0.0.1", announced: null });
+    expect(getRedisNode(load(`${text}announce: db.example\n`), "redis-master")).toMatchObject({
       host: "db.example",
       announced: { from: "file", key: "announce" },
       bind: ["10.0.0.1", "127.0.0.1"],
     });
-    expect(redis(load("bind: localhost -::1"), "redis-master")).toMatchObject({
+    expect(getRedisNode(load("bind: localhost -::1"), "redis-master")).toMatchObject({
       bind: ["localhost", "-::1"],
       host: "127.0.0.1",
     });
@@ -177,20 +184,20 @@ describe("addresses", () => {
 
   it("are announced by all as soon as two nodes differ, or none would be known by its own address", () => {
     const topology = load("redis: { nodes: { redis-slave-1: { bind: 127.0.0.2 } } }");
-    expect(allNodes(topology).every((node) => node.announced !== null)).toBe(true);
-    expect(allNodes(load("")).every((node) => node.announced === null)).toBe(true);
-    expect(allNodes(load("bind: 127.0.0.2")).every((node) => node.announced !== null)).toBe(true);
+    expect(listAllNodes(topology).every((node) => node.announced !== null)).toBe(true);
+    expect(listAllNodes(load("")).every((node) => node.announced === null)).toBe(true);
+    expect(listAllNodes(load("bind: 127.0.0.2")).every((node) => node.announced !== null)).toBe(true);
   });
 
   it("that are host names make the Sentinels resolve and announce names", () => {
     const text = "security: { passwordFile: p }\nbind: 0.0.0.0\nannounce: db.example\n";
     for (const node of load(text).sentinel.nodes) {
-      expect(lines(node, "sentinel")).toContain("resolve-hostnames yes");
-      expect(lines(node, "sentinel")).toContain("announce-hostnames yes");
+      expect(getLines(node, "sentinel")).toContain("resolve-hostnames yes");
+      expect(getLines(node, "sentinel")).toContain("announce-hostnames yes");
     }
-    expect(lines(load("").sentinel.nodes[0], "sentinel")).toEqual(["deny-scripts-reconfig yes"]);
-    const chosen = load(`${text}sentinel: { config: { announce-hostnames: no } }`).sentinel.nodes[0];
-    expect(lines(chosen, "sentinel").filter((line) => line.startsWith("announce-hostnames"))).toEqual([
+    expect(getLines(load("").sentinel.nodes[0], "sentinel")).toEqual(["deny-scripts-reconfig yes"]);
+    const overridden = load(`${text}sentinel: { config: { announce-hostnames: no } }`).sentinel.nodes[0];
+    expect(getLines(overridden, "sentinel").filter((line) => line.startsWith("announce-hostnames"))).toEqual([
       "announce-hostnames no",
     ]);
   });

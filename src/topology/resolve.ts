@@ -1,22 +1,22 @@
 import path from "node:path";
 import { SENTINEL_DEFAULTS } from "./profiles.ts";
-import { addressOf } from "./subnet.ts";
-import { fastTiming, startDownAfterMs } from "./failover-profiles.ts";
-import { fileLayer, type Sources } from "./file-layer.ts";
+import { getNodeSubnetAddress } from "./subnet.ts";
+import { getFastFailoverTiming, getStartDownAfterMs } from "./failover-profiles.ts";
+import { readConfigLayer, type ConfigReadContext } from "./file-layer.ts";
 import {
-  merge,
-  ownLayer,
+  mergeDirectiveLayers,
+  createBuiltInLayer,
   toDirectives,
   toSentinelDirectives,
-  isHidden,
-  neverPromote,
+  hasReplicaAnnouncedOff,
+  preventHiddenPromotion,
   limitBacklog,
-  limitReplies,
-  redisLayers,
-  type Layer,
+  limitReplySize,
+  listBuiltInRedisLayers,
+  type DirectiveLayer,
 } from "./layers.ts";
 import {
-  majorityOf,
+  getMajority,
   type RedisNode,
   type ResolvedTopology,
   type RuntimeKind,
@@ -24,30 +24,30 @@ import {
   type Topology,
 } from "./model.ts";
 import {
-  REDIS,
-  SENTINEL,
+  REDIS_SECTION,
+  SENTINEL_SECTION,
   type NodeSettings,
   type RedisSettings,
   type SentinelSettings,
 } from "./node-keys.ts";
-import { inPods } from "./container-view.ts";
-import { preferOnKubernetes, serviceHost } from "./kubernetes.ts";
+import { toPodSecuritySettings } from "./container-view.ts";
+import { applyKubernetesDefaults, getServiceHost } from "./kubernetes.ts";
 import {
-  bindAddress,
-  bindAddresses,
-  canonicalHost,
-  isWildcard,
-  podIds,
-  redisIds,
-  sentinelIds,
+  parseBindEntry,
+  splitBindEntries,
+  normalizeHost,
+  isWildcardAddress,
+  listPodNodeIds,
+  listRedisNodeIds,
+  listSentinelIds,
 } from "./names.ts";
-import { ValuesWithOrigin } from "./values-with-origin.ts";
-import { announceEverywhere, checkNodeNames, resolveHostNames } from "./peers.ts";
-import type { Problem } from "./problems.ts";
-import { checkRules } from "./rules.ts";
-import type { RawTopology } from "./schema.ts";
-import { keptIn } from "./security.ts";
-import { SETTINGS, type Settings } from "./settings.ts";
+import { ValueResolver } from "./values-with-origin.ts";
+import { enableAnnounceIfNeeded, checkNodeNames, enableSentinelHostnames } from "./peers.ts";
+import type { ConfigProblem } from "./problems.ts";
+import { checkTopologyRules } from "./rules.ts";
+import type { RawConfig } from "./schema.ts";
+import { resolveSecretPaths } from "./security.ts";
+import { ROOT_SECTION, type ClusterSettings } from "./settings.ts";
 
 /**
  * From what a file says to what a cluster is: defaults, sizes, profiles, units and derived values.
@@ -59,58 +59,62 @@ import { SETTINGS, type Settings } from "./settings.ts";
  * @returns what could be made of it; it counts only if there are no errors, those that `problems` had before included
  */
 export function resolveTopology(
-  raw: RawTopology,
+  raw: RawConfig,
   file: string | null,
-  sources: Sources,
+  sources: ConfigReadContext,
   runtime?: RuntimeKind,
   env: Environment = {},
 ): CheckedTopology & { resolved: ResolvedTopology } {
   const { problems } = sources;
-  const resolved = new Resolver(raw, file, sources, runtime, env).resolve();
-  checkRules(resolved, problems);
+  const resolved = new TopologyResolver(raw, file, sources, runtime, env).resolve();
+  checkTopologyRules(resolved, problems);
   return { resolved: { ...resolved, advice: problems.advice }, errors: problems.errors };
 }
 
 /** A topology and every problem of it, in the order of the file; null when the file cannot be read that far. */
 export interface CheckedTopology {
   resolved: ResolvedTopology | null;
-  errors: readonly Problem[];
+  errors: readonly ConfigProblem[];
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-class Resolver {
+class TopologyResolver {
   readonly #file: string | null;
-  readonly #sources: Sources;
-  readonly #values: ValuesWithOrigin;
-  readonly #settings: Settings;
+  readonly #sources: ConfigReadContext;
+  readonly #values: ValueResolver;
+  readonly #settings: ClusterSettings;
   readonly #redis: RedisSettings;
   readonly #sentinel: SentinelSettings;
   /** Absolute. */
   readonly #stateDir: string;
 
   constructor(
-    raw: RawTopology,
+    raw: RawConfig,
     file: string | null,
-    sources: Sources,
+    sources: ConfigReadContext,
     runtime: RuntimeKind | undefined,
     private readonly env: Environment,
   ) {
     this.#sources = sources;
     this.#file = file;
-    this.#values = new ValuesWithOrigin(sources.baseDir, sources.problems);
-    if ((runtime ?? raw.runtime) === "kubernetes") preferOnKubernetes(raw.security != null, this.#values);
-    this.#settings = SETTINGS.read(raw, "", this.#values);
+    this.#values = new ValueResolver(sources.baseDir, sources.problems);
+    if ((runtime ?? raw.runtime) === "kubernetes")
+      applyKubernetesDefaults(raw.security != null, this.#values);
+    this.#settings = ROOT_SECTION.read(raw, "", this.#values);
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;
-      const why = "asked for, or as the cluster was started";
-      this.#values.origins.set("runtime", { from: "derived", why });
+      const reason = "asked for, or as the cluster was started";
+      this.#values.origins.set("runtime", { from: "derived", why: reason });
     }
     this.#stateDir = path.join(this.#settings.stateDir, this.#settings.name);
-    this.#redis = REDIS.read(raw.redis, "redis", this.#values);
+    this.#redis = REDIS_SECTION.read(raw.redis, "redis", this.#values);
     if (this.#settings.failover === "fast")
-      this.#values.prefer(fastTiming(this.#redis.replicas), { from: "failover", name: "fast" });
-    this.#sentinel = SENTINEL.read(raw.sentinel, "sentinel", this.#values);
+      this.#values.addPresets(getFastFailoverTiming(this.#redis.replicas), {
+        from: "failover",
+        name: "fast",
+      });
+    this.#sentinel = SENTINEL_SECTION.read(raw.sentinel, "sentinel", this.#values);
   }
 
   resolve(): ResolvedTopology {
@@ -133,146 +137,162 @@ class Resolver {
       proxy: settings.proxy,
       console: settings.console,
       monitoring: settings.monitoring,
-      redis: { nodes: this.#redisNodes() },
-      sentinel: this.#sentinels(),
-      security: this.#onKubernetes()
-        ? inPods(security, this.#stateDir, settings)
-        : keptIn(security, this.#stateDir),
+      redis: { nodes: this.#resolveRedisNodes() },
+      sentinel: this.#resolveSentinels(),
+      security: this.#isKubernetes()
+        ? toPodSecuritySettings(security, this.#stateDir, settings)
+        : resolveSecretPaths(security, this.#stateDir),
       supervise: settings.supervise,
       logs: settings.logs,
       lostWrites: settings.lostWrites,
       slo: settings.slo,
     };
-    announceEverywhere(topology);
-    resolveHostNames(topology);
+    enableAnnounceIfNeeded(topology);
+    enableSentinelHostnames(topology);
     return { topology, origins: this.#values.origins, advice: [] };
   }
 
-  #redisNodes(): [RedisNode, ...RedisNode[]] {
-    const { replicas, nodes: given } = this.#redis;
+  #resolveRedisNodes(): [RedisNode, ...RedisNode[]] {
+    const { replicas, nodes: overrides } = this.#redis;
     const common = [
-      ...redisLayers(this.#settings, replicas, this.#sources.problems),
-      fileLayer("redis", "redis.config", this.#redis.config, this.#sources),
+      ...listBuiltInRedisLayers(this.#settings, replicas, this.#sources.problems),
+      readConfigLayer("redis", "redis.config", this.#redis.config, this.#sources),
     ];
-    const ids = this.#onKubernetes()
-      ? podIds("redis", replicas + 1)
-      : redisIds(replicas, this.#settings.naming);
-    checkNodeNames("redis", ids, given ?? {}, this.#sources.problems);
+    const ids = this.#isKubernetes()
+      ? listPodNodeIds("redis", replicas + 1)
+      : listRedisNodeIds(replicas, this.#settings.naming);
+    checkNodeNames("redis", ids, overrides ?? {}, this.#sources.problems);
     const nodes = ids.map((id, index): RedisNode => {
       const key = `redis.nodes.${id}`;
-      const node = given?.[id] ?? {};
-      const layer = merge([...common, fileLayer("redis", `${key}.config`, node.config, this.#sources)]);
+      const node = overrides?.[id] ?? {};
+      const layer = mergeDirectiveLayers([
+        ...common,
+        readConfigLayer("redis", `${key}.config`, node.config, this.#sources),
+      ]);
       limitBacklog(layer);
-      limitReplies(layer);
-      const hidden = isHidden(layer);
-      if (hidden) neverPromote(layer, this.#sources.problems);
+      limitReplySize(layer);
+      const hidden = hasReplicaAnnouncedOff(layer);
+      if (hidden) preventHiddenPromotion(layer, this.#sources.problems);
       return {
         kind: "redis",
         id,
-        ...this.#address("redis", id, index, node),
-        dataDir: this.#dataDir(key, id, node.dataDir),
-        priority: numberIn(layer, "replica-priority"),
+        ...this.#resolveAddress("redis", id, index, node),
+        dataDir: this.#resolveDataDir(key, id, node.dataDir),
+        priority: readNumber(layer, "replica-priority"),
         minReplicas: {
-          toWrite: numberIn(layer, "min-replicas-to-write"),
-          maxLag: numberIn(layer, "min-replicas-max-lag"),
+          toWrite: readNumber(layer, "min-replicas-to-write"),
+          maxLag: readNumber(layer, "min-replicas-max-lag"),
         },
         hidden,
         appendOnly: layer.get("appendonly")?.lines[0]?.[0]?.toLowerCase() === "yes",
         directives: toDirectives(layer),
       };
     });
-    return nonEmpty(nodes);
+    return requireNonEmpty(nodes);
   }
 
-  #sentinels(): Topology["sentinel"] {
-    const { count, port: _port, quorum, config, nodes: given, ...timing } = this.#sentinel;
+  #resolveSentinels(): Topology["sentinel"] {
+    const { count, port: _port, quorum, config, nodes: overrides, ...timing } = this.#sentinel;
     const common = [
-      ownLayer(SENTINEL_DEFAULTS, { from: "default" }),
-      fileLayer("sentinel", "sentinel.config", config, this.#sources),
+      createBuiltInLayer(SENTINEL_DEFAULTS, { from: "default" }),
+      readConfigLayer("sentinel", "sentinel.config", config, this.#sources),
     ];
-    const ids = this.#onKubernetes() ? podIds("sentinel", count) : sentinelIds(count);
-    checkNodeNames("sentinel", ids, given ?? {}, this.#sources.problems);
+    const ids = this.#isKubernetes() ? listPodNodeIds("sentinel", count) : listSentinelIds(count);
+    checkNodeNames("sentinel", ids, overrides ?? {}, this.#sources.problems);
     const nodes = ids.map((id, index): SentinelNode => {
       const key = `sentinel.nodes.${id}`;
-      const node = given?.[id] ?? {};
-      const layer = merge([...common, fileLayer("sentinel", `${key}.config`, node.config, this.#sources)]);
+      const node = overrides?.[id] ?? {};
+      const layer = mergeDirectiveLayers([
+        ...common,
+        readConfigLayer("sentinel", `${key}.config`, node.config, this.#sources),
+      ]);
       return {
         kind: "sentinel",
         id,
-        ...this.#address("sentinel", id, index, node),
+        ...this.#resolveAddress("sentinel", id, index, node),
         directives: toSentinelDirectives(layer, this.#settings.name),
       };
     });
     if (quorum === null)
       this.#values.origins.set("sentinel.quorum", { from: "derived", why: `a majority of ${count}` });
     return {
-      nodes: nonEmpty(nodes),
-      quorum: quorum ?? majorityOf(count),
-      startDownAfterMs: startDownAfterMs(timing.downAfterMs),
+      nodes: requireNonEmpty(nodes),
+      quorum: quorum ?? getMajority(count),
+      startDownAfterMs: getStartDownAfterMs(timing.downAfterMs),
       ...timing,
     };
   }
 
-  #onKubernetes(): boolean {
+  #isKubernetes(): boolean {
     return this.#settings.runtime === "kubernetes";
   }
 
   /** A node's address in a network of containers. */
-  #inside(id: string, kind: "redis" | "sentinel", index: number): string {
+  #getContainerHost(id: string, kind: "redis" | "sentinel", index: number): string {
     const { name, docker } = this.#settings;
-    return this.#onKubernetes() ? serviceHost(name, id, this.env) : addressOf(docker.subnet, kind, index);
+    return this.#isKubernetes()
+      ? getServiceHost(name, id, this.env)
+      : getNodeSubnetAddress(docker.subnet, kind, index);
   }
 
   /** Where a node listens and how others reach it. */
-  #address(kind: "redis" | "sentinel", id: string, index: number, node: NodeSettings) {
+  #resolveAddress(kind: "redis" | "sentinel", id: string, index: number, node: NodeSettings) {
     const key = `${kind}.nodes.${id}`;
     const portKey = `${kind}.port`;
     const firstPort = (kind === "redis" ? this.#redis : this.#sentinel).port;
-    const counted = this.#onKubernetes() ? firstPort : firstPort + index;
-    const bind = this.#bind(key, node.bind);
+    const defaultPort = this.#isKubernetes() ? firstPort : firstPort + index;
+    const bind = this.#resolveBind(key, node.bind);
     const announce = node.announce ?? this.#settings.announce;
     const bridged = this.#settings.runtime === "docker" && this.#settings.docker.network === "bridge";
-    const announced =
+    const announceOrigin =
       announce === null
         ? null
-        : this.#values.fileOrigin(node.announce === undefined ? "announce" : `${key}.announce`);
-    if (announced !== null) this.#values.origins.set(`${key}.announce`, announced);
+        : this.#values.getFileOrigin(node.announce === undefined ? "announce" : `${key}.announce`);
+    if (announceOrigin !== null) this.#values.origins.set(`${key}.announce`, announceOrigin);
     if (node.port === undefined) {
-      this.#values.origins.set(`${key}.port`, this.#values.inherited(portKey, `counted from ${portKey}`));
+      this.#values.origins.set(
+        `${key}.port`,
+        this.#values.getInheritedOrigin(portKey, `counted from ${portKey}`),
+      );
     }
-    const port = node.port === undefined ? counted : this.#values.pick(`${key}.port`, node.port, counted);
-    const first = bindAddress(bind[0] ?? "");
-    const inside = this.#inside(id, kind, index);
-    const host = canonicalHost(announce ?? (bridged || this.#onKubernetes() ? inside : first));
+    const port =
+      node.port === undefined ? defaultPort : this.#values.resolve(`${key}.port`, node.port, defaultPort);
+    const firstBind = parseBindEntry(bind[0] ?? "");
+    const containerHost = this.#getContainerHost(id, kind, index);
+    const host = normalizeHost(announce ?? (bridged || this.#isKubernetes() ? containerHost : firstBind));
     return {
       bind,
       host,
       port,
-      reach: { host: bridged ? (isWildcard(first) ? "127.0.0.1" : first) : host, port },
-      announced,
+      reach: { host: bridged ? (isWildcardAddress(firstBind) ? "127.0.0.1" : firstBind) : host, port },
+      announced: announceOrigin,
     };
   }
 
-  #bind(key: string, own: string | string[] | undefined): string[] {
-    if (own !== undefined) return [this.#values.pick(`${key}.bind`, own, "")].flat().flatMap(bindAddresses);
-    this.#values.origins.set(`${key}.bind`, this.#values.inherited("bind", "the same for all nodes"));
+  #resolveBind(key: string, override: string | string[] | undefined): string[] {
+    if (override !== undefined)
+      return [this.#values.resolve(`${key}.bind`, override, "")].flat().flatMap(splitBindEntries);
+    this.#values.origins.set(
+      `${key}.bind`,
+      this.#values.getInheritedOrigin("bind", "the same for all nodes"),
+    );
     return this.#settings.bind;
   }
 
-  #dataDir(key: string, id: string, own: string | undefined): string {
-    if (own !== undefined) return this.#values.path(`${key}.dataDir`, own, "");
+  #resolveDataDir(key: string, id: string, override: string | undefined): string {
+    if (override !== undefined) return this.#values.resolvePath(`${key}.dataDir`, override, "");
     const common = this.#redis.dataDir;
-    const why = common === null ? "within stateDir" : "redis.dataDir and the node's name";
-    this.#values.origins.set(`${key}.dataDir`, { from: "derived", why });
+    const reason = common === null ? "within stateDir" : "redis.dataDir and the node's name";
+    this.#values.origins.set(`${key}.dataDir`, { from: "derived", why: reason });
     return common === null ? path.join(this.#stateDir, "redis", id, "data") : path.join(common, id);
   }
 }
 
-function numberIn(layer: Layer, name: string): number {
+function readNumber(layer: DirectiveLayer, name: string): number {
   return Number(layer.get(name)?.lines[0]?.[0] ?? 0);
 }
 
-function nonEmpty<T>(items: T[]): [T, ...T[]] {
+function requireNonEmpty<T>(items: T[]): [T, ...T[]] {
   const [first, ...rest] = items;
   if (first === undefined) throw new Error("a cluster has at least one node of each kind");
   return [first, ...rest];

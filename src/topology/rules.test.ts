@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { load, problemsOf } from "../../test/kit/topology-text.ts";
+import { parseTestTopology, listTopologyProblems } from "../../test/kit/topology-text.ts";
 import { ENGINE_IMAGES } from "./images.ts";
 
 /** Text, and how each problem of it begins. */
-const BAD: [what: string, text: string, problems: string[]][] = [
+const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ["a scalar", "hello", ["vedette.yaml must be a mapping of keys"]],
   ["a list", "- a", ["vedette.yaml must be a mapping of keys"]],
   ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 not valid YAML"]],
@@ -379,9 +379,9 @@ const BAD: [what: string, text: string, problems: string[]][] = [
 ];
 
 describe("bad input", () => {
-  it.each(BAD)("%s", (_, text, expected) => {
-    const found = problemsOf(text);
-    expect(found.map((problem, i) => problem.slice(0, expected[i]?.length ?? 80))).toEqual(expected);
+  it.each(INVALID_CONFIGS)("%s", (_, text, expected) => {
+    const problems = listTopologyProblems(text);
+    expect(problems.map((problem, i) => problem.slice(0, expected[i]?.length ?? 80))).toEqual(expected);
   });
 
   it("reports everything at once, in the order of the file, and judges what is left", () => {
@@ -401,7 +401,7 @@ describe("bad input", () => {
       "  nodes:",
       "    redis-slave-9: {}",
     ].join("\n");
-    const keys = problemsOf(text).map((line) => line.split(/[ :]+/).slice(1, 4).join(" "));
+    const keys = listTopologyProblems(text).map((line) => line.split(/[ :]+/).slice(1, 4).join(" "));
     expect(keys).toEqual([
       "1 1 nmae",
       "2 7 bind",
@@ -418,17 +418,17 @@ describe("bad input", () => {
   });
 
   it("does not echo a complaint through the rules that read the same key", () => {
-    expect(problemsOf("sentinel: { count: five, quorum: 5 }\n")).toHaveLength(1);
-    expect(problemsOf("redis: { replicas: ten, nodes: { redis-slave-9: {} } }\n")).toHaveLength(1);
+    expect(listTopologyProblems("sentinel: { count: five, quorum: 5 }\n")).toHaveLength(1);
+    expect(listTopologyProblems("redis: { replicas: ten, nodes: { redis-slave-9: {} } }\n")).toHaveLength(1);
   });
 });
 
 describe("advice", () => {
-  const adviceOf = (text: string) =>
-    load(text).advice.map((item) => `${item.level} ${item.key}: ${item.message}`);
+  const listAdvice = (text: string) =>
+    parseTestTopology(text).advice.map((item) => `${item.level} ${item.key}: ${item.message}`);
 
   it("has none about the defaults", () => {
-    expect(adviceOf("")).toEqual([]);
+    expect(listAdvice("")).toEqual([]);
   });
 
   it.each([
@@ -486,11 +486,11 @@ describe("advice", () => {
       "info redis.nodes.redis-slave-1.announce: redis-slave-1 is known by 127.0.0.1",
     ],
   ])("%s", (text, expected) => {
-    expect(adviceOf(text).map((item) => item.slice(0, expected.length))).toEqual([expected]);
+    expect(listAdvice(text).map((item) => item.slice(0, expected.length))).toEqual([expected]);
   });
 
   it("is content with a production cluster that chose its policy", () => {
-    expect(adviceOf("production: true\nprofile: cache")).toEqual([]);
-    expect(adviceOf("production: true\nredis: { config: { maxmemory-policy: allkeys-lfu } }")).toEqual([]);
+    expect(listAdvice("production: true\nprofile: cache")).toEqual([]);
+    expect(listAdvice("production: true\nredis: { config: { maxmemory-policy: allkeys-lfu } }")).toEqual([]);
   });
 });

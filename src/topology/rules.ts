@@ -1,5 +1,5 @@
 import type { ResolvedTopology } from "./model.ts";
-import type { Problems } from "./problems.ts";
+import type { ProblemCollector } from "./problems.ts";
 import * as addresses from "./rules/addresses.ts";
 import * as companions from "./rules/companions.ts";
 import * as data from "./rules/data.ts";
@@ -7,73 +7,74 @@ import * as docker from "./rules/docker.ts";
 import * as durability from "./rules/durability.ts";
 import * as failover from "./rules/failover.ts";
 import * as kubernetes from "./rules/kubernetes.ts";
-import type { Report, Rule } from "./rules/rule.ts";
+import type { RuleContext, ValidationRule } from "./rules/rule.ts";
 import * as security from "./rules/security.ts";
 
-const RULES: Rule[] = [
-  addresses.portsInRange,
-  addresses.portsAreUnique,
-  addresses.onePerNode,
-  addresses.strangersMustAuthenticate,
-  addresses.wildcardsNeedAnAddress,
-  addresses.announcedAddressesAreServed,
-  failover.quorumIsPossible,
-  failover.quorumIsWise,
-  failover.someoneCanBePromoted,
-  failover.sentinelsFindRoom,
-  failover.downAfterCoversPing,
-  failover.pingPeriodsCoverInfo,
-  failover.failoverTimeoutIsModest,
-  data.writesArePossible,
-  durability.minReplicasMatchDurability,
-  durability.confirmedNeedsEqualPriorities,
-  durability.writesSurviveAFailover,
-  data.nodesKnowTheSameCommands,
-  data.warnAboutDualChannelReplication,
-  data.directoriesAreApart,
-  data.dataSurvivesRestarts,
-  data.productionKeepsKeys,
-  data.archivesTellTheTime,
-  docker.nameSuitsDocker,
-  docker.maxMemoryIsBelowTheLimit,
-  docker.dataStaysInVolumes,
-  docker.filesAreInside,
-  docker.nodesLetEachOtherIn,
-  kubernetes.nameSuitsKubernetes,
-  kubernetes.placesAreThere,
-  kubernetes.allIsPossible,
-  kubernetes.cutOffMastersStopInTime,
-  security.usersAreWrittenOnce,
-  security.tlsIsWrittenOnce,
-  security.helloIsClosed,
-  security.serversAreNotHeld,
-  security.modulesAreNamed,
-  companions.proxiedStrangersMustAuthenticate,
-  companions.checksAreFrequent,
-  companions.strangersSpeakTlsToTheConsole,
-  companions.companionPortsAreFree,
-  companions.spansFitPrometheus,
-  companions.alertmanagerTellsSomebody,
-  companions.alertsNeedPrometheus,
-  companions.thresholdsHaveAMeaning,
+const RULES: ValidationRule[] = [
+  addresses.checkPortRange,
+  addresses.checkPortConflicts,
+  addresses.checkSocketConflicts,
+  addresses.checkExposedNodesRequireAuth,
+  addresses.checkWildcardAddresses,
+  addresses.checkAnnouncedAddresses,
+  failover.checkQuorumAttainable,
+  failover.checkSentinelCountAndQuorum,
+  failover.checkPromotableReplicas,
+  failover.checkClientLimits,
+  failover.checkMinDownAfter,
+  failover.checkMinPingPeriod,
+  failover.checkFailoverTimeoutLength,
+  data.checkMinReplicasAttainable,
+  durability.checkMinReplicasForDurability,
+  durability.checkConfirmedEqualPriorities,
+  durability.checkDurabilityReplicaCount,
+  data.checkRenamedCommandsMatch,
+  data.checkDualChannelReplication,
+  data.checkDirectoryOverlap,
+  data.checkPersistenceEnabled,
+  data.checkProductionEvictionPolicy,
+  data.checkPointInTimePrerequisites,
+  docker.checkDockerClusterName,
+  docker.checkContainerMemoryLimit,
+  docker.checkNoDataDirInDocker,
+  docker.checkContainerFilePaths,
+  docker.checkDockerProtectedMode,
+  kubernetes.checkKubernetesClusterName,
+  kubernetes.checkHostOnlyKeys,
+  kubernetes.checkKubernetesFeatureSupport,
+  kubernetes.checkKubernetesDownAfter,
+  security.checkManagedAclUsers,
+  security.checkManagedTlsDirectives,
+  security.checkHelloChannelAccess,
+  security.checkScriptDebugAccess,
+  security.checkModuleCommandAccess,
+  companions.checkExposedProxyRequiresAuth,
+  companions.checkProxyCheckInterval,
+  companions.checkExposedConsoleRequiresTls,
+  companions.checkAuxServicePorts,
+  companions.checkPrometheusDurations,
+  companions.checkAlertmanagerHasReceiver,
+  companions.checkPrometheusDependents,
+  companions.checkAlertThresholds,
 ];
 
 /** Adds to `problems` whatever a well-formed topology gets wrong as a whole. */
-export function checkRules(resolved: ResolvedTopology, problems: Problems): void {
-  const source = (key: string) => {
+export function checkTopologyRules(resolved: ResolvedTopology, problems: ProblemCollector): void {
+  const getSourceKey = (key: string) => {
     const origin = resolved.origins.get(key);
     return origin?.from === "file" ? origin.key : key;
   };
-  for (const rule of RULES) rule(resolved.topology, { problems, once: oncePerKey(problems), source });
+  for (const rule of RULES)
+    rule(resolved.topology, { problems, oncePerKey: createOncePerKeyReporter(problems), getSourceKey });
 }
 
-function oncePerKey(problems: Problems): Report["once"] {
+function createOncePerKeyReporter(problems: ProblemCollector): RuleContext["oncePerKey"] {
   const reported = new Set<string | null>();
-  const once =
-    (level: "error" | "info"): Problems["error"] =>
+  const reportOnce =
+    (level: "error" | "info"): ProblemCollector["error"] =>
     (key, message, details) => {
       if (!reported.has(key)) problems[level](key, message, details);
       reported.add(key);
     };
-  return { error: once("error"), info: once("info") };
+  return { error: reportOnce("error"), info: reportOnce("info") };
 }

@@ -12,17 +12,17 @@ export interface S3Settings {
 }
 
 /** For people, and for `--to`. */
-export function s3Url({ bucket, prefix }: Pick<S3Settings, "bucket" | "prefix">): string {
+export function formatS3Url({ bucket, prefix }: Pick<S3Settings, "bucket" | "prefix">): string {
   return `s3://${bucket}${prefix === "" ? "" : `/${prefix}`}`;
 }
 
 // The bucket names that S3 itself allows; a dot at an end or two in a row would be no host name.
-const BUCKET = /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
+const BUCKET_NAME = /^(?!.*\.\.)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
 
 /** `s3://bucket` or `s3://bucket/some/folder`; null for anything else. */
 export function parseS3Url(url: string): Pick<S3Settings, "bucket" | "prefix"> | null {
   const [, bucket, path] = /^s3:\/\/([^/]*)(?:\/(.*))?$/.exec(url) ?? [];
-  if (bucket === undefined || !BUCKET.test(bucket)) return null;
+  if (bucket === undefined || !BUCKET_NAME.test(bucket)) return null;
   const prefix = (path ?? "").replace(/\/$/, "");
   const folders = prefix === "" ? [] : prefix.split("/");
   // Servers and proxies disagree about what an empty folder, `.` and `..` are.

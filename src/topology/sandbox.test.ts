@@ -1,16 +1,19 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "./load.ts";
-import { sandboxTopology } from "./sandbox.ts";
+import { renderSandboxConfig } from "./sandbox.ts";
 
-function copyOf(text: string, watched = false) {
+function loadSandbox(text: string, withMonitoring = false) {
   const { topology } = parseTopology(text, "/srv/app/vedette.yaml", "the topology");
-  return parseTopology(sandboxTopology(text, topology, 21_000, watched), "/tmp/copy/vedette.yaml", "the copy")
-    .topology;
+  return parseTopology(
+    renderSandboxConfig(text, topology, 21_000, withMonitoring),
+    "/tmp/copy/vedette.yaml",
+    "the copy",
+  ).topology;
 }
 
 describe("a sandbox's topology", () => {
   it("is the same cluster on ports of its own", () => {
-    const copy = copyOf(
+    const copy = loadSandbox(
       "name: shop\nredis: { replicas: 2 }\nsentinel: { downAfter: 3s }\nproduction: true\n",
     );
     expect(copy).toMatchObject({ name: "shop", production: false, stateDir: "/tmp/copy/.vedette/shop" });
@@ -20,7 +23,7 @@ describe("a sandbox's topology", () => {
   });
 
   it("makes no backups among those of the cluster", () => {
-    const copy = copyOf(
+    const copy = loadSandbox(
       'backupDir: /srv/backups\nbackup: { s3: { url: "s3://my-backups/x" }, schedule: "0 2 * * *", pointInTime: true }\n',
     );
     expect(copy.backupDir).toBe("/tmp/copy/backups");
@@ -28,22 +31,22 @@ describe("a sandbox's topology", () => {
   });
 
   it("is one of processes, whatever the cluster runs as", () => {
-    const copy = copyOf("runtime: docker\ndocker: { memory: 2gb, subnet: 172.31.7.0/24 }\nsize: dev\n");
+    const copy = loadSandbox("runtime: docker\ndocker: { memory: 2gb, subnet: 172.31.7.0/24 }\nsize: dev\n");
     expect(copy.runtime).toBe("local");
     expect(copy.redis.nodes.every(({ host }) => host === "127.0.0.1")).toBe(true);
     expect(copy.docker.memoryBytes).toBeNull();
   });
 
   it.each(["", "redis:\nsentinel:\nsecurity:\n", "# nothing\n"])("can be made of %j", (text) => {
-    expect(copyOf(text).redis.nodes).toHaveLength(4);
+    expect(loadSandbox(text).redis.nodes).toHaveLength(4);
   });
 
   it("has the alerts of the original, faster, on ports of its own", () => {
     const alerts =
       "{ RedisEvicting: off, RedisNodeDown: { for: 10s }, RedisReplicationLag: { threshold: 5 } }";
     const text = `monitoring: { prometheus: { port: 7000 }, grafana: on, alertmanager: { webhook: "http://127.0.0.1:1/x" }, alerts: ${alerts} }`;
-    expect(copyOf(text).monitoring).toBeNull();
-    const { monitoring } = copyOf(text, true);
+    expect(loadSandbox(text).monitoring).toBeNull();
+    const { monitoring } = loadSandbox(text, true);
     expect(monitoring).toMatchObject({ exporterPort: 21_007, stewardPort: 21_014, grafana: null });
     expect(monitoring).toMatchObject({ prometheus: { port: 21_015 }, alertmanager: null });
     expect(monitoring?.pace).toBeLessThan(0.1);
@@ -54,11 +57,11 @@ describe("a sandbox's topology", () => {
       RedisReplicationLag: { threshold: 5, forMs: 60_000 },
       RedisReplicaSilent: { threshold: 2 },
     });
-    expect(copyOf("monitoring: off", true).monitoring).toBeNull();
+    expect(loadSandbox("monitoring: off", true).monitoring).toBeNull();
   });
 
   it("shares no place, socket or script with the real cluster, and keeps its settings", () => {
-    const copy = copyOf(`
+    const copy = loadSandbox(`
 stateDir: /var/lib/vedette
 backupDir: /mnt/backups
 bind: 10.0.0.5
@@ -73,10 +76,10 @@ sentinel:
   nodes:
     redis-sentinel-1: { port: 7001 }
 `);
-    const all = JSON.stringify(copy);
-    expect(all).not.toMatch(/\/mnt|\/var|10\.0\.0|192\.0|\/run\/redis|7000|7001|notification/);
+    const json = JSON.stringify(copy);
+    expect(json).not.toMatch(/\/mnt|\/var|10\.0\.0|192\.0|\/run\/redis|7000|7001|notification/);
     expect(copy.security.password).toEqual({ from: "file", path: "/srv/app/secret" });
     expect(copy.redis.nodes[1]?.priority).toBe(5);
-    expect(all).toContain("512mb");
+    expect(json).toContain("512mb");
   });
 });

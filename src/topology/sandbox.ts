@@ -1,28 +1,28 @@
 import { isMap, parseDocument } from "yaml";
-import { ALERT_NAMES, ALERTS, type AlertName } from "./alerts.ts";
+import { ALERT_NAMES, ALERT_DEFAULTS, type AlertName } from "./alerts.ts";
 import type { Topology } from "./model.ts";
-import type { Monitoring } from "./monitoring.ts";
-import { proxyPorts } from "./proxy.ts";
+import type { MonitoringSettings } from "./monitoring.ts";
+import { listProxyPorts } from "./proxy.ts";
 
 /** Where each node is reached and keeps its data is the sandbox's own affair. */
-const NODE_PLACES = ["port", "bind", "announce", "dataDir"];
+const NODE_LOCATION_KEYS = ["port", "bind", "announce", "dataDir"];
 /** Files and programs outside the sandbox: a socket that the real node has, a script that pages somebody. */
-const OUTSIDE = {
+const EXTERNAL_DIRECTIVES = {
   redis: ["unixsocket", "unixsocketperm"],
   sentinel: ["notification-script", "client-reconfig-script"],
 };
 
 /** So fast that an alert which needs its condition for half a minute fires within the seconds that a drill takes. */
-const PACE = 0.01;
-const SCRAPE_MS = 500;
+const ALERT_TIME_SCALE = 0.01;
+const SCRAPE_INTERVAL_MS = 500;
 /** Replicas acknowledge once a second, so that at any pace less than this tells nothing: s. */
-const LEAST_SILENCE = 2;
+const MIN_REPLICA_SILENCE_S = 2;
 
 /** Ports that a copy needs, one after the other, from the first on. */
-export function sandboxPorts(topology: Topology, watched: boolean): number {
+export function countSandboxPorts(topology: Topology, withMonitoring: boolean): number {
   const { redis, sentinel } = topology;
-  const nodes = redis.nodes.length + sentinel.nodes.length;
-  return (watched ? 2 * nodes + 2 : nodes) + proxyPorts(topology).length;
+  const nodeCount = redis.nodes.length + sentinel.nodes.length;
+  return (withMonitoring ? 2 * nodeCount + 2 : nodeCount) + listProxyPorts(topology).length;
 }
 
 /**
@@ -30,14 +30,14 @@ export function sandboxPorts(topology: Topology, watched: boolean): number {
  * and in directories of its own, on loopback. Relative paths start from the copy's file. One that is `watched` has
  * exporters and a Prometheus too, with the alerts of the original at a faster pace.
  */
-export function sandboxTopology(
+export function renderSandboxConfig(
   text: string,
   topology: Topology,
   firstPort: number,
-  watched: boolean,
+  withMonitoring: boolean,
 ): string {
-  const given = parseDocument(text);
-  const document = isMap(given.contents) ? given : parseDocument("{}");
+  const parsed = parseDocument(text);
+  const document = isMap(parsed.contents) ? parsed : parseDocument("{}");
   // Backups of a copy among those of its original would be taken for theirs.
   for (const key of [
     "stateDir",
@@ -48,43 +48,48 @@ export function sandboxTopology(
     "redis.dataDir",
     "security.certificates",
   ])
-    drop(key.split("."));
+    deleteKey(key.split("."));
   for (const part of ["redis", "sentinel"] as const) {
-    for (const name of OUTSIDE[part]) drop([part, "config", name]);
+    for (const name of EXTERNAL_DIRECTIVES[part]) deleteKey([part, "config", name]);
     for (const { id } of topology[part].nodes) {
-      for (const place of NODE_PLACES) drop([part, "nodes", id, place]);
-      for (const name of OUTSIDE[part]) drop([part, "nodes", id, "config", name]);
+      for (const locationKey of NODE_LOCATION_KEYS) deleteKey([part, "nodes", id, locationKey]);
+      for (const name of EXTERNAL_DIRECTIVES[part]) deleteKey([part, "nodes", id, "config", name]);
     }
   }
   const sentinelPort = firstPort + topology.redis.nodes.length;
-  set(["name"], topology.name);
-  set(["runtime"], "local");
-  set(["bind"], "127.0.0.1");
+  setKey(["name"], topology.name);
+  setKey(["runtime"], "local");
+  setKey(["bind"], "127.0.0.1");
   const { monitoring } = topology;
-  const nodes = topology.redis.nodes.length + topology.sentinel.nodes.length;
-  set(
+  const nodeCount = topology.redis.nodes.length + topology.sentinel.nodes.length;
+  setKey(
     ["monitoring"],
-    watched && monitoring !== null ? watching(monitoring, firstPort + nodes, nodes) : "off",
+    withMonitoring && monitoring !== null
+      ? createMonitoringSection(monitoring, firstPort + nodeCount, nodeCount)
+      : "off",
   );
-  set(
+  setKey(
     ["proxy"],
-    leading(topology, firstPort + sandboxPorts(topology, watched) - proxyPorts(topology).length),
+    createProxySection(
+      topology,
+      firstPort + countSandboxPorts(topology, withMonitoring) - listProxyPorts(topology).length,
+    ),
   );
-  set(["console"], "off");
-  set(["production"], false);
-  set(["redis", "port"], firstPort);
-  set(["sentinel", "port"], sentinelPort);
+  setKey(["console"], "off");
+  setKey(["production"], false);
+  setKey(["redis", "port"], firstPort);
+  setKey(["sentinel", "port"], sentinelPort);
   // A password of its own, where the real one is generated; and certificates, for the real ones are not for loopback.
   const { password } = topology.security;
-  if (password?.from === "file") set(["security", "passwordFile"], password.path);
+  if (password?.from === "file") setKey(["security", "passwordFile"], password.path);
   return document.toString();
 
-  function drop(keys: string[]): void {
-    const around = document.getIn(keys.slice(0, -1), true);
-    if (isMap(around)) document.deleteIn(keys);
+  function deleteKey(keys: string[]): void {
+    const parent = document.getIn(keys.slice(0, -1), true);
+    if (isMap(parent)) document.deleteIn(keys);
   }
 
-  function set(keys: string[], value: unknown): void {
+  function setKey(keys: string[], value: unknown): void {
     const [first = ""] = keys;
     // `redis:` with nothing behind it is an empty mapping to us, and null to YAML, into which no key can be put.
     if (keys.length > 1 && !isMap(document.get(first, true))) document.delete(first);
@@ -93,7 +98,7 @@ export function sandboxTopology(
 }
 
 /** The proxy, where there is one, on ports from this one on. */
-function leading({ proxy }: Topology, port: number): unknown {
+function createProxySection({ proxy }: Topology, port: number): unknown {
   if (proxy === null) return "off";
   const { readPort, statsPort, checkMs } = proxy;
   return {
@@ -104,23 +109,32 @@ function leading({ proxy }: Topology, port: number): unknown {
   };
 }
 
-function watching({ alerts }: Monitoring, port: number, nodes: number): Record<string, unknown> {
+function createMonitoringSection(
+  { alerts }: MonitoringSettings,
+  port: number,
+  nodeCount: number,
+): Record<string, unknown> {
   return {
     exporters: { port },
-    steward: { port: port + nodes },
-    prometheus: { port: port + nodes + 1, scrapeInterval: `${SCRAPE_MS}ms` },
+    steward: { port: port + nodeCount },
+    prometheus: { port: port + nodeCount + 1, scrapeInterval: `${SCRAPE_INTERVAL_MS}ms` },
     grafana: "off",
-    pace: PACE,
-    alerts: Object.fromEntries(ALERT_NAMES.map((name) => [name, paced(name, alerts[name])])),
+    pace: ALERT_TIME_SCALE,
+    alerts: Object.fromEntries(ALERT_NAMES.map((name) => [name, createAlertSection(name, alerts[name])])),
   };
 }
 
 /** The pace applies to how long a condition must hold, and not to what is measured. */
-function paced(name: AlertName, settings: Monitoring["alerts"][AlertName]): unknown {
+function createAlertSection(name: AlertName, settings: MonitoringSettings["alerts"][AlertName]): unknown {
   if (settings === null) return "off";
   const { forMs, threshold } = settings;
-  const hold = forMs === ALERTS[name].forMs ? {} : { for: `${forMs}ms` };
-  if (threshold === null) return hold;
-  const seconds = name === "RedisReplicaSilent";
-  return { ...hold, threshold: seconds ? Math.max(LEAST_SILENCE, Math.round(threshold * PACE)) : threshold };
+  const forOverride = forMs === ALERT_DEFAULTS[name].forMs ? {} : { for: `${forMs}ms` };
+  if (threshold === null) return forOverride;
+  const isDuration = name === "RedisReplicaSilent";
+  return {
+    ...forOverride,
+    threshold: isDuration
+      ? Math.max(MIN_REPLICA_SILENCE_S, Math.round(threshold * ALERT_TIME_SCALE))
+      : threshold,
+  };
 }

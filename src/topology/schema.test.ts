@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { schemaFor, topologySchema } from "./schema.ts";
+import { createPartialConfigSchema, getConfigSchema } from "./schema.ts";
 
 it.each([
   [{}],
@@ -7,8 +7,10 @@ it.each([
   [{ redis: { replicas: "many" }, monitoring: "perhaps", backup: { schedule: 5 } }],
   [{ nmae: "a", security: { auth: "acl", tsl: "on" }, logs: null }],
   [["a", "list"]],
-])("judges a file by its own keys as by all: %j", (written) => {
-  const [own, all] = [schemaFor(written), topologySchema()].map((schema) => schema.safeParse(written));
-  expect(own?.data).toEqual(all?.data);
-  expect(own?.error?.issues).toEqual(all?.error?.issues);
+])("judges a file by its own keys as by all: %j", (raw) => {
+  const [partial, full] = [createPartialConfigSchema(raw), getConfigSchema()].map((schema) =>
+    schema.safeParse(raw),
+  );
+  expect(partial?.data).toEqual(full?.data);
+  expect(partial?.error?.issues).toEqual(full?.error?.issues);
 });

@@ -1,143 +1,149 @@
 import * as z from "zod";
-import { REDIS, SENTINEL } from "./node-keys.ts";
-import { SETTINGS } from "./settings.ts";
-import { must } from "./shapes.ts";
-import type { Problems } from "./problems.ts";
-import { didYouMean } from "./suggest.ts";
-import { knownDirectives, type ConfigFile } from "./directives.ts";
-import { ownedHint } from "./owned-directives.ts";
+import { REDIS_SECTION, SENTINEL_SECTION } from "./node-keys.ts";
+import { ROOT_SECTION } from "./settings.ts";
+import { mustError } from "./shapes.ts";
+import type { ProblemCollector } from "./problems.ts";
+import { formatTypoSuggestion } from "./suggest.ts";
+import { listKnownDirectives, type ConfFileKind } from "./directives.ts";
+import { getReservedDirectiveHint } from "./owned-directives.ts";
 
 /** The contents of a file, key by key: of the right shape, and as it is written. */
-export type RawTopology = Record<string, unknown>;
+export type RawConfig = Record<string, unknown>;
 
-let built: z.ZodType<RawTopology> | null = null;
+let cachedSchema: z.ZodType<RawConfig> | null = null;
 
 /** The shape of a topology file, made of its keys. Cross-field rules are in rules.ts. */
-export function topologySchema(): z.ZodType<RawTopology> {
-  return (built ??= schemaWith(() => true));
+export function getConfigSchema(): z.ZodType<RawConfig> {
+  return (cachedSchema ??= createSchema(() => true));
 }
 
 /** The same for a file that has these keys and no others: all of them take a tenth of a command's time to build. */
-export function schemaFor(written: object): z.ZodType<RawTopology> {
-  return schemaWith((name) => name in written);
+export function createPartialConfigSchema(raw: object): z.ZodType<RawConfig> {
+  return createSchema((name) => name in raw);
 }
 
-function schemaWith(wanted: (name: string) => boolean): z.ZodType<RawTopology> {
+function createSchema(isIncluded: (name: string) => boolean): z.ZodType<RawConfig> {
   return z.strictObject(
     {
-      ...SETTINGS.mapping(wanted).shape,
-      ...(wanted("redis") && { redis: REDIS.shape() }),
-      ...(wanted("sentinel") && { sentinel: SENTINEL.shape() }),
+      ...ROOT_SECTION.createMappingSchema(isIncluded).shape,
+      ...(isIncluded("redis") && { redis: REDIS_SECTION.createSchema() }),
+      ...(isIncluded("sentinel") && { sentinel: SENTINEL_SECTION.createSchema() }),
     },
-    must("be a mapping of keys such as name, redis and sentinel"),
+    mustError("be a mapping of keys such as name, redis and sentinel"),
   );
 }
 
 /** The keys that may stand at `path`, for did-you-mean. */
-export function keysAt(path: readonly PropertyKey[]): string[] {
-  let schema: z.core.$ZodType = topologySchema();
+export function listConfigKeys(path: readonly PropertyKey[]): string[] {
+  let schema: z.core.$ZodType = getConfigSchema();
   for (const step of path) {
-    schema = unwrapped(schema);
+    schema = unwrapSchema(schema);
     if (schema instanceof z.ZodRecord) schema = schema.valueType;
     else if (schema instanceof z.ZodObject) schema = schema.shape[String(step)] ?? z.never();
     else return [];
   }
-  const found = unwrapped(schema);
-  return found instanceof z.ZodObject ? Object.keys(found.shape) : [];
+  const inner = unwrapSchema(schema);
+  return inner instanceof z.ZodObject ? Object.keys(inner.shape) : [];
 }
 
-function unwrapped(schema: z.core.$ZodType): z.core.$ZodType {
-  if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable) return unwrapped(schema.unwrap());
+function unwrapSchema(schema: z.core.$ZodType): z.core.$ZodType {
+  if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable)
+    return unwrapSchema(schema.unwrap());
   if (schema instanceof z.ZodUnion)
-    return unwrapped(schema.options.find((each) => unwrapped(each) instanceof z.ZodObject) ?? z.never());
+    return unwrapSchema(
+      schema.options.find((option) => unwrapSchema(option) instanceof z.ZodObject) ?? z.never(),
+    );
   return schema;
 }
 
 type Issue = z.core.$ZodIssue;
 
 /** A command reads one file; what goes on reads it again, and keeps what is built. */
-let isFirst = true;
+let isFirstValidation = true;
 
 /**
  * Checks the shape of a parsed document and reports everything that does not fit.
  *
  * What does not fit is left out of the result, so that the rules can still judge the rest of the file.
  */
-export function checkShape(value: unknown, problems: Problems): RawTopology {
-  const schema = isFirst && isContainer(value) ? schemaFor(value) : topologySchema();
-  isFirst = false;
+export function validateConfigSchema(value: unknown, problems: ProblemCollector): RawConfig {
+  const schema =
+    isFirstValidation && isContainer(value) ? createPartialConfigSchema(value) : getConfigSchema();
+  isFirstValidation = false;
   // Each round removes at least one value; a value hides no more than the unions around it.
   for (let round = 0; round < 1000; round++) {
     const parsed = schema.safeParse(value ?? {});
     if (parsed.success) return parsed.data;
-    const issues = parsed.error.issues.flatMap(inside);
-    for (const issue of issues) report(issue, value, problems);
+    const issues = parsed.error.issues.flatMap(expandUnionIssue);
+    for (const issue of issues) reportIssue(issue, value, problems);
     for (const issue of issues) {
       if (issue.path.length === 0 && issue.code !== "unrecognized_keys") return {};
-      prune(value, issue);
+      removeInvalidValue(value, issue);
     }
   }
   return {};
 }
 
-function report(issue: Issue, value: unknown, problems: Problems): void {
-  const key = keyOf(issue.path);
+function reportIssue(issue: Issue, value: unknown, problems: ProblemCollector): void {
+  const key = formatKeyPath(issue.path);
   if (issue.code !== "unrecognized_keys") {
-    const found = valueAt(value, issue.path);
+    const found = getValueAt(value, issue.path);
     if (found === undefined && key !== "") return reportMissing(issue, problems);
     problems.error(key === "" ? null : key, issue.message, { found });
     return;
   }
-  const known = keysAt(issue.path);
+  const known = listConfigKeys(issue.path);
   for (const unknown of issue.keys) {
-    const around = key === "" ? "vedette.yaml" : key;
-    problems.error(key === "" ? unknown : `${key}.${unknown}`, `is not a key of ${around}`, {
+    const parentName = key === "" ? "vedette.yaml" : key;
+    problems.error(key === "" ? unknown : `${key}.${unknown}`, `is not a key of ${parentName}`, {
       atKey: true,
-      hint: didYouMean(unknown, known) ?? `known keys: ${known.join(", ")}`,
+      hint: formatTypoSuggestion(unknown, known) ?? `known keys: ${known.join(", ")}`,
     });
   }
 }
 
 /** `needs from: an e-mail address`, at what it is missing from. */
-function reportMissing({ path, message }: Issue, problems: Problems): void {
-  const what = message.replace(/^must be /, "");
-  problems.error(keyOf(path.slice(0, -1)), `needs ${String(path.at(-1))}: ${what}`);
+function reportMissing({ path, message }: Issue, problems: ProblemCollector): void {
+  const expected = message.replace(/^must be /, "");
+  problems.error(formatKeyPath(path.slice(0, -1)), `needs ${String(path.at(-1))}: ${expected}`);
 }
 
 /** A list or a mapping that fits but for something within fails as a union; what is within is what is wrong. */
-function inside(issue: Issue): Issue[] {
+function expandUnionIssue(issue: Issue): Issue[] {
   if (issue.code !== "invalid_union") return [issue];
-  const isWithin = ({ path, code }: Issue) => path.length > 0 || code === "unrecognized_keys";
-  const fitting = issue.errors.find((branch) => branch.length > 0 && branch.every(isWithin));
-  if (fitting === undefined) return [issue];
-  return fitting.flatMap((deeper) => inside({ ...deeper, path: [...issue.path, ...deeper.path] }));
+  const isNested = ({ path, code }: Issue) => path.length > 0 || code === "unrecognized_keys";
+  const matchingBranch = issue.errors.find((branch) => branch.length > 0 && branch.every(isNested));
+  if (matchingBranch === undefined) return [issue];
+  return matchingBranch.flatMap((nested) =>
+    expandUnionIssue({ ...nested, path: [...issue.path, ...nested.path] }),
+  );
 }
 
-function keyOf(path: readonly PropertyKey[]): string {
+function formatKeyPath(path: readonly PropertyKey[]): string {
   return path.reduce<string>((key, step) => {
     if (typeof step === "number") return `${key}[${step}]`;
     return key === "" ? String(step) : `${key}.${String(step)}`;
   }, "");
 }
 
-function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
-  return path.reduce<unknown>((inside, step) => (isContainer(inside) ? inside[step] : undefined), value);
+function getValueAt(value: unknown, path: readonly PropertyKey[]): unknown {
+  return path.reduce<unknown>((parent, step) => (isContainer(parent) ? parent[step] : undefined), value);
 }
 
-function prune(value: unknown, issue: Issue): void {
+function removeInvalidValue(value: unknown, issue: Issue): void {
   if (issue.code === "unrecognized_keys") {
-    const owner = valueAt(value, issue.path);
-    if (isContainer(owner)) for (const key of issue.keys) delete owner[key];
+    const parent = getValueAt(value, issue.path);
+    if (isContainer(parent)) for (const key of issue.keys) delete parent[key];
     return;
   }
   // A list with one bad element says nothing reliable as a whole.
-  const list = issue.path.findIndex((step) => typeof step === "number");
-  const whole = list === -1 ? issue.path : issue.path.slice(0, list);
+  const listDepth = issue.path.findIndex((step) => typeof step === "number");
+  const valuePath = listDepth === -1 ? issue.path : issue.path.slice(0, listDepth);
   // Nor does a mapping that lacks what it needs.
-  const path = valueAt(value, whole) === undefined ? whole.slice(0, -1) : whole;
-  const owner = valueAt(value, path.slice(0, -1));
+  const path = getValueAt(value, valuePath) === undefined ? valuePath.slice(0, -1) : valuePath;
+  const parent = getValueAt(value, path.slice(0, -1));
   const last = path.at(-1);
-  if (isContainer(owner) && last !== undefined) delete owner[last];
+  if (isContainer(parent) && last !== undefined) delete parent[last];
 }
 
 function isContainer(value: unknown): value is Record<PropertyKey, unknown> {
@@ -145,18 +151,18 @@ function isContainer(value: unknown): value is Record<PropertyKey, unknown> {
 }
 
 /** The JSON Schema (2020-12) of a topology file, for editors. */
-export function topologyJsonSchema(): Record<string, unknown> {
-  const schema = z.toJSONSchema(topologySchema(), { io: "input" });
+export function createConfigJsonSchema(): Record<string, unknown> {
+  const schema = z.toJSONSchema(getConfigSchema(), { io: "input" });
   for (const file of ["redis", "sentinel"] as const) {
     const definition = schema.$defs?.[`${file}Config`];
-    if (definition !== undefined) definition.properties = directiveProperties(file);
+    if (definition !== undefined) definition.properties = createDirectiveProperties(file);
   }
   const { $schema, ...rest } = schema;
   return { $schema, title: "Vedette topology", ...rest };
 }
 
 /** Known directives, so that editors complete them. */
-function directiveProperties(file: ConfigFile): Record<string, z.core.JSONSchema.JSONSchema> {
-  const names = knownDirectives(file).filter((name) => ownedHint(file, name) === null);
+function createDirectiveProperties(file: ConfFileKind): Record<string, z.core.JSONSchema.JSONSchema> {
+  const names = listKnownDirectives(file).filter((name) => getReservedDirectiveHint(file, name) === null);
   return Object.fromEntries(names.toSorted().map((name) => [name, {}]));
 }

@@ -1,83 +1,92 @@
 import * as z from "zod";
-import type { Key, Row } from "./keys.ts";
-import { described, MAPPING, must } from "./shapes.ts";
+import type { ConfigKey, SettingRow } from "./keys.ts";
+import { withDescription, MAPPING_ERROR, mustError } from "./shapes.ts";
 
-type Keys = Record<string, Key<unknown>>;
+type KeyTable = Record<string, ConfigKey<unknown>>;
 
 /** The values of these keys, by field. */
-export type ValuesOf<Of extends Keys> = {
+export type ResolvedValues<Of extends KeyTable> = {
   [Field in keyof Of]: ReturnType<Of[Field]["read"]>;
 };
 
 /** A key with keys below it. */
-export interface Section<Value> extends Key<Value> {
+export interface ConfigSection<Value> extends ConfigKey<Value> {
   /** Its shape where it is there; of some of its keys alone, if wished. */
-  mapping(wanted?: (name: string) => boolean): z.ZodObject;
+  createMappingSchema(isIncluded?: (name: string) => boolean): z.ZodObject;
   /** Of the keys that `value` has. */
-  rows(value: Partial<Value>, path: string): Row[];
+  toRows(value: Partial<Value>, path: string): SettingRow[];
 }
 
 /**
  * A mapping with these keys, in the order in which people see them. The path of a section is that of its key; it is empty for
  * the file as a whole.
  */
-export function section<Of extends Keys>(keys: Of, about?: string): Section<ValuesOf<Of>> {
+export function defineSection<Of extends KeyTable>(
+  keys: Of,
+  description?: string,
+): ConfigSection<ResolvedValues<Of>> {
   const entries = Object.entries(keys).map(([field, key]) => ({ field, key, name: key.name ?? field }));
-  const below = (path: string, name: string) => (path === "" ? name : `${path}.${name}`);
-  const mapping = (wanted: (name: string) => boolean = () => true) => {
-    const shapes = entries.filter(({ name }) => wanted(name)).map(({ name, key }) => [name, key.shape()]);
-    return z.strictObject(Object.fromEntries(shapes), MAPPING);
+  const joinKeyPath = (path: string, name: string) => (path === "" ? name : `${path}.${name}`);
+  const createMappingSchema = (isIncluded: (name: string) => boolean = () => true) => {
+    const shapes = entries
+      .filter(({ name }) => isIncluded(name))
+      .map(({ name, key }) => [name, key.createSchema()]);
+    return z.strictObject(Object.fromEntries(shapes), MAPPING_ERROR);
   };
   return {
-    mapping,
-    shape: () => described(mapping(), about).nullish(),
-    read(written, path, values) {
-      const given = (written ?? {}) as Record<string, unknown>;
+    createMappingSchema,
+    createSchema: () => withDescription(createMappingSchema(), description).nullish(),
+    read(raw, path, values) {
+      const rawValues = (raw ?? {}) as Record<string, unknown>;
       return Object.fromEntries(
-        entries.map(({ field, key, name }) => [field, key.read(given[name], below(path, name), values)]),
-      ) as ValuesOf<Of>;
+        entries.map(({ field, key, name }) => [
+          field,
+          key.read(rawValues[name], joinKeyPath(path, name), values),
+        ]),
+      ) as ResolvedValues<Of>;
     },
-    rows: (value, path) =>
+    toRows: (value, path) =>
       entries.flatMap(({ field, key, name }) =>
-        field in value ? key.rows(value[field], below(path, name)) : [],
+        field in value ? key.toRows(value[field], joinKeyPath(path, name)) : [],
       ),
   };
 }
 
 /** A section that may be `on` or `off` as a whole: null when it is off. */
-export function switchable<Value>(
-  inside: Section<Value>,
-  standard: "on" | "off",
-  about?: string,
-): Key<Value | null> {
-  const onOff = () => z.union([z.enum(["on", "off"]), inside.mapping()], must("be on, off or a mapping"));
+export function switchableSection<Value>(
+  inner: ConfigSection<Value>,
+  defaultState: "on" | "off",
+  description?: string,
+): ConfigKey<Value | null> {
+  const createUnionSchema = () =>
+    z.union([z.enum(["on", "off"]), inner.createMappingSchema()], mustError("be on, off or a mapping"));
   return {
-    shape: () => described(onOff(), about).nullish(),
-    read(written, path, values) {
-      const given = written == null ? undefined : written === "off" ? "off" : "on";
-      const state = values.pick<"on" | "off">(path, given, standard);
-      return state === "off" ? null : inside.read(typeof written === "string" ? {} : written, path, values);
+    createSchema: () => withDescription(createUnionSchema(), description).nullish(),
+    read(raw, path, values) {
+      const configuredState = raw == null ? undefined : raw === "off" ? "off" : "on";
+      const state = values.resolve<"on" | "off">(path, configuredState, defaultState);
+      return state === "off" ? null : inner.read(typeof raw === "string" ? {} : raw, path, values);
     },
-    rows: (value, path) => (value === null ? [[path, "off"]] : inside.rows(value, path)),
+    toRows: (value, path) => (value === null ? [[path, "off"]] : inner.toRows(value, path)),
   };
 }
 
 /** A switchable section that has a row of its own also where it is on. */
-export function shownWhenOn<Value>(inside: Key<Value | null>): Key<Value | null> {
+export function withEnabledRow<Value>(inner: ConfigKey<Value | null>): ConfigKey<Value | null> {
   return {
-    ...inside,
-    rows: (value, path) => [
-      ...(value === null ? [] : [[path, "on"] satisfies Row]),
-      ...inside.rows(value, path),
+    ...inner,
+    toRows: (value, path) => [
+      ...(value === null ? [] : [[path, "on"] satisfies SettingRow]),
+      ...inner.toRows(value, path),
     ],
   };
 }
 
 /** A section that need not be there: null without it. */
-export function maybe<Value>(inside: Section<Value>): Key<Value | null> {
+export function optionalSection<Value>(inner: ConfigSection<Value>): ConfigKey<Value | null> {
   return {
-    shape: () => inside.shape(),
-    read: (written, path, values) => (written == null ? null : inside.read(written, path, values)),
-    rows: (value, path) => (value === null ? [[path, "none"]] : inside.rows(value, path)),
+    createSchema: () => inner.createSchema(),
+    read: (raw, path, values) => (raw == null ? null : inner.read(raw, path, values)),
+    toRows: (value, path) => (value === null ? [[path, "none"]] : inner.toRows(value, path)),
   };
 }

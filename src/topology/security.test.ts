@@ -1,12 +1,13 @@
 import { describe, expect, it } from "vitest";
 import { UsageError } from "../errors.ts";
-import { explainTopology } from "./explain.ts";
+import { listEffectiveSettings } from "./explain.ts";
 import { parseTopology } from "./load.ts";
-import { tlsFilesOf } from "./security.ts";
+import { getTlsFiles } from "./security.ts";
 
-const securityOf = (text: string) => parseTopology(text, "/w/vedette.yaml", "vedette.yaml").topology.security;
+const loadSecurity = (text: string) =>
+  parseTopology(text, "/w/vedette.yaml", "vedette.yaml").topology.security;
 
-const BAD = [
+const INVALID_CONFIGS = [
   [
     "injection into a user",
     'security: { auth: acl, application: { name: "app on nopass" } }',
@@ -40,18 +41,20 @@ const BAD = [
 ] as const;
 
 describe("security", () => {
-  it.each(BAD)("refuses %s", (_, text, said) => {
-    expect(() => securityOf(text)).toThrow(UsageError);
-    expect(() => securityOf(text)).toThrow(said);
+  it.each(INVALID_CONFIGS)("refuses %s", (_, text, message) => {
+    expect(() => loadSecurity(text)).toThrow(UsageError);
+    expect(() => loadSecurity(text)).toThrow(message);
   });
 
   it("generates what is not named: the application's password, and every certificate", () => {
-    const { password, tls, application } = securityOf("security: { auth: acl, tls: on }");
+    const { password, tls, application } = loadSecurity("security: { auth: acl, tls: on }");
     expect(password).toEqual({ from: "generated", path: "/w/.vedette/mymaster/secrets/app" });
     expect(application.commands).toContain("-@dangerous");
-    const more = securityOf('security: { auth: acl, application: { commands: ["+@default", "+sort"] } }');
-    expect(more.application.commands).toEqual([...application.commands, "+sort"]);
-    expect(tls && tlsFilesOf(tls, "redis-master")).toEqual({
+    const extended = loadSecurity(
+      'security: { auth: acl, application: { commands: ["+@default", "+sort"] } }',
+    );
+    expect(extended.application.commands).toEqual([...application.commands, "+sort"]);
+    expect(tls && getTlsFiles(tls, "redis-master")).toEqual({
       ca: "/w/.vedette/mymaster/tls/ca.crt",
       cert: "/w/.vedette/mymaster/tls/redis-master.crt",
       key: "/w/.vedette/mymaster/tls/redis-master.key",
@@ -59,31 +62,32 @@ describe("security", () => {
   });
 
   it("is one word for all that Vedette does by itself, and for nothing", () => {
-    expect(securityOf("security: on")).toEqual(securityOf("security: { auth: acl, tls: on }"));
-    expect(securityOf("security: off")).toEqual(securityOf(""));
-    const rows = explainTopology(parseTopology("name: a\nsecurity: on", "/w/vedette.yaml", "vedette.yaml"));
+    expect(loadSecurity("security: on")).toEqual(loadSecurity("security: { auth: acl, tls: on }"));
+    expect(loadSecurity("security: off")).toEqual(loadSecurity(""));
+    const rows = listEffectiveSettings(
+      parseTopology("name: a\nsecurity: on", "/w/vedette.yaml", "vedette.yaml"),
+    );
     for (const key of ["security.auth", "security.tls"])
       expect(rows.find((row) => row.key === key)?.origin).toBe("vedette.yaml:2:1");
-    expect(() => securityOf("security: yes")).toThrow("must be on, off or a mapping");
-    expect(() => securityOf("security: { atuh: acl }")).toThrow("did you mean");
+    expect(() => loadSecurity("security: yes")).toThrow("must be on, off or a mapping");
+    expect(() => loadSecurity("security: { atuh: acl }")).toThrow("did you mean");
   });
 
   it("asks no client for a certificate beside the user's own, which may be for servers alone, unless it must", () => {
-    const asked = (word: string) =>
-      securityOf(`security: { tls: on, certificates: { ca: a, cert: b, key: c }${word} }`).tls?.clients;
-    expect(["", ", clientCertificates: optional", ", clientCertificates: required"].map(asked)).toEqual([
-      "off",
-      "off",
-      "required",
-    ]);
-    expect(securityOf("security: { tls: on }").tls?.clients).toBe("optional");
+    const getClientCertMode = (extraYaml: string) =>
+      loadSecurity(`security: { tls: on, certificates: { ca: a, cert: b, key: c }${extraYaml} }`).tls
+        ?.clients;
+    expect(
+      ["", ", clientCertificates: optional", ", clientCertificates: required"].map(getClientCertMode),
+    ).toEqual(["off", "off", "required"]);
+    expect(loadSecurity("security: { tls: on }").tls?.clients).toBe("optional");
   });
 
   it("takes certificates of the user's, the same for every node", () => {
-    const { tls } = securityOf(
+    const { tls } = loadSecurity(
       "security: { tls: on, certificates: { ca: ca.crt, cert: c.crt, key: /k/c.key } }",
     );
-    expect(tls && tlsFilesOf(tls, "redis-slave-1")).toEqual({
+    expect(tls && getTlsFiles(tls, "redis-slave-1")).toEqual({
       ca: "/w/ca.crt",
       cert: "/w/c.crt",
       key: "/k/c.key",

@@ -1,12 +1,12 @@
 import { basename, join } from "node:path";
-import type { ApplicationRules } from "./users.ts";
+import type { ApplicationAcl } from "./users.ts";
 
-export const AUTHS = ["off", "password", "acl"] as const;
-export type Auth = (typeof AUTHS)[number];
+export const AUTH_MODES = ["off", "password", "acl"] as const;
+export type AuthMode = (typeof AUTH_MODES)[number];
 
 /** `tls-auth-clients` calls them no, optional and yes. */
-export const CLIENT_CERTIFICATES = ["off", "optional", "required"] as const;
-export type ClientCertificates = (typeof CLIENT_CERTIFICATES)[number];
+export const CLIENT_CERT_MODES = ["off", "optional", "required"] as const;
+export type ClientCertMode = (typeof CLIENT_CERT_MODES)[number];
 
 /** Where a secret comes from. Paths are absolute. */
 export type SecretSource =
@@ -25,7 +25,7 @@ export interface TlsFiles {
 }
 
 export interface TlsSettings {
-  clients: ClientCertificates;
+  clients: ClientCertMode;
   /** The user's own, for every node and every client of Vedette's; null where each gets one that is made. */
   own: TlsFiles | null;
   /** The Secret of Kubernetes from which pods have `own`; absent elsewhere. */
@@ -35,38 +35,43 @@ export interface TlsSettings {
 }
 
 export interface SecuritySettings {
-  auth: Auth;
+  auth: AuthMode;
   /** Of the password of every node and Sentinel, with `acl` of the application's; null without one. */
   password: SecretSource | null;
-  application: ApplicationRules;
+  application: ApplicationAcl;
   /** Null where nodes speak plain text. */
   tls: TlsSettings | null;
 }
 
 /** The files of a node's certificate, or of `client`: Vedette's own. */
-export function tlsFilesOf({ own, dir }: TlsSettings, who: string): TlsFiles {
-  return own ?? { ca: join(dir, "ca.crt"), cert: join(dir, `${who}.crt`), key: join(dir, `${who}.key`) };
+export function getTlsFiles({ own, dir }: TlsSettings, identity: string): TlsFiles {
+  return (
+    own ?? { ca: join(dir, "ca.crt"), cert: join(dir, `${identity}.crt`), key: join(dir, `${identity}.key`) }
+  );
 }
 
 /** Where one of `own` is to be changed, for people. */
-export function placeOf({ secret }: TlsSettings, file: string): string {
+export function describeTlsFileLocation({ secret }: TlsSettings, file: string): string {
   return secret === undefined ? file : `${basename(file)} of the Secret ${secret.name}`;
 }
 
 /** The file that holds a secret, for those who mount it; null when it is in none. */
-export function secretFile(source: SecretSource | null): string | null {
+export function getSecretFilePath(source: SecretSource | null): string | null {
   return source?.from === "file" || source?.from === "generated" ? source.path : null;
 }
 
 /** Where a secret is, for people: a path, `$REDIS_PASSWORD`, `pass show redis`. */
-export function describeSource(source: SecretSource | null): string {
+export function describeSecretSource(source: SecretSource | null): string {
   if (source === null) return "none";
   if (source.from === "environment") return `$${source.name}`;
   return source.from === "command" ? source.command : source.path;
 }
 
 /** Passwords and certificates that Vedette makes are in the state directory. */
-export function keptIn({ password, tls, ...security }: SecuritySettings, stateDir: string): SecuritySettings {
+export function resolveSecretPaths(
+  { password, tls, ...security }: SecuritySettings,
+  stateDir: string,
+): SecuritySettings {
   return {
     ...security,
     password:

@@ -1,73 +1,76 @@
 import * as z from "zod";
-import { isBind, isHost } from "./names.ts";
-import { DURATION, SIZE } from "./units.ts";
+import { isValidBind, isValidHost } from "./names.ts";
+import { DURATION_PATTERN, SIZE_PATTERN } from "./units.ts";
 
 /** The shapes of the values of a topology file. Each says in its own words what it must be. */
 
-export function must(be: string) {
-  return { error: `must ${be}` };
+export function mustError(requirement: string) {
+  return { error: `must ${requirement}` };
 }
 
-export function described(shape: z.ZodType, about: string | undefined): z.ZodType {
-  return about === undefined ? shape : shape.describe(about);
+export function withDescription(schema: z.ZodType, description: string | undefined): z.ZodType {
+  return description === undefined ? schema : schema.describe(description);
 }
 
-export const MAPPING = must("be a mapping");
+export const MAPPING_ERROR = mustError("be a mapping");
 
-export function text(what: string, fits: RegExp | ((text: string) => boolean)): z.ZodString {
-  const message = must(`be ${what}`);
-  const any = z.string(message);
-  return fits instanceof RegExp ? any.regex(fits, message) : any.refine(fits, message);
+export function stringSchema(
+  description: string,
+  constraint: RegExp | ((value: string) => boolean),
+): z.ZodString {
+  const message = mustError(`be ${description}`);
+  const base = z.string(message);
+  return constraint instanceof RegExp ? base.regex(constraint, message) : base.refine(constraint, message);
 }
 
-export function oneOf<const Options extends readonly string[]>(options: Options) {
-  return z.enum(options, must(`be one of ${options.join(", ")}`));
+export function enumSchema<const Options extends readonly string[]>(options: Options) {
+  return z.enum(options, mustError(`be one of ${options.join(", ")}`));
 }
 
-export function onOff() {
-  return z.enum(["on", "off"], must("be on or off"));
+export function onOffSchema() {
+  return z.enum(["on", "off"], mustError("be on or off"));
 }
 
-export function yesNo() {
-  return z.boolean(must("be true or false"));
+export function booleanSchema() {
+  return z.boolean(mustError("be true or false"));
 }
 
-export function whole(min: number, max: number) {
-  const message = must(`be a whole number from ${min} to ${max}`);
+export function integerSchema(min: number, max: number) {
+  const message = mustError(`be a whole number from ${min} to ${max}`);
   return z.int(message).min(min, message).max(max, message);
 }
 
-export function port() {
-  return whole(1, 65_535);
+export function portSchema() {
+  return integerSchema(1, 65_535);
 }
 
-export function portOrOff() {
-  return z.union([z.literal("off"), port()], must("be a port or off"));
+export function portOrOffSchema() {
+  return z.union([z.literal("off"), portSchema()], mustError("be a port or off"));
 }
 
-export function duration() {
-  return text("a duration with its unit, such as 5s, 500ms or 2m", DURATION);
+export function durationSchema() {
+  return stringSchema("a duration with its unit, such as 5s, 500ms or 2m", DURATION_PATTERN);
 }
 
-export function size() {
-  const message = must("be a size such as 10mb, 512kb or a number of bytes");
-  return z.union([z.string(message).regex(SIZE, message), z.int(message).min(0, message)], message);
+export function sizeSchema() {
+  const message = mustError("be a size such as 10mb, 512kb or a number of bytes");
+  return z.union([z.string(message).regex(SIZE_PATTERN, message), z.int(message).min(0, message)], message);
 }
 
-export function path(what: string) {
-  const message = must(`be the path of ${what}`);
+export function pathSchema(description: string) {
+  const message = mustError(`be the path of ${description}`);
   return z
     .string(message)
     .min(1, message)
     .regex(/^\P{Cc}*$/u, message);
 }
 
-export function host() {
-  return text("an IP address or a host name", isHost);
+export function hostSchema() {
+  return stringSchema("an IP address or a host name", isValidHost);
 }
 
-export function addresses() {
-  const message = must("be an address or a list of addresses to listen on");
-  const entry = z.string(message).refine(isBind, message);
+export function bindAddressesSchema() {
+  const message = mustError("be an address or a list of addresses to listen on");
+  const entry = z.string(message).refine(isValidBind, message);
   return z.union([entry, z.array(entry, message).min(1, message)], message);
 }

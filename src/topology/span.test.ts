@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lasts } from "./span.ts";
+import { isWindowActive } from "./span.ts";
 
 const HOUR = 3_600_000;
 
@@ -9,5 +9,5 @@ it.each([
   ["when the clock was put right by a second", -1_000, true],
   ["when it was noted by a clock that was two hours ahead", -2 * HOUR, false],
 ])("a span lasts, %s: %i ms after its beginning", (_, now, expected) => {
-  expect(lasts({ since: 0, until: HOUR }, now)).toBe(expected);
+  expect(isWindowActive({ since: 0, until: HOUR }, now)).toBe(expected);
 });

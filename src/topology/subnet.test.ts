@@ -1,5 +1,11 @@
 import { expect, it } from "vitest";
-import { addressOf, dynamicRange, isSubnet, isWithin, overlap } from "./subnet.ts";
+import {
+  getNodeSubnetAddress,
+  getDynamicIpRange,
+  isValidClusterSubnet,
+  isInSubnet,
+  hasCidrOverlap,
+} from "./subnet.ts";
 
 it.each([
   ["172.28.0.0/24", true],
@@ -18,7 +24,9 @@ it.each([
   ["172.28.0.0/ 24", false],
   ["172.28.0/24", false],
   ["172.28.0.0", false],
-])("%s is a subnet that a cluster can have: %s", (text, expected) => expect(isSubnet(text)).toBe(expected));
+])("%s is a subnet that a cluster can have: %s", (text, expected) =>
+  expect(isValidClusterSubnet(text)).toBe(expected),
+);
 
 it.each([
   ["172.28.0.0/24", "172.28.0.224/27"],
@@ -26,12 +34,15 @@ it.each([
   ["172.28.16.0/20", "172.28.24.0/21"],
   ["172.28.0.0/16", "172.28.128.0/17"],
 ])("in %s Docker chooses from %s, where no node is", (subnet, expected) => {
-  const range = dynamicRange(subnet);
+  const range = getDynamicIpRange(subnet);
   expect(range).toBe(expected);
-  expect(overlap(range, subnet)).toBe(true);
-  for (const address of [addressOf(subnet, "redis", 0), addressOf(subnet, "sentinel", 99)]) {
-    expect(isWithin(subnet, address)).toBe(true);
-    expect(isWithin(range, address)).toBe(false);
+  expect(hasCidrOverlap(range, subnet)).toBe(true);
+  for (const address of [
+    getNodeSubnetAddress(subnet, "redis", 0),
+    getNodeSubnetAddress(subnet, "sentinel", 99),
+  ]) {
+    expect(isInSubnet(subnet, address)).toBe(true);
+    expect(isInSubnet(range, address)).toBe(false);
   }
 });
 
@@ -44,6 +55,6 @@ it.each([
   ["172.28.0.0/24", "fd00::/64", false],
   ["172.28.0.0/24", "nonsense", false],
 ])("%s and %s have an address in common: %s", (one, other, expected) => {
-  expect(overlap(one, other)).toBe(expected);
-  expect(overlap(other, one)).toBe(expected);
+  expect(hasCidrOverlap(one, other)).toBe(expected);
+  expect(hasCidrOverlap(other, one)).toBe(expected);
 });

@@ -19,13 +19,13 @@ const SIZE_UNITS = {
 } as const;
 
 /** The form of a duration; the JSON Schema shows it to editors. */
-export const DURATION = /^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/;
+export const DURATION_PATTERN = /^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/;
 /** The form of a size in Redis. It takes no fractions: `1.5gb` stops a server from starting. */
-export const SIZE = /^\d+(?:[bB]|[kKmMgG][bB]?)?$/;
+export const SIZE_PATTERN = /^\d+(?:[bB]|[kKmMgG][bB]?)?$/;
 
 /** `5s`, `500ms`, `2m` as whole milliseconds, or null. A unit is required: 5 could be either. */
 export function parseDuration(text: string): number | null {
-  if (!DURATION.test(text)) return null;
+  if (!DURATION_PATTERN.test(text)) return null;
   const unit = /[a-z]+$/.exec(text)?.[0];
   if (unit === undefined || !hasOwn(DURATION_UNITS, unit)) return null;
   const ms = Number(text.slice(0, -unit.length)) * DURATION_UNITS[unit];
@@ -43,7 +43,7 @@ export function formatDuration(ms: number): string {
 
 /** Bytes as Redis reads `text` (`256mb`, `1g`, `1024`), or null when Redis would refuse it. */
 export function parseSize(text: string): number | null {
-  if (!SIZE.test(text)) return null;
+  if (!SIZE_PATTERN.test(text)) return null;
   const unit = (/[a-z]+$/i.exec(text)?.[0] ?? "b").toLowerCase();
   if (!hasOwn(SIZE_UNITS, unit)) return null;
   const bytes = Number.parseInt(text, 10) * SIZE_UNITS[unit];
@@ -64,9 +64,9 @@ function hasOwn<T extends object>(table: T, key: PropertyKey): key is keyof T {
 }
 
 /** Bytes for a sentence, rounded: 268435456 → `256 MiB`. */
-export function showBytes(bytes: number): string {
+export function formatBytes(bytes: number): string {
   return prettyBytes(bytes, { binary: true });
 }
 
 /** `1.5 s` */
-export const showSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

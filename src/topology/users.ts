@@ -1,12 +1,19 @@
 /** The users that talk to nodes and Sentinels when `security.auth` is acl; the application's name is chosen in the topology. */
-export const USERS = ["operator", "application", "replication", "sentinel", "exporter", "backup"] as const;
-export type User = (typeof USERS)[number];
+export const ACL_USERS = [
+  "operator",
+  "application",
+  "replication",
+  "sentinel",
+  "exporter",
+  "backup",
+] as const;
+export type AclUser = (typeof ACL_USERS)[number];
 
 /** The password of each user. With `security.auth: password` there is one, which all of them have. */
-export type Passwords = Readonly<Record<User, string>>;
+export type UserPasswords = Readonly<Record<AclUser, string>>;
 
 /** The rules of the ACL users, as `ACL SETUSER` takes them, apart from `on` and passwords. */
-export interface ApplicationRules {
+export interface ApplicationAcl {
   /** Its name at nodes and Sentinels. */
   name: string;
   keys: string[];
@@ -19,7 +26,7 @@ export interface ApplicationRules {
  * refused until it stands below: a command of a module, too, since RediSearch answers from all keys, whatever the caller's are.
  * By kind and not by name, since an older server does not start with a name that it does not know, and a newer one has HEXPIRE.
  */
-const DATA = [
+const DATA_RULES = [
   "+@keyspace",
   "+@string",
   "+@bitmap",
@@ -44,7 +51,7 @@ const DATA = [
  * ever, at the first breakpoint (ldbRepl). Not FUNCTION LOAD and the like: whoever replaces a function has it run with the
  * rights of those who call it.
  */
-const SCRIPTS = [
+const SCRIPTING_RULES = [
   "+eval",
   "+eval_ro",
   "+evalsha",
@@ -59,7 +66,7 @@ const SCRIPTS = [
  * The commands that clients send when they connect. INFO and ROLE are of @dangerous, and every client with Sentinel support asks for them; some
  * find out by the error of CLUSTER, which must be that there is none, that they need not look for one.
  */
-const QUESTIONS = [
+const HANDSHAKE_RULES = [
   "+info",
   "+role",
   "+time",
@@ -78,80 +85,88 @@ const QUESTIONS = [
  * channels are all others. ACLs can only allow: these are the names that do not begin with two underscores, and keyspace
  * notifications.
  */
-export const APPLICATION: ApplicationRules = {
+export const DEFAULT_APPLICATION_ACL: ApplicationAcl = {
   name: "app",
   keys: ["*"],
   channels: ["[^_]*", "_[^_]*", "__key*"],
-  commands: [...DATA, ...SCRIPTS, ...QUESTIONS],
+  commands: [...DATA_RULES, ...SCRIPTING_RULES, ...HANDSHAKE_RULES],
 };
 
 /** Stands in the topology for all that `APPLICATION` has, so that whoever needs one command more need not list the others. */
-export const DEFAULT_COMMANDS = "+@default";
+export const DEFAULT_COMMANDS_RULE = "+@default";
 
 /** How the user is called at the servers. */
-export function userName(user: User, application: ApplicationRules): string {
+export function getAclUserName(user: AclUser, application: ApplicationAcl): string {
   return user === "application" ? application.name : user;
 }
 
 /** The rights of each user at a data node. */
-export function nodeRules(user: User, application: ApplicationRules): string[] {
+export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl): string[] {
   switch (user) {
     case "operator":
       return ["~*", "&*", "+@all"];
     case "application":
       return [
-        ...application.keys.map((each) => `~${each}`),
+        ...application.keys.map((pattern) => `~${pattern}`),
         "resetchannels",
-        ...application.channels.map((each) => `&${each}`),
+        ...application.channels.map((pattern) => `&${pattern}`),
         ...application.commands,
       ];
     case "replication":
       // Valkey's dual-channel replication fetches the RDB with SYNC. It exposes nothing that PSYNC does not, so Redis gets
       // the same rules, and they stay valid during an upgrade from one product to the other.
-      return only("psync", "sync", "replconf", "ping");
+      return allowOnly("psync", "sync", "replconf", "ping");
     case "sentinel":
       return [
         "resetchannels",
         "&__sentinel__:hello",
         "-@all",
-        ...SENTINEL_AT_NODES.map((each) => `+${each}`),
+        ...SENTINEL_NODE_COMMANDS.map((command) => `+${command}`),
       ];
     case "exporter":
       // No CONFIG GET: it shows masterauth, and who has that can copy all data.
-      return only(...EXPORTER_AT_NODES);
+      return allowOnly(...EXPORTER_NODE_COMMANDS);
     case "backup":
-      return ["~*", "resetchannels", "-@all", "+@read", ...BACKUP.map((each) => `+${each}`)];
+      return ["~*", "resetchannels", "-@all", "+@read", ...BACKUP_COMMANDS.map((command) => `+${command}`)];
   }
 }
 
 /** The channel in which a Sentinel tells that it names another master. */
-export const NEW_MASTER = "+switch-master";
+export const SWITCH_MASTER_CHANNEL = "+switch-master";
 
 /** The rights of each user at a Sentinel; null for those who have no business there. */
-export function sentinelRules(user: User): string[] | null {
+export function getSentinelAclRules(user: AclUser): string[] | null {
   switch (user) {
     case "operator":
       return ["~*", "&*", "+@all"];
     case "application":
       // All channels, since patterns are compared literally and each client has its own: node-redis `[-+]sdown`, Lettuce `*`.
-      return ["&*", "-@all", ...CLIENT_AT_SENTINELS.map((each) => `+${each}`)];
+      return ["&*", "-@all", ...SENTINEL_CLIENT_COMMANDS.map((command) => `+${command}`)];
     case "sentinel":
-      return ["resetchannels", "&__sentinel__:hello", "-@all", ...PEER.map((each) => `+${each}`)];
+      return [
+        "resetchannels",
+        "&__sentinel__:hello",
+        "-@all",
+        ...SENTINEL_PEER_COMMANDS.map((command) => `+${command}`),
+      ];
     case "exporter":
       // The proxy's checks come as this user, too.
-      return [...only("ping", "info", "client|setname", "subscribe", ...ASKING), `&${NEW_MASTER}`];
+      return [
+        ...allowOnly("ping", "info", "client|setname", "subscribe", ...SENTINEL_QUERY_COMMANDS),
+        `&${SWITCH_MASTER_CHANNEL}`,
+      ];
     case "replication":
     case "backup":
       return null;
   }
 }
 
-function only(...commands: string[]): string[] {
-  return ["resetchannels", "-@all", ...commands.map((each) => `+${each}`)];
+function allowOnly(...commands: string[]): string[] {
+  return ["resetchannels", "-@all", ...commands.map((command) => `+${command}`)];
 }
 
 /** The list of the Sentinel documentation: what sentinelSendPeriodicCommands and a failover send. */
-const SENTINEL_AT_NODES = [
+const SENTINEL_NODE_COMMANDS = [
   "multi",
   "exec",
   "slaveof",
@@ -167,7 +182,7 @@ const SENTINEL_AT_NODES = [
 ];
 
 /** Without SLOWLOG GET, which the exporter asks for all the same: it shows keys and values. The steward tells of slow commands. */
-const EXPORTER_AT_NODES = [
+const EXPORTER_NODE_COMMANDS = [
   "ping",
   "info",
   "client|setname",
@@ -181,7 +196,7 @@ const EXPORTER_AT_NODES = [
  * may say that he is a replica with a port, and Sentinels log in to him and promote him. `+replconf|capa` would not keep him from
  * it, since one REPLCONF takes many pairs (replconfCommand). CONFIG GET shows masterauth, the password of replicas, who may.
  */
-const BACKUP = [
+const BACKUP_COMMANDS = [
   "ping",
   "info",
   "role",
@@ -197,7 +212,7 @@ const BACKUP = [
   "sync",
 ];
 
-const ASKING = [
+const SENTINEL_QUERY_COMMANDS = [
   "sentinel|get-master-addr-by-name",
   "sentinel|masters",
   "sentinel|master",
@@ -212,7 +227,7 @@ const ASKING = [
  * Without PUBLISH: a Sentinel takes a hello from there, too (sentinelPublishCommand). Without COMMAND, whose answer costs it more than all
  * else: a few clients that asked without end kept it from noticing that a master is down.
  */
-const CLIENT_AT_SENTINELS = [
+const SENTINEL_CLIENT_COMMANDS = [
   "auth",
   "hello",
   "ping",
@@ -225,7 +240,7 @@ const CLIENT_AT_SENTINELS = [
   "psubscribe",
   "unsubscribe",
   "punsubscribe",
-  ...ASKING,
+  ...SENTINEL_QUERY_COMMANDS,
 ];
 
-const PEER = ["ping", "publish", "client|setname", "sentinel|is-master-down-by-addr"];
+const SENTINEL_PEER_COMMANDS = ["ping", "publish", "client|setname", "sentinel|is-master-down-by-addr"];

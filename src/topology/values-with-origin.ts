@@ -1,9 +1,9 @@
 import path from "node:path";
-import type { Problems } from "./problems.ts";
+import type { ProblemCollector } from "./problems.ts";
 import { parseDuration, parseSize } from "./units.ts";
 
 /** Where an effective value came from, for `vedette config show`. */
-export type Origin =
+export type SettingOrigin =
   | { from: "default" }
   | { from: "size" | "profile" | "failover" | "durability"; name: string }
   | { from: "derived"; why: string }
@@ -11,65 +11,70 @@ export type Origin =
   | { from: "file"; key: string; line: number; column: number; included?: string };
 
 /** Takes each key's value from the file or its default, and keeps where it came from. */
-export class ValuesWithOrigin {
-  readonly origins = new Map<string, Origin>();
-  readonly #presets = new Map<string, { value: unknown; origin: Origin }>();
+export class ValueResolver {
+  readonly origins = new Map<string, SettingOrigin>();
+  readonly #presets = new Map<string, { value: unknown; origin: SettingOrigin }>();
 
   constructor(
     private readonly baseDir: string,
-    readonly problems: Problems,
+    readonly problems: ProblemCollector,
   ) {}
 
   /** Has these hold in place of defaults, by path. */
-  prefer(presets: Record<string, unknown>, origin: Origin): void {
+  addPresets(presets: Record<string, unknown>, origin: SettingOrigin): void {
     for (const [key, value] of Object.entries(presets)) this.#presets.set(key, { value, origin });
   }
 
-  pick<T>(key: string, value: T | undefined, fallback: T, otherwise: Origin = { from: "default" }): T {
+  resolve<T>(
+    key: string,
+    value: T | undefined,
+    fallback: T,
+    fallbackOrigin: SettingOrigin = { from: "default" },
+  ): T {
     const preset = this.#presets.get(key);
     if (value === undefined && preset !== undefined) {
       this.origins.set(key, preset.origin);
       return preset.value as T;
     }
-    this.origins.set(key, value === undefined ? otherwise : this.fileOrigin(key));
+    this.origins.set(key, value === undefined ? fallbackOrigin : this.getFileOrigin(key));
     return value ?? fallback;
   }
 
   /** ms. */
-  duration(key: string, value: string | undefined, fallback: number): number {
+  resolveDuration(key: string, value: string | undefined, fallback: number): number {
     const ms = value === undefined ? undefined : (parseDuration(value) ?? undefined);
     if (value !== undefined && (ms === undefined || ms < 1)) {
       this.problems.error(key, "must be at least 1ms, in whole milliseconds", { found: value });
     }
-    return this.pick(key, ms === 0 ? undefined : ms, fallback);
+    return this.resolve(key, ms === 0 ? undefined : ms, fallback);
   }
 
   /** Bytes. */
-  size(key: string, value: string | number | undefined, fallback: number): number {
+  resolveSize(key: string, value: string | number | undefined, fallback: number): number {
     const bytes = value === undefined ? undefined : (parseSize(String(value)) ?? undefined);
     if (value !== undefined && (bytes === undefined || bytes < 1024)) {
       this.problems.error(key, "must be at least 1kb", { found: value });
     }
-    return this.pick(key, bytes, fallback);
+    return this.resolve(key, bytes, fallback);
   }
 
   /** Absolute. */
-  path(key: string, value: string | undefined, fallback: string): string {
-    return path.resolve(this.baseDir, this.pick(key, value, fallback));
+  resolvePath(key: string, value: string | undefined, fallback: string): string {
+    return path.resolve(this.baseDir, this.resolve(key, value, fallback));
   }
 
-  optionalPath(key: string, value: string | undefined): string | null {
-    return value === undefined ? null : this.path(key, value, "");
+  resolveOptionalPath(key: string, value: string | undefined): string | null {
+    return value === undefined ? null : this.resolvePath(key, value, "");
   }
 
-  fileOrigin(key: string): Origin {
-    const place = this.problems.places.keys.get(key) ?? { line: 1, column: 1 };
-    return { from: "file", key, ...place };
+  getFileOrigin(key: string): SettingOrigin {
+    const position = this.problems.positions.keys.get(key) ?? { line: 1, column: 1 };
+    return { from: "file", key, ...position };
   }
 
   /** Where a value came from that follows from another key. */
-  inherited(key: string, why: string): Origin {
+  getInheritedOrigin(key: string, reason: string): SettingOrigin {
     const origin = this.origins.get(key);
-    return origin?.from === "file" ? origin : { from: "derived", why };
+    return origin?.from === "file" ? origin : { from: "derived", why: reason };
   }
 }

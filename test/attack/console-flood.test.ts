@@ -1,54 +1,60 @@
 import { afterEach, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { CONSOLE } from "../../src/topology/console.ts";
-import { closeAll, connectMany, countOpen, formatGet, type RawClient } from "../kit/http-flood.ts";
-import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { CONSOLE_ID } from "../../src/topology/console.ts";
+import {
+  closeRawClients,
+  connectRawClients,
+  countOpenClients,
+  formatGetRequest,
+  type RawClient,
+} from "../kit/http-flood.ts";
+import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 // Authentication is off so that the attacker reaches every route. No supervisor runs, so a crashed console stays down.
-const shared = sharedCluster(async () =>
-  LiveCluster.started(`security: { auth: off }\nconsole: { port: ${await freePorts(1)} }\n`),
+const shared = useSharedCluster(async () =>
+  LiveCluster.createAndStart(`security: { auth: off }\nconsole: { port: ${await reserveTestPorts(1)} }\n`),
 );
 
-const SOON = { deadlineMs: 20_000, everyMs: 50 };
-const port = () => shared().topology.console?.port ?? 0;
+const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
+const getConsolePort = () => shared().topology.console?.port ?? 0;
 
 let clients: RawClient[] = [];
-afterEach(() => closeAll(clients));
+afterEach(() => closeRawClients(clients));
 
 async function expectConsoleToServe(): Promise<void> {
-  const probe = await fetch(`http://127.0.0.1:${port()}/primary/${await shared().master()}`);
+  const probe = await fetch(`http://127.0.0.1:${getConsolePort()}/primary/${await shared().getMaster()}`);
   expect(probe.status).toBe(200);
-  const companions = await shared().runtime.companions.inspect();
-  expect(companions.find(({ node }) => node === CONSOLE)?.pid).toBeTypeOf("number");
+  const auxServices = await shared().runtime.companions.inspect();
+  expect(auxServices.find(({ node }) => node === CONSOLE_ID)?.pid).toBeTypeOf("number");
 }
 
 it("shares one subscription per Sentinel among all event streams, and refuses streams over the limit", async () => {
   const cluster = shared();
-  await cluster.settled();
+  await cluster.waitForConvergence();
   const countSubscribers = async () => {
-    const list = await cluster.call(cluster.sentinels()[0] ?? "", "CLIENT", "LIST", "TYPE", "pubsub");
+    const list = await cluster.call(cluster.listSentinelIds()[0] ?? "", "CLIENT", "LIST", "TYPE", "pubsub");
     return String(list).match(/^id=/gm)?.length ?? 0;
   };
   const before = await countSubscribers();
-  clients = await connectMany(port(), 100);
-  for (const { socket } of clients) socket.write(formatGet("/api/events"));
+  clients = await connectRawClients(getConsolePort(), 100);
+  for (const { socket } of clients) socket.write(formatGetRequest("/api/events"));
   const countStatus = (code: number) =>
     clients.filter(({ received }) => received.startsWith(`HTTP/1.1 ${code}`)).length;
-  await until(async () => countStatus(200) + countStatus(503) === clients.length, SOON);
+  await pollUntil(async () => countStatus(200) + countStatus(503) === clients.length, POLL_OPTIONS);
   expect([countStatus(200), countStatus(503)]).toEqual([64, 36]);
-  await until(async () => (await countSubscribers()) > before, SOON);
+  await pollUntil(async () => (await countSubscribers()) > before, POLL_OPTIONS);
   await expectConsoleToServe();
   expect(await countSubscribers()).toBe(before + 1);
-  closeAll(clients);
-  expect(await until(async () => (await countSubscribers()) === before, SOON)).toBe(true);
+  closeRawClients(clients);
+  expect(await pollUntil(async () => (await countSubscribers()) === before, POLL_OPTIONS)).toBe(true);
 });
 
 it("answers probes while an attacker holds 1,000 idle connections", async () => {
-  await shared().settled();
-  clients = await connectMany(port(), 1_000);
+  await shared().waitForConvergence();
+  clients = await connectRawClients(getConsolePort(), 1_000);
   await expectConsoleToServe();
-  expect(await until(async () => countOpen(clients) <= 256, SOON)).toBe(true);
+  expect(await pollUntil(async () => countOpenClients(clients) <= 256, POLL_OPTIONS)).toBe(true);
 });
 
 it.each([
@@ -56,9 +62,9 @@ it.each([
   { connections: 250, path: "/live/all" },
   { connections: 250, path: "/report" },
 ])("survives $connections connections with 1,400 pipelined requests for $path", async (flood) => {
-  await shared().settled();
-  clients = await connectMany(port(), flood.connections);
-  for (const { socket } of clients) socket.write(formatGet(flood.path).repeat(1_400));
-  expect(await until(async () => countOpen(clients) === 0, SOON)).toBe(true);
+  await shared().waitForConvergence();
+  clients = await connectRawClients(getConsolePort(), flood.connections);
+  for (const { socket } of clients) socket.write(formatGetRequest(flood.path).repeat(1_400));
+  expect(await pollUntil(async () => countOpenClients(clients) === 0, POLL_OPTIONS)).toBe(true);
   await expectConsoleToServe();
 });

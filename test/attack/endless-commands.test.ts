@@ -1,51 +1,61 @@
 import { expect, it, onTestFinished } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { requireNode } from "../../src/operations/context.ts";
 import { connect } from "../../src/redis/client.ts";
-import { dial } from "../../src/topology/model.ts";
-import { LiveCluster, SHORT_DOWN_AFTER } from "../kit/live-cluster.ts";
-import { pester } from "../kit/pesterer.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { getConnectTarget } from "../../src/topology/model.ts";
+import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../kit/live-cluster.ts";
+import { startCommandFlood } from "../kit/pesterer.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-const shared = sharedCluster(() =>
-  LiveCluster.started(
-    `${SHORT_DOWN_AFTER}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
-    { steward: true },
+const shared = useSharedCluster(() =>
+  LiveCluster.createAndStart(
+    `${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
+    { supervisor: true },
   ),
 );
 
 it("with restrictApplication, an application whose slow commands hold all nodes, again and again, does not keep the cluster down", async () => {
   const cluster = shared();
-  await cluster.settled();
-  const access = cluster.ctx.accessOf("application");
-  const master = requireNode(cluster.topology, await cluster.master());
-  const app = await connect({ ...dial(master), ...access, deadlineMs: 20_000 });
-  const piece = ["RPUSH", "long", ...Array<string>(5_000).fill("x")] satisfies [string, ...string[]];
-  await app.callAll(Array.from({ length: 400 }, () => piece));
+  await cluster.waitForConvergence();
+  const access = cluster.ctx.getAccess("application");
+  const master = requireNode(cluster.topology, await cluster.getMaster());
+  const app = await connect({ ...getConnectTarget(master), ...access, timeoutMs: 20_000 });
+  const pushCommand = ["RPUSH", "long", ...Array<string>(5_000).fill("x")] satisfies [string, ...string[]];
+  await app.callPipelined(Array.from({ length: 400 }, () => pushCommand));
   await app.call("WAIT", 2, 20_000);
   app.close();
-  const attacks = cluster.topology.redis.nodes.map((node) => pester(dial(node), access, "LPOS long y", 3));
+  const attacks = cluster.topology.redis.nodes.map((node) =>
+    startCommandFlood(getConnectTarget(node), access, "LPOS long y", 3),
+  );
   onTestFinished(() => attacks.forEach((each) => each()));
-  await cluster.eventually("all hang", ({ nodes }) => nodes.every(({ state }) => state !== "up"));
-  await cluster.settled(180_000);
-  await cluster.write("shop:1", "one");
+  await cluster.waitFor("all hang", ({ nodes }) => nodes.every(({ state }) => state !== "up"));
+  await cluster.waitForConvergence(180_000);
+  await cluster.writeReplicated("shop:1", "one");
   attacks.forEach((each) => each());
-  const writes = async () => {
-    const node = requireNode(cluster.topology, await cluster.master());
-    const again = await connect({ ...dial(node), ...access, deadlineMs: 2_000 });
-    return again.call("SET", "shop:2", "two").finally(() => again.close());
+  const writeAsApplication = async () => {
+    const node = requireNode(cluster.topology, await cluster.getMaster());
+    const connection = await connect({ ...getConnectTarget(node), ...access, timeoutMs: 2_000 });
+    return connection.call("SET", "shop:2", "two").finally(() => connection.close());
   };
-  expect(await until(() => writes().catch(() => null), { deadlineMs: 120_000 }), cluster.logs()).toBe("OK");
+  expect(
+    await pollUntil(() => writeAsApplication().catch(() => null), { timeoutMs: 120_000 }),
+    cluster.collectLogs(),
+  ).toBe("OK");
 });
 
 it("with restrictApplication, an application that sends all nodes scripts without an end, again and again, does not keep the cluster down", async () => {
   const cluster = shared();
-  await cluster.settled();
+  await cluster.waitForConvergence();
   const attacks = cluster.topology.redis.nodes.map((node) =>
-    pester(dial(node), cluster.ctx.accessOf("application"), 'EVAL "while true do end" 0', 3),
+    startCommandFlood(
+      getConnectTarget(node),
+      cluster.ctx.getAccess("application"),
+      'EVAL "while true do end" 0',
+      3,
+    ),
   );
   onTestFinished(() => attacks.forEach((each) => each()));
-  await cluster.eventually("all hang", ({ nodes }) => nodes.every(({ state }) => state !== "up"));
-  await cluster.settled(120_000);
-  await cluster.write("shop:1", "one");
+  await cluster.waitFor("all hang", ({ nodes }) => nodes.every(({ state }) => state !== "up"));
+  await cluster.waitForConvergence(120_000);
+  await cluster.writeReplicated("shop:1", "one");
 });

@@ -5,41 +5,53 @@ import { connect as dialPath, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
-import { formatLine } from "../../src/render/conf-syntax.ts";
-import { sentinelConfLines } from "../../src/render/sentinel-conf.ts";
-import { authLines } from "../../src/runtimes/auth-lines.ts";
+import { formatConfLine } from "../../src/render/conf-syntax.ts";
+import { listSentinelConfLines } from "../../src/render/sentinel-conf.ts";
+import { renderAuthLines } from "../../src/runtimes/auth-lines.ts";
 import { parseTopology } from "../../src/topology/load.ts";
-import { shared } from "../kit/secrets.ts";
+import { createUniformPasswords } from "../kit/secrets.ts";
 
 const SECRET = "a-secret";
 const { topology } = parseTopology("security: { auth: acl }", "vedette.yaml", tmpdir());
 
 /** A Sentinel by itself, with the settings and users of the topology, behind a socket. */
-async function lonelySentinel(): Promise<{ path: string; operator: RedisConnection }> {
+async function startStandaloneSentinel(): Promise<{ path: string; operator: RedisConnection }> {
   const [node] = topology.sentinel.nodes;
   const dir = mkdtempSync(join(tmpdir(), "greedy-"));
-  const own = sentinelConfLines(topology, node).filter(({ name }) => !["bind", "port", "dir"].includes(name));
-  const users = authLines(topology, node, { passwords: shared(SECRET), also: {} });
-  const lines = [...own, ...users].map(formatLine);
+  const settings = listSentinelConfLines(topology, node).filter(
+    ({ name }) => !["bind", "port", "dir"].includes(name),
+  );
+  const users = renderAuthLines(topology, node, { passwords: createUniformPasswords(SECRET), also: {} });
+  const lines = [...settings, ...users].map(formatConfLine);
   writeFileSync(join(dir, "conf"), ["port 0", "unixsocket s", ...lines, ""].join("\n"));
   const server = spawn("redis-server", ["conf", "--sentinel"], { cwd: dir, stdio: "ignore" });
   onTestFinished(async () => {
-    const ended = once(server, "exit");
+    const exited = once(server, "exit");
     server.kill("SIGKILL");
-    await ended;
+    await exited;
     rmSync(dir, { recursive: true });
   });
   const path = join(dir, "s");
-  const way = { host: "s", port: 0, path, username: "operator", password: SECRET, deadlineMs: 5_000 };
-  const operator = await until(() => connect(way).catch(() => null), { deadlineMs: 20_000, everyMs: 20 });
+  const connectOptions = {
+    host: "s",
+    port: 0,
+    path,
+    username: "operator",
+    password: SECRET,
+    timeoutMs: 5_000,
+  };
+  const operator = await pollUntil(() => connect(connectOptions).catch(() => null), {
+    timeoutMs: 20_000,
+    intervalMs: 20,
+  });
   if (operator === null) throw new Error("the Sentinel does not start");
   return { path, operator };
 }
 
 it("an application cannot have a Sentinel use up the memory of its machine", async () => {
-  const { path, operator } = await lonelySentinel();
+  const { path, operator } = await startStandaloneSentinel();
   const sockets = Array.from({ length: 4 }, (): Socket => dialPath(path).on("error", () => {}));
   onTestFinished(() => sockets.forEach((each) => each.destroy()));
   // Room for all of an argument is made when its length is known.
@@ -47,10 +59,10 @@ it("an application cannot have a Sentinel use up the memory of its machine", asy
     socket.write(
       `AUTH ${topology.security.application.name} ${SECRET}\r\n*2\r\n$4\r\nPING\r\n$400000000\r\nx`,
     );
-  const ended = Promise.all(sockets.map((each) => once(each.resume(), "close")));
-  await expect(Promise.race([ended, until(async () => null, { deadlineMs: 10_000 })])).resolves.toHaveLength(
-    4,
-  );
+  const allClosed = Promise.all(sockets.map((each) => once(each.resume(), "close")));
+  await expect(
+    Promise.race([allClosed, pollUntil(async () => null, { timeoutMs: 10_000 })]),
+  ).resolves.toHaveLength(4);
   expect(await operator.call("PING")).toBe("PONG");
   operator.close();
 });

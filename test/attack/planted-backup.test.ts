@@ -5,51 +5,71 @@ import { gunzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
 import { connect } from "../../src/redis/client.ts";
-import { dial, type RedisNode } from "../../src/topology/model.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { getConnectTarget, type RedisNode } from "../../src/topology/model.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-const shared = sharedCluster(() => LiveCluster.started("security: on\nredis: { port: BASE, replicas: 1 }\n"));
+const shared = useSharedCluster(() =>
+  LiveCluster.createAndStart("security: on\nredis: { port: BASE, replicas: 1 }\n"),
+);
 
 /** A command as an append-only file has it. */
-const written = (...words: string[]) =>
-  [`*${words.length}`, ...words.flatMap((word) => [`$${word.length}`, word]), ""].join("\r\n");
+const encodeAofCommand = (...args: string[]) =>
+  [`*${args.length}`, ...args.flatMap((arg) => [`$${arg.length}`, arg]), ""].join("\r\n");
 
-const digest = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
+const hashSha256 = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
 
 /** A backup as good as the one that it is made of, with commands behind its data. */
-function planted({ topology }: LiveCluster, { id, file, ...real }: BackupManifest, commands: string): string {
+function plantBackup(
+  { topology }: LiveCluster,
+  { id, file, ...real }: BackupManifest,
+  commands: string,
+): string {
   const data = gunzipSync(readFileSync(join(topology.backupDir, file)));
   const bytes = Buffer.concat([data, Buffer.from(commands)]);
-  const own = { id: `${id}-9`, file: `${id}-9.rdb`, bytes: bytes.length, sha256: digest(bytes) };
-  const rdb = { bytes: bytes.length, sha256: digest(bytes) };
-  writeFileSync(join(topology.backupDir, own.file), bytes);
+  const forged = { id: `${id}-9`, file: `${id}-9.rdb`, bytes: bytes.length, sha256: hashSha256(bytes) };
+  const rdb = { bytes: bytes.length, sha256: hashSha256(bytes) };
+  writeFileSync(join(topology.backupDir, forged.file), bytes);
   writeFileSync(
-    join(topology.backupDir, `${own.id}.json`),
-    JSON.stringify({ ...real, ...own, compression: "none", rdb }),
+    join(topology.backupDir, `${forged.id}.json`),
+    JSON.stringify({ ...real, ...forged, compression: "none", rdb }),
   );
-  return own.id;
+  return forged.id;
 }
 
 it("a backup that somebody has planted makes nobody an administrator when it is restored", async () => {
   const cluster = shared();
-  await cluster.settled();
-  await cluster.write("shop:1", "one");
-  const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+  await cluster.waitForConvergence();
+  await cluster.writeReplicated("shop:1", "one");
+  const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const { out } = await run("backup", "--json");
-  const thief = written("ACL", "SETUSER", "thief", "on", ">stolen", "~*", "&*", "+@all");
-  const id = planted(cluster, JSON.parse(out) as BackupManifest, thief);
+  const createAdminCommand = encodeAofCommand(
+    "ACL",
+    "SETUSER",
+    "thief",
+    "on",
+    ">stolen",
+    "~*",
+    "&*",
+    "+@all",
+  );
+  const id = plantBackup(cluster, JSON.parse(out) as BackupManifest, createAdminCommand);
   const { code, err } = await run("restore", id, "--yes");
-  const way = { username: "thief", password: "stolen", tls: cluster.ctx.access.tls, deadlineMs: 5_000 };
-  const comeIn = async (node: RedisNode) => {
-    const redis = await connect({ ...dial(node), ...way });
-    const answer = await redis.call("CONFIG", "GET", "masterauth");
+  const connectOptions = {
+    username: "thief",
+    password: "stolen",
+    tls: cluster.ctx.access.tls,
+    timeoutMs: 5_000,
+  };
+  const readPasswordAsAttacker = async (node: RedisNode) => {
+    const redis = await connect({ ...getConnectTarget(node), ...connectOptions });
+    const reply = await redis.call("CONFIG", "GET", "masterauth");
     redis.close();
-    return answer;
+    return reply;
   };
   for (const node of cluster.topology.redis.nodes)
-    await expect(comeIn(node)).rejects.toMatchObject({ kind: "auth" });
+    await expect(readPasswordAsAttacker(node)).rejects.toMatchObject({ kind: "auth" });
   expect([code, err]).toEqual([1, expect.stringContaining("behind its data")]);
-  expect(await cluster.call(await cluster.master(), "GET", "shop:1")).toBe("one");
+  expect(await cluster.call(await cluster.getMaster(), "GET", "shop:1")).toBe("one");
 });

@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { context } from "../../src/operations/context.ts";
-import { Doors } from "../../src/operations/doors.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { createContext } from "../../src/operations/context.ts";
+import { PortForwarders } from "../../src/operations/doors.ts";
 import type { Runtime } from "../../src/runtimes/runtime.ts";
 import { NO_SECRETS } from "../../src/runtimes/secrets.ts";
 import { parseTopology } from "../../src/topology/load.ts";
-import { freePorts } from "../kit/live-cluster.ts";
+import { reserveTestPorts } from "../kit/live-cluster.ts";
 
 const ATTEMPTS = 2_300;
 
@@ -15,12 +15,12 @@ const ATTEMPTS = 2_300;
 it.runIf(process.platform === "linux")(
   "a port forwarder keeps at most 2,000 clients and a bounded list of their addresses",
   async () => {
-    const port = await freePorts(2);
+    const port = await reserveTestPorts(2);
     const node = createServer((socket) => socket.on("error", () => {}).write("+OK\r\n"));
     await once(node.listen(port + 1, "127.0.0.1"), "listening");
     const yaml = `redis: { nodes: { redis-master: { port: ${port + 1} } } }`;
     const { topology } = parseTopology(yaml, "/srv/app/vedette.yaml", "vedette.yaml");
-    const forwarders = new Doors(context(topology, {} as Runtime, NO_SECRETS, () => {}));
+    const forwarders = new PortForwarders(createContext(topology, {} as Runtime, NO_SECRETS, () => {}));
     const clients: Socket[] = [];
     const isForwarded = (number: number) =>
       new Promise<boolean>((resolve) => {
@@ -29,12 +29,12 @@ it.runIf(process.platform === "linux")(
         clients.push(client.on("data", () => resolve(true)).on("close", () => resolve(false)));
       });
     try {
-      await forwarders.keep([{ node: "redis-master", host: "127.0.0.1", port, plain: false }]);
-      expect(await until(() => isForwarded(0), { deadlineMs: 5_000 })).toBe(true);
+      await forwarders.reconcile([{ node: "redis-master", host: "127.0.0.1", port, plain: false }]);
+      expect(await pollUntil(() => isForwarded(0), { timeoutMs: 5_000 })).toBe(true);
       let forwarded = 1;
       for (let number = 1; number < ATTEMPTS; number++) if (await isForwarded(number)) forwarded++;
       expect(forwarded).toBeLessThanOrEqual(2_000);
-      expect(forwarders.clients().length).toBeLessThanOrEqual(forwarded + 100);
+      expect(forwarders.collectClients().length).toBeLessThanOrEqual(forwarded + 100);
     } finally {
       for (const client of clients) client.destroy();
       forwarders.close();

@@ -2,9 +2,15 @@ import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { ATTACKS } from "../kit/attacks.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { isAlone } from "../kit/neighbour.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
-import { GETS, MODES, THREATS, type Attacker, type Mode } from "../kit/threats.ts";
+import { isNonRoot } from "../kit/neighbour.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
+import {
+  ACCESS_LEVELS,
+  SECURITY_MODES,
+  THREAT_MATRIX,
+  type Attacker,
+  type SecurityModeName,
+} from "../kit/threats.ts";
 
 /** Only root can be somebody else. */
 const NEEDS_ROOT: readonly Attacker[] = [
@@ -13,23 +19,26 @@ const NEEDS_ROOT: readonly Attacker[] = [
 ];
 
 /** Without certificates none starts with TLS; one that was built without it does not come so far as to miss them. */
-const tried = spawnSync("redis-server", ["--port", "0", "--tls-port", "1"], { cwd: "/", encoding: "utf8" });
-const hasTls = tried.stdout.includes("No tls-cert-file configured");
-const isPossible = (mode: Mode, attacker: Attacker) =>
-  (hasTls || !MODES[mode].includes("tls")) && !(isAlone && NEEDS_ROOT.includes(attacker));
+const tlsProbe = spawnSync("redis-server", ["--port", "0", "--tls-port", "1"], {
+  cwd: "/",
+  encoding: "utf8",
+});
+const hasTls = tlsProbe.stdout.includes("No tls-cert-file configured");
+const isPossible = (mode: SecurityModeName, attacker: Attacker) =>
+  (hasTls || !SECURITY_MODES[mode].includes("tls")) && !(isNonRoot && NEEDS_ROOT.includes(attacker));
 
-describe.each(Object.keys(MODES) as Mode[])("with security: %s", (mode) => {
-  const shared = sharedCluster(async () => {
-    const cluster = await LiveCluster.started(`security: ${MODES[mode]}\n`);
-    await cluster.settled();
-    await cluster.write("confidential", "what nobody may read");
+describe.each(Object.keys(SECURITY_MODES) as SecurityModeName[])("with security: %s", (mode) => {
+  const shared = useSharedCluster(async () => {
+    const cluster = await LiveCluster.createAndStart(`security: ${SECURITY_MODES[mode]}\n`);
+    await cluster.waitForConvergence();
+    await cluster.writeReplicated("confidential", "what nobody may read");
     return cluster;
   });
 
-  for (const attacker of Object.keys(THREATS) as Attacker[]) {
-    const gets = THREATS[attacker][mode];
-    it.runIf(isPossible(mode, attacker))(`${attacker} gets ${gets}`, async () => {
-      expect(await ATTACKS[attacker](shared(), mode)).toEqual(GETS[gets]);
+  for (const attacker of Object.keys(THREAT_MATRIX) as Attacker[]) {
+    const access = THREAT_MATRIX[attacker][mode];
+    it.runIf(isPossible(mode, attacker))(`${attacker} gets ${access}`, async () => {
+      expect(await ATTACKS[attacker](shared(), mode)).toEqual(ACCESS_LEVELS[access]);
     });
   }
 });

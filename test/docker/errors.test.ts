@@ -7,11 +7,11 @@ import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { packageBelow, vedette, vedetteRunning, type CliResult } from "../kit/cli.ts";
-import { dockerPlace, freeSubnet, hindrance } from "../kit/docker-place.ts";
-import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
-import { seldom } from "../kit/seldom.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../kit/cli.ts";
+import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../kit/docker-place.ts";
+import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
+import { itExtended } from "../kit/seldom.ts";
 import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
 let dir: string;
@@ -20,37 +20,37 @@ let subnet: string;
 
 beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), "vedette-errors-"));
-  port = await freePorts(10);
-  subnet = freeSubnet();
-  topology("");
+  port = await reserveTestPorts(10);
+  subnet = allocateTestSubnet();
+  writeConfig("");
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-function topology(docker: string): void {
+function writeConfig(dockerSettings: string): void {
   writeFileSync(
     join(dir, "vedette.yaml"),
-    `name: err${port}\nruntime: docker\ndocker: { subnet: ${subnet}${docker} }\nredis: { port: ${port}, replicas: 2 }\nsentinel: { port: ${port + 5}, count: 1 }\nmonitoring: off\n`,
+    `name: err${port}\nruntime: docker\ndocker: { subnet: ${subnet}${dockerSettings} }\nredis: { port: ${port}, replicas: 2 }\nsentinel: { port: ${port + 5}, count: 1 }\nmonitoring: off\n`,
   );
 }
 
-function withHost(
+function runUpWithDockerHost(
   host: string,
   env: NodeJS.ProcessEnv = {},
   options = {},
-  program = resolve("dist/vedette.js"),
+  bundlePath = resolve("dist/vedette.js"),
 ): CliResult {
-  const done = spawnSync(process.execPath, [program, "up"], {
+  const result = spawnSync(process.execPath, [bundlePath, "up"], {
     cwd: dir,
     encoding: "utf8",
     env: { ...process.env, ...env, DOCKER_HOST: host },
     ...options,
   });
-  return { code: done.status, out: done.stdout, err: done.stderr };
+  return { code: result.status, out: result.stdout, err: result.stderr };
 }
 
 describe("without an engine that could be used", () => {
   it("says that none answers, and how to get one", () => {
-    const { code, err } = withHost("unix:///nowhere/docker.sock");
+    const { code, err } = runUpWithDockerHost("unix:///nowhere/docker.sock");
     expect(err).toMatch(/no Docker engine answers at \/nowhere\/docker\.sock/);
     expect(err).toMatch(/install Docker .* or choose --runtime local/);
     expect(err).not.toMatch(/\n {4}at /);
@@ -58,42 +58,42 @@ describe("without an engine that could be used", () => {
   });
 
   it("refuses one of another machine, which would not see the files that we write", () => {
-    const { code, err } = withHost("tcp://10.1.2.3:2375");
+    const { code, err } = runUpWithDockerHost("tcp://10.1.2.3:2375");
     expect(err).toMatch(/its engine is at tcp:\/\/10\.1\.2\.3:2375/);
     expect(code).toBe(2);
   });
 
   it("says which version is too old", async () => {
     const socket = join(dir, "old.sock");
-    const server = createServer((_, answer) => answer.end('{"Version":"18.09.1","ApiVersion":"1.39"}'));
+    const server = createServer((_, response) => response.end('{"Version":"18.09.1","ApiVersion":"1.39"}'));
     server.listen(socket);
     await once(server, "listening");
     // The command must not block this process, which is the engine.
-    const said = await new Promise<string>((done) => {
+    const stderr = await new Promise<string>((done) => {
       const env = { ...process.env, DOCKER_HOST: `unix://${socket}` };
       execFile(process.execPath, [resolve("dist/vedette.js"), "up"], { cwd: dir, env }, (_, __, err) =>
         done(err),
       );
     });
     server.close();
-    expect(said).toMatch(/engine 18\.09\.1 speaks API 1\.39, and 1\.41 is needed/);
-    expect(said).toMatch(/upgrade Docker to 20\.10/);
+    expect(stderr).toMatch(/engine 18\.09\.1 speaks API 1\.39, and 1\.41 is needed/);
+    expect(stderr).toMatch(/upgrade Docker to 20\.10/);
   });
 });
 
-describe.skipIf(hindrance !== null)(`with an engine (${hindrance ?? "Docker"})`, () => {
-  const place = dockerPlace();
-  const docker = (...args: string[]) => place.engine().docker(...args);
-  const nothingIsLeft = async () => expect(await docker("ps", "-aq")).toBe("");
+describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?? "Docker"})`, () => {
+  const dockerEnv = setUpDockerEngine();
+  const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
+  const expectNoContainers = async () => expect(await docker("ps", "-aq")).toBe("");
 
   it("says that its socket may not be used, and which group is needed", () => {
     chownSync(dir, 65_534, 65_534);
-    chmodSync(place.engine().dir, 0o755);
-    const { code, err } = withHost(
-      `unix://${place.engine().socket}`,
+    chmodSync(dockerEnv.engine().dir, 0o755);
+    const { code, err } = runUpWithDockerHost(
+      `unix://${dockerEnv.engine().socket}`,
       { HOME: dir },
       { uid: 65_534, gid: 65_534 },
-      packageBelow(dir),
+      copyPackageTo(dir),
     );
     expect(err).toMatch(/you may not use Docker's socket/);
     expect(err).toMatch(/usermod -aG docker/);
@@ -103,38 +103,38 @@ describe.skipIf(hindrance !== null)(`with an engine (${hindrance ?? "Docker"})`,
   it("names who has a port, before anything is made", async () => {
     const server = createTcpServer().listen(port + 1, "127.0.0.1");
     await once(server, "listening");
-    const { code, err } = vedette(dir, "up");
+    const { code, err } = runVedetteSync(dir, "up");
     server.close();
     expect(err).toMatch(new RegExp(`redis-slave-1 needs 127\\.0\\.0\\.1:${port + 1}, which .* has`));
     expect(code).toBe(1);
-    await nothingIsLeft();
+    await expectNoContainers();
   });
 
   it("names the network that has the subnet, before anything is made", async () => {
     await docker("network", "create", "--subnet", subnet.replace(".0/24", ".128/25"), `other${port}`);
-    const { code, err } = vedette(dir, "up");
+    const { code, err } = runVedetteSync(dir, "up");
     await docker("network", "rm", `other${port}`);
     expect(err).toMatch(new RegExp(`overlaps with .* of Docker's network other${port}: set docker\\.subnet`));
     expect(code).toBe(1);
-    await nothingIsLeft();
+    await expectNoContainers();
   });
 
   it("names a container that has a node's name", async () => {
     await docker("create", "--name", `err${port}-redis-slave-2`, ENGINE_IMAGES.redis, "true");
-    const { code, err } = vedette(dir, "up");
+    const { code, err } = runVedetteSync(dir, "up");
     await docker("rm", `err${port}-redis-slave-2`);
     expect(err).toMatch(/there is a container err\d+-redis-slave-2 already, not made by Compose/);
     expect(code).toBe(1);
-    await nothingIsLeft();
+    await expectNoContainers();
   });
 
   it("says that an image cannot be fetched, and how to get it without a network", async () => {
-    topology(", images: { redis: 'redis:0.0.1' }");
-    const { code, err } = vedette(dir, "up");
+    writeConfig(", images: { redis: 'redis:0.0.1' }");
+    const { code, err } = runVedetteSync(dir, "up");
     expect(err).toMatch(/fetching the image redis:0\.0\.1/);
     expect(err).toMatch(/docker load -i FILE/);
     expect(code).toBe(1);
-    await nothingIsLeft();
+    await expectNoContainers();
   });
 
   it("has the image's own server say what it does not accept, before anything is made", async () => {
@@ -142,37 +142,37 @@ describe.skipIf(hindrance !== null)(`with an engine (${hindrance ?? "Docker"})`,
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace("redis: { ", "redis: { config: { maxmemory: lots }, "));
     const refusal = /^(?:vedette: )?vedette\.yaml:4:\d+ redis\.config\.maxmemory: .*memory value/m;
-    const up = vedette(dir, "up");
+    const up = runVedetteSync(dir, "up");
     expect(up.code, up.err).toBe(2);
     expect(up.err).toMatch(refusal);
-    expect(vedette(dir, "validate")).toMatchObject({ code: 2, out: expect.stringMatching(refusal) });
-    await nothingIsLeft();
+    expect(runVedetteSync(dir, "validate")).toMatchObject({ code: 2, out: expect.stringMatching(refusal) });
+    await expectNoContainers();
 
     writeFileSync(file, text.replace("docker: { ", "docker: { images: { redis: 'redis:0.0.1' }, "));
-    const { code, out } = vedette(dir, "validate"); // fetches nothing
+    const { code, out } = runVedetteSync(dir, "validate"); // fetches nothing
     expect(code).toBe(0);
     expect(out).toMatch(/^info .*no server has tried this configuration: .*redis:0\.0\.1.*docker pull/m);
   });
 
   it("says that Compose is missing", async () => {
-    const { err, code } = withHost(`unix://${place.engine().socket}`, { PATH: "/nowhere" });
+    const { err, code } = runUpWithDockerHost(`unix://${dockerEnv.engine().socket}`, { PATH: "/nowhere" });
     expect(err).toMatch(/neither `docker compose` nor `docker-compose` works/);
     expect(code).toBe(1);
-    await nothingIsLeft();
+    await expectNoContainers();
   });
 
-  seldom("goes on where an up was killed half-way", async () => {
+  itExtended("goes on where an up was killed half-way", async () => {
     const cluster = LiveCluster.open(dir, "docker");
-    const running = vedetteRunning(dir, "up");
-    const some = async () =>
+    const running = spawnVedette(dir, "up");
+    const hasStartedContainers = async () =>
       (await docker("ps", "-q", "--filter", `name=err${port}`)).split("\n").length >= 2;
-    expect(await until(some, { deadlineMs: 60_000, everyMs: 20 })).not.toBeNull();
+    expect(await pollUntil(hasStartedContainers, { timeoutMs: 60_000, intervalMs: 20 })).not.toBeNull();
     running.kill("SIGKILL");
     await once(running, "exit");
-    const again = vedette(dir, "up");
-    expect(again.code, again.err).toBe(0);
-    expect((await cluster.settled()).master?.node).toBe("redis-master");
-    expect(vedette(dir, "clean", "--yes").code).toBe(0);
-    await nothingIsLeft();
+    const retry = runVedetteSync(dir, "up");
+    expect(retry.code, retry.err).toBe(0);
+    expect((await cluster.waitForConvergence()).master?.node).toBe("redis-master");
+    expect(runVedetteSync(dir, "clean", "--yes").code).toBe(0);
+    await expectNoContainers();
   });
 });

@@ -1,11 +1,14 @@
 /** @module-tag extended */
 import { describe } from "vitest";
-import { dockerPlace, freeSubnet, hindrance } from "../kit/docker-place.ts";
-import { behindJson, hostContract } from "../kit/host-contract.ts";
+import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../kit/docker-place.ts";
+import { withJsonSerialization, defineNodeHostContract } from "../kit/host-contract.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 
-describe.skipIf(hindrance !== null)(`a host of containers behind a wire (${hindrance ?? "Docker"})`, () => {
-  dockerPlace();
-  const yaml = () => `runtime: docker\ndocker: { subnet: ${freeSubnet()} }\n`;
-  hostContract(() => LiveCluster.create(yaml(), 10, "docker"), behindJson);
-});
+describe.skipIf(dockerSkipReason !== null)(
+  `a host of containers behind a wire (${dockerSkipReason ?? "Docker"})`,
+  () => {
+    setUpDockerEngine();
+    const renderYaml = () => `runtime: docker\ndocker: { subnet: ${allocateTestSubnet()} }\n`;
+    defineNodeHostContract(() => LiveCluster.create(renderYaml(), 10, "docker"), withJsonSerialization);
+  },
+);

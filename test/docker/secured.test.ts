@@ -4,20 +4,26 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { certificateReports } from "../../src/operations/security/certificates.ts";
-import { OPEN } from "../../src/redis/access.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { buildCertificateReports } from "../../src/operations/security/certificates.ts";
+import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { connect } from "../../src/redis/client.ts";
-import { allNodes } from "../../src/topology/model.ts";
+import { listAllNodes } from "../../src/topology/model.ts";
 import { ATTACKS } from "../kit/attacks.ts";
-import { vedette } from "../kit/cli.ts";
-import { importCompanionImages } from "../kit/docker-image.ts";
-import { dockerCluster, dockerPlace, freeSubnet, hindrance, SMALL } from "../kit/docker-place.ts";
-import { freePorts, LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
-import { answerTo, plainTextTo, secretsOf } from "../kit/secured.ts";
-import { seldom } from "../kit/seldom.ts";
-import { GETS, THREATS } from "../kit/threats.ts";
-import { ProxiedWriter, Writer } from "../kit/writer.ts";
+import { runVedetteSync } from "../kit/cli.ts";
+import { importAuxServiceImages } from "../kit/docker-image.ts";
+import {
+  startDockerCluster,
+  setUpDockerEngine,
+  allocateTestSubnet,
+  dockerSkipReason,
+  SMALL_CLUSTER_YAML,
+} from "../kit/docker-place.ts";
+import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
+import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../kit/secured.ts";
+import { itExtended } from "../kit/seldom.ts";
+import { ACCESS_LEVELS, THREAT_MATRIX } from "../kit/threats.ts";
+import { ProxiedWriter, TrackingWriter } from "../kit/writer.ts";
 
 const SECURITY =
   'security: { auth: acl, tls: on, clientCertificates: required, application: { keys: ["shop:*"] } }';
@@ -30,200 +36,228 @@ const ATTACKERS = [
   "an exporter that was broken into",
 ] as const;
 
-describe.skipIf(hindrance !== null)(`containers with users and TLS (${hindrance ?? "Docker"})`, () => {
-  const place = dockerPlace();
-  let cluster: LiveCluster;
-  const run = (...args: string[]) => vedette(cluster.dir, ...args, "--runtime", "docker");
-  const anew = () => LiveCluster.open(cluster.dir, "docker");
+describe.skipIf(dockerSkipReason !== null)(
+  `containers with users and TLS (${dockerSkipReason ?? "Docker"})`,
+  () => {
+    const dockerEnv = setUpDockerEngine();
+    let cluster: LiveCluster;
+    const runCli = (...args: string[]) => runVedetteSync(cluster.dir, ...args, "--runtime", "docker");
+    const reopenCluster = () => LiveCluster.open(cluster.dir, "docker");
 
-  beforeAll(async () => {
-    if (hindrance !== null) return;
-    cluster = await dockerCluster(SECURITY);
-    await cluster.up({ steward: true });
-    await cluster.settled();
-  });
-  afterAll(async () => cluster?.destroy());
+    beforeAll(async () => {
+      if (dockerSkipReason !== null) return;
+      cluster = await startDockerCluster(SECURITY);
+      await cluster.up({ supervisor: true });
+      await cluster.waitForConvergence();
+    });
+    afterAll(async () => cluster?.destroy());
 
-  const healthy = async (node: string) =>
-    (await place
-      .engine()
-      .docker("inspect", "-f", "{{.State.Health.Status}}", `${cluster.topology.name}-${node}`)) === "healthy";
+    const isHealthy = async (node: string) =>
+      (await dockerEnv
+        .engine()
+        .docker("inspect", "-f", "{{.State.Health.Status}}", `${cluster.topology.name}-${node}`)) ===
+      "healthy";
 
-  it("let nobody in who speaks plain text or does not say who he is, and are healthy", async () => {
-    for (const node of allNodes(cluster.topology)) {
-      expect(await plainTextTo(node)).not.toMatch(/PONG|redis_version|NOAUTH/);
-      expect(await answerTo(node, OPEN)).toMatch(/refused/);
-      expect(await answerTo(node, { ...OPEN, tls: cluster.ctx.access.tls })).toMatch(/NOAUTH/);
-      expect(await answerTo(node, cluster.ctx.access)).toBe("PONG");
-      expect(await until(() => healthy(node.id), { deadlineMs: 60_000, everyMs: 200 })).toBe(true);
-    }
-  });
-
-  it.each(ATTACKERS)("give %s no more than processes do", async (attacker) => {
-    await cluster.write("confidential", "what nobody may read");
-    const gets = GETS[THREATS[attacker]["acl and tls"]];
-    expect(await ATTACKS[attacker](cluster, "acl and tls")).toEqual(gets);
-  });
-
-  it("are connected to by redis-cli in a container of its own", () => {
-    const said = vedette(cluster.dir, "connect-master", "--runtime", "docker", "--", "ACL", "WHOAMI");
-    expect([said.code, said.out.trim()], said.err).toEqual([0, "operator"]);
-  });
-
-  seldom("fail over, take the old master back and back up", async () => {
-    const done = run("test-failover", "--yes");
-    expect(done.code, done.out + done.err).toBe(0);
-    await cluster.settled();
-    const made = run("backup");
-    expect(made.code, made.err).toBe(0);
-  });
-
-  seldom("get new passwords and certificates while a client writes, which sees no error", async () => {
-    const old = cluster.ctx.access;
-    const writer = new Writer(cluster, "shop:").start();
-    await writer.wroteAgain();
-    const failures = writer.failed;
-    for (const command of [
-      ["rotate", "password"],
-      ["certs", "renew"],
-    ]) {
-      const done = run(...command);
-      expect(done.code, done.err).toBe(0);
-    }
-    await writer.wroteAgain();
-    await writer.stop();
-    expect(writer.failed).toBe(failures);
-    cluster = anew();
-    await cluster.settled();
-    for (const node of allNodes(cluster.topology)) {
-      expect(await answerTo(node, { ...cluster.ctx.access, password: old.password })).toMatch(/WRONGPASS/);
-      expect(await until(() => healthy(node.id), { deadlineMs: 60_000, everyMs: 200 })).toBe(true);
-    }
-    for (const { who, until: end, shownUntil } of await certificateReports(cluster.ctx))
-      if (who !== "authority" && who !== "client") expect([who, shownUntil]).toEqual([who, end]);
-    const failover = run("test-failover", "--yes");
-    expect(failover.code, failover.out + failover.err).toBe(0);
-    await cluster.settled();
-  });
-
-  it("show no secret: not to docker inspect, nor in logs or argument lists, nor to others on this machine", async () => {
-    const secrets = secretsOf(cluster);
-    const holds = (text: string) => secrets.some((secret) => text.includes(secret));
-    for (const { id } of allNodes(cluster.topology)) {
-      const name = `${cluster.topology.name}-${id}`;
-      for (const command of ["inspect", "logs", "top"])
-        expect(holds(await place.engine().docker(command, name)), `${command} ${id}`).toBe(false);
-    }
-    // The files that containers mount are readable, below a directory that nobody else may enter.
-    expect(statSync(cluster.topology.stateDir).mode & 0o077).toBe(0);
-    for (const name of readdirSync(cluster.dir))
-      if (statSync(join(cluster.dir, name)).isFile())
-        expect(holds(readFileSync(join(cluster.dir, name), "utf8")), name).toBe(false);
-  });
-
-  seldom("get users and TLS in the place of none while a client writes", async () => {
-    await importCompanionImages(place.engine());
-    const proxy = await freePorts(1);
-    const before = await dockerCluster(
-      `${SMALL}${OPEN_DOORS}proxy: { writePort: ${proxy}, readPort: off }\n`,
-    );
-    try {
-      const edit = (from: string, to: string) => {
-        const file = join(before.dir, "vedette.yaml");
-        writeFileSync(file, readFileSync(file, "utf8").replace(from, to));
-      };
-      await before.settled();
-      const started = async () =>
-        Promise.all(
-          [...allNodes(before.topology).map(({ id }) => id), "redis-proxy"].map((id) =>
-            place
-              .engine()
-              .docker("inspect", "-f", "{{.Id}} {{.State.StartedAt}}", `${before.topology.name}-${id}`),
-          ),
+    it("let nobody in who speaks plain text or does not say who he is, and are healthy", async () => {
+      for (const node of listAllNodes(cluster.topology)) {
+        expect(await sendPlaintextProbe(node)).not.toMatch(/PONG|redis_version|NOAUTH/);
+        expect(await tryNodeCommand(node, NO_CREDENTIALS)).toMatch(/refused/);
+        expect(await tryNodeCommand(node, { ...NO_CREDENTIALS, tls: cluster.ctx.access.tls })).toMatch(
+          /NOAUTH/,
         );
-      const at = await started();
-      const writer = new Writer(before).start();
-      const proxied = new ProxiedWriter(before, "p:", proxy).start();
-      for (const each of [writer, proxied]) await each.wroteAgain();
-      const stays = await connect({ ...OPEN, host: "127.0.0.1", port: proxy, deadlineMs: 3_000 });
-      edit("auth: off", "auth: acl");
-      const users = vedette(before.dir, "up");
-      expect(users.code, users.err).toBe(0);
-      // The proxy keeps the connection while the Sentinels restart. Only its 10 s drain timeout may close it, if `up` is slow.
-      const reply = await stays.call("PING").catch(String);
-      const log = spawnSync("docker", ["logs", `${before.topology.name}-redis-proxy`], { encoding: "utf8" });
-      const proxyLog = log.stdout + log.stderr;
-      expect(reply === "PONG" || proxyLog.includes("write hard-stopped"), proxyLog).toBe(true);
-      stays.close();
-      for (const each of [writer, proxied]) await each.wroteAgain();
-      for (const each of [writer, proxied]) await each.stop();
-      const withUsers = LiveCluster.open(before.dir, "docker");
-      await withUsers.settled();
-      for (const each of [writer, proxied]) expect(await each.lost(true, withUsers)).toEqual([]);
-
-      edit("auth: acl", "auth: acl, tls: on");
-      const refused = vedette(before.dir, "up");
-      expect(refused).toMatchObject({
-        code: 2,
-        err: expect.stringMatching(/nothing was touched[^]*--finish/),
-      });
-      const finished = vedette(before.dir, "up", "--finish");
-      expect(finished.code, finished.err).toBe(0);
-      const closed = LiveCluster.open(before.dir, "docker");
-      await closed.settled();
-      for (const node of allNodes(closed.topology)) {
-        expect(await answerTo(node, { ...OPEN, tls: closed.ctx.access.tls })).toMatch(/NOAUTH/);
-        expect(await answerTo(node, closed.ctx.access)).toBe("PONG");
+        expect(await tryNodeCommand(node, cluster.ctx.access)).toBe("PONG");
+        expect(await pollUntil(() => isHealthy(node.id), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
       }
-      expect(await writer.lost(true, closed)).toEqual([]);
-      expect(await started()).toEqual(at);
-      // As the engine starts it, without anybody of ours.
-      const master = await closed.master();
-      await place.engine().docker("restart", `${closed.topology.name}-${master}`);
-      await closed.settled();
-    } finally {
-      await before.destroy();
-    }
-  });
+    });
 
-  seldom("come up from what `vedette render` writes, and fail over by Sentinel alone", async () => {
-    const dir = mkdtempSync(join(tmpdir(), "vedette-compose-"));
-    const port = await freePorts(10);
-    writeFileSync(
-      join(dir, "vedette.yaml"),
-      `name: sealed${port}
+    it.each(ATTACKERS)("give %s no more than processes do", async (attacker) => {
+      await cluster.writeReplicated("confidential", "what nobody may read");
+      const expectedAccess = ACCESS_LEVELS[THREAT_MATRIX[attacker]["acl and tls"]];
+      expect(await ATTACKS[attacker](cluster, "acl and tls")).toEqual(expectedAccess);
+    });
+
+    it("are connected to by redis-cli in a container of its own", () => {
+      const result = runVedetteSync(
+        cluster.dir,
+        "connect-master",
+        "--runtime",
+        "docker",
+        "--",
+        "ACL",
+        "WHOAMI",
+      );
+      expect([result.code, result.out.trim()], result.err).toEqual([0, "operator"]);
+    });
+
+    itExtended("fail over, take the old master back and back up", async () => {
+      const result = runCli("test-failover", "--yes");
+      expect(result.code, result.out + result.err).toBe(0);
+      await cluster.waitForConvergence();
+      const backup = runCli("backup");
+      expect(backup.code, backup.err).toBe(0);
+    });
+
+    itExtended("get new passwords and certificates while a client writes, which sees no error", async () => {
+      const oldAccess = cluster.ctx.access;
+      const writer = new TrackingWriter(cluster, "shop:").start();
+      await writer.waitForWrite();
+      const failures = writer.failureCount;
+      for (const command of [
+        ["rotate", "password"],
+        ["certs", "renew"],
+      ]) {
+        const result = runCli(...command);
+        expect(result.code, result.err).toBe(0);
+      }
+      await writer.waitForWrite();
+      await writer.stop();
+      expect(writer.failureCount).toBe(failures);
+      cluster = reopenCluster();
+      await cluster.waitForConvergence();
+      for (const node of listAllNodes(cluster.topology)) {
+        expect(await tryNodeCommand(node, { ...cluster.ctx.access, password: oldAccess.password })).toMatch(
+          /WRONGPASS/,
+        );
+        expect(await pollUntil(() => isHealthy(node.id), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
+      }
+      for (const { who, notAfter: end, servedUntil } of await buildCertificateReports(cluster.ctx))
+        if (who !== "authority" && who !== "client") expect([who, servedUntil]).toEqual([who, end]);
+      const failover = runCli("test-failover", "--yes");
+      expect(failover.code, failover.out + failover.err).toBe(0);
+      await cluster.waitForConvergence();
+    });
+
+    it("show no secret: not to docker inspect, nor in logs or argument lists, nor to others on this machine", async () => {
+      const secrets = listClusterSecrets(cluster);
+      const containsSecret = (text: string) => secrets.some((secret) => text.includes(secret));
+      for (const { id } of listAllNodes(cluster.topology)) {
+        const name = `${cluster.topology.name}-${id}`;
+        for (const command of ["inspect", "logs", "top"])
+          expect(containsSecret(await dockerEnv.engine().docker(command, name)), `${command} ${id}`).toBe(
+            false,
+          );
+      }
+      // The files that containers mount are readable, below a directory that nobody else may enter.
+      expect(statSync(cluster.topology.stateDir).mode & 0o077).toBe(0);
+      for (const name of readdirSync(cluster.dir))
+        if (statSync(join(cluster.dir, name)).isFile())
+          expect(containsSecret(readFileSync(join(cluster.dir, name), "utf8")), name).toBe(false);
+    });
+
+    itExtended("get users and TLS in the place of none while a client writes", async () => {
+      await importAuxServiceImages(dockerEnv.engine());
+      const proxyPort = await reserveTestPorts(1);
+      const unsecured = await startDockerCluster(
+        `${SMALL_CLUSTER_YAML}${NO_AUTH_YAML}proxy: { writePort: ${proxyPort}, readPort: off }\n`,
+      );
+      try {
+        const editConfig = (from: string, to: string) => {
+          const file = join(unsecured.dir, "vedette.yaml");
+          writeFileSync(file, readFileSync(file, "utf8").replace(from, to));
+        };
+        await unsecured.waitForConvergence();
+        const listContainerStarts = async () =>
+          Promise.all(
+            [...listAllNodes(unsecured.topology).map(({ id }) => id), "redis-proxy"].map((id) =>
+              dockerEnv
+                .engine()
+                .docker("inspect", "-f", "{{.Id}} {{.State.StartedAt}}", `${unsecured.topology.name}-${id}`),
+            ),
+          );
+        const initialStarts = await listContainerStarts();
+        const writer = new TrackingWriter(unsecured).start();
+        const proxied = new ProxiedWriter(unsecured, "p:", proxyPort).start();
+        for (const client of [writer, proxied]) await client.waitForWrite();
+        const proxyConnection = await connect({
+          ...NO_CREDENTIALS,
+          host: "127.0.0.1",
+          port: proxyPort,
+          timeoutMs: 3_000,
+        });
+        editConfig("auth: off", "auth: acl");
+        const aclResult = runVedetteSync(unsecured.dir, "up");
+        expect(aclResult.code, aclResult.err).toBe(0);
+        // The proxy keeps the connection while the Sentinels restart. Only its 10 s drain timeout may close it, if `up` is slow.
+        const reply = await proxyConnection.call("PING").catch(String);
+        const log = spawnSync("docker", ["logs", `${unsecured.topology.name}-redis-proxy`], {
+          encoding: "utf8",
+        });
+        const proxyLog = log.stdout + log.stderr;
+        expect(reply === "PONG" || proxyLog.includes("write hard-stopped"), proxyLog).toBe(true);
+        proxyConnection.close();
+        for (const client of [writer, proxied]) await client.waitForWrite();
+        for (const client of [writer, proxied]) await client.stop();
+        const withUsers = LiveCluster.open(unsecured.dir, "docker");
+        await withUsers.waitForConvergence();
+        for (const client of [writer, proxied])
+          expect(await client.findLostWrites(true, withUsers)).toEqual([]);
+
+        editConfig("auth: acl", "auth: acl, tls: on");
+        const refused = runVedetteSync(unsecured.dir, "up");
+        expect(refused).toMatchObject({
+          code: 2,
+          err: expect.stringMatching(/nothing was touched[^]*--finish/),
+        });
+        const finished = runVedetteSync(unsecured.dir, "up", "--finish");
+        expect(finished.code, finished.err).toBe(0);
+        const secured = LiveCluster.open(unsecured.dir, "docker");
+        await secured.waitForConvergence();
+        for (const node of listAllNodes(secured.topology)) {
+          expect(await tryNodeCommand(node, { ...NO_CREDENTIALS, tls: secured.ctx.access.tls })).toMatch(
+            /NOAUTH/,
+          );
+          expect(await tryNodeCommand(node, secured.ctx.access)).toBe("PONG");
+        }
+        expect(await writer.findLostWrites(true, secured)).toEqual([]);
+        expect(await listContainerStarts()).toEqual(initialStarts);
+        // As the engine starts it, without anybody of ours.
+        const master = await secured.getMaster();
+        await dockerEnv.engine().docker("restart", `${secured.topology.name}-${master}`);
+        await secured.waitForConvergence();
+      } finally {
+        await unsecured.destroy();
+      }
+    });
+
+    itExtended("come up from what `vedette render` writes, and fail over by Sentinel alone", async () => {
+      const dir = mkdtempSync(join(tmpdir(), "vedette-compose-"));
+      const port = await reserveTestPorts(10);
+      writeFileSync(
+        join(dir, "vedette.yaml"),
+        `name: sealed${port}
 runtime: docker
 monitoring: off
-docker: { subnet: ${freeSubnet()} }
+docker: { subnet: ${allocateTestSubnet()} }
 redis: { port: ${port} }
 sentinel: { port: ${port + 5}, downAfter: 1500ms, failoverTimeout: 5s }
 ${SECURITY}
 `,
-    );
-    const compose = (...args: string[]) => place.engine().compose(dir, ...args);
-    try {
-      const rendered = vedette(dir, "render");
-      expect(rendered.code, rendered.err).toBe(0);
-      const cluster = LiveCluster.open(dir, "docker");
-      const holds = secretsOf(cluster);
-      const text = execFileSync("cat", ["docker-compose.yml"], { cwd: dir, encoding: "utf8" });
-      expect(holds.some((secret) => text.includes(secret))).toBe(false);
-      await compose("up", "-d");
-      await cluster.hurry();
-      await cluster.settled();
-      const old = await cluster.master();
-      await place.engine().docker("kill", `${cluster.topology.name}-${old}`);
-      await cluster.eventually(
-        "another master",
-        ({ master }) => ![undefined, null, old].includes(master?.node),
       );
-      await place.engine().docker("start", `${cluster.topology.name}-${old}`);
-      await cluster.hurry();
-      const { nodes } = await cluster.settled();
-      expect(nodes.find(({ node }) => node === old)).toMatchObject({ role: "replica", link: "up" });
-    } finally {
-      await compose("down", "--volumes");
-      rmSync(dir, { recursive: true, force: true });
-    }
-  });
-});
+      const runCompose = (...args: string[]) => dockerEnv.engine().compose(dir, ...args);
+      try {
+        const rendered = runVedetteSync(dir, "render");
+        expect(rendered.code, rendered.err).toBe(0);
+        const cluster = LiveCluster.open(dir, "docker");
+        const secrets = listClusterSecrets(cluster);
+        const text = execFileSync("cat", ["docker-compose.yml"], { cwd: dir, encoding: "utf8" });
+        expect(secrets.some((secret) => text.includes(secret))).toBe(false);
+        await runCompose("up", "-d");
+        await cluster.speedUpSentinels();
+        await cluster.waitForConvergence();
+        const oldMaster = await cluster.getMaster();
+        await dockerEnv.engine().docker("kill", `${cluster.topology.name}-${oldMaster}`);
+        await cluster.waitFor(
+          "another master",
+          ({ master }) => ![undefined, null, oldMaster].includes(master?.node),
+        );
+        await dockerEnv.engine().docker("start", `${cluster.topology.name}-${oldMaster}`);
+        await cluster.speedUpSentinels();
+        const { nodes } = await cluster.waitForConvergence();
+        expect(nodes.find(({ node }) => node === oldMaster)).toMatchObject({ role: "replica", link: "up" });
+      } finally {
+        await runCompose("down", "--volumes");
+        rmSync(dir, { recursive: true, force: true });
+      }
+    });
+  },
+);

@@ -1,56 +1,63 @@
 /** @module-tag extended */
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { vedetteInline } from "../kit/cli.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { importRedisImage } from "../kit/docker-image.ts";
-import { dockerCluster, dockerPlace, hindrance, SMALL } from "../kit/docker-place.ts";
-import { installNextVersion } from "../kit/next-version.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
-import { Writer } from "../kit/writer.ts";
+import {
+  startDockerCluster,
+  setUpDockerEngine,
+  dockerSkipReason,
+  SMALL_CLUSTER_YAML,
+} from "../kit/docker-place.ts";
+import { installFakeNextVersion } from "../kit/next-version.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { TrackingWriter } from "../kit/writer.ts";
 
-describe.skipIf(hindrance !== null)(`containers (${hindrance ?? "Docker"})`, () => {
-  const place = dockerPlace();
-  const shared = sharedCluster(() => dockerCluster(SMALL));
+describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "Docker"})`, () => {
+  const dockerEnv = setUpDockerEngine();
+  const getCluster = useSharedCluster(() => startDockerCluster(SMALL_CLUSTER_YAML));
 
   it("get another image one by one while a client writes, and the one of before again", async () => {
-    const cluster = shared();
-    const [{ PATH }, programs] = [process.env, join(cluster.dir, "next")];
-    const next = installNextVersion(programs);
-    process.env["PATH"] = `${programs}:${PATH}`;
-    await importRedisImage(place.engine(), `redis:${next}`).finally(() => (process.env["PATH"] = PATH));
-    const versions = async () => (await cluster.settled()).nodes.map(({ version }) => version);
-    const before = await versions();
-    const writer = new Writer(cluster).start();
+    const cluster = getCluster();
+    const [{ PATH }, binDir] = [process.env, join(cluster.dir, "next")];
+    const nextVersion = installFakeNextVersion(binDir);
+    process.env["PATH"] = `${binDir}:${PATH}`;
+    await importRedisImage(dockerEnv.engine(), `redis:${nextVersion}`).finally(
+      () => (process.env["PATH"] = PATH),
+    );
+    const listVersions = async () => (await cluster.waitForConvergence()).nodes.map(({ version }) => version);
+    const before = await listVersions();
+    const writer = new TrackingWriter(cluster).start();
     try {
-      await writer.wroteAgain();
-      const done = await vedetteInline(cluster.dir, "upgrade", "--to", next, "--yes");
-      expect([done.code, await versions()], done.err).toEqual([0, [next, next]]);
-      const back = await vedetteInline(cluster.dir, "upgrade", "--back", "--yes");
-      expect([back.code, await versions()], back.err).toEqual([0, before]);
-      await writer.wroteAgain();
+      await writer.waitForWrite();
+      const result = await runVedetteInProcess(cluster.dir, "upgrade", "--to", nextVersion, "--yes");
+      expect([result.code, await listVersions()], result.err).toEqual([0, [nextVersion, nextVersion]]);
+      const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");
+      expect([rollback.code, await listVersions()], rollback.err).toEqual([0, before]);
+      await writer.waitForWrite();
     } finally {
       await writer.stop();
     }
-    expect(await writer.lost(true)).toEqual([]);
+    expect(await writer.findLostWrites(true)).toEqual([]);
   });
 
   it("go back to what their tag meant before it was pulled anew", async () => {
-    const cluster = shared();
-    const [{ PATH }, programs] = [process.env, join(cluster.dir, "next")];
-    const versions = async () => (await cluster.settled()).nodes.map(({ version }) => version);
-    const before = await versions();
-    const typed = async (...args: string[]) => {
-      const done = await vedetteInline(cluster.dir, "upgrade", ...args, "--yes");
-      expect(done.code, done.err).toBe(0);
+    const cluster = getCluster();
+    const [{ PATH }, binDir] = [process.env, join(cluster.dir, "next")];
+    const listVersions = async () => (await cluster.waitForConvergence()).nodes.map(({ version }) => version);
+    const before = await listVersions();
+    const runUpgrade = async (...args: string[]) => {
+      const result = await runVedetteInProcess(cluster.dir, "upgrade", ...args, "--yes");
+      expect(result.code, result.err).toBe(0);
     };
-    process.env["PATH"] = `${programs}:${PATH}`;
-    await importRedisImage(place.engine(), "redis:moving").finally(() => (process.env["PATH"] = PATH));
-    await typed("--to", "redis:moving");
-    const newer = await versions();
-    await importRedisImage(place.engine(), "redis:moving");
-    await typed();
-    expect(await versions()).toEqual(before);
-    await typed("--back");
-    expect(await versions()).toEqual(newer);
+    process.env["PATH"] = `${binDir}:${PATH}`;
+    await importRedisImage(dockerEnv.engine(), "redis:moving").finally(() => (process.env["PATH"] = PATH));
+    await runUpgrade("--to", "redis:moving");
+    const newer = await listVersions();
+    await importRedisImage(dockerEnv.engine(), "redis:moving");
+    await runUpgrade();
+    expect(await listVersions()).toEqual(before);
+    await runUpgrade("--back");
+    expect(await listVersions()).toEqual(newer);
   });
 });

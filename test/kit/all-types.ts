@@ -1,7 +1,7 @@
 import type { RedisArgument, RedisConnection } from "../../src/redis/client.ts";
 
 /** A connection, or an adapter such as `{ call: (...argv) => cluster.call(node, ...argv) }`. */
-export type Client = Pick<RedisConnection, "call">;
+export type CommandClient = Pick<RedisConnection, "call">;
 type Command = [string, ...RedisArgument[]];
 
 interface DataType {
@@ -10,7 +10,7 @@ interface DataType {
   /** The server offers the type if `COMMAND INFO` knows this command. */
   requires: string;
   write: (key: string, value: string) => Command[];
-  read: (client: Client, key: string) => Promise<unknown>;
+  read: (client: CommandClient, key: string) => Promise<unknown>;
 }
 
 /** 2100-01-01 in Unix ms. An absolute time gives the same TTL on every server and in every run. */
@@ -107,8 +107,12 @@ const DATA_TYPES: DataType[] = [
  *
  * @returns the keys: `<prefix>string`, `<prefix>hash-field-ttl`, `<prefix>array`, `<prefix>vectorset` and so on
  */
-export async function writeAllTypes(client: Client, value = "one", prefix = "types:"): Promise<string[]> {
-  const types = await listOfferedTypes(client);
+export async function writeAllTypes(
+  client: CommandClient,
+  value = "one",
+  prefix = "types:",
+): Promise<string[]> {
+  const types = await listSupportedTypes(client);
   for (const { name, write } of types)
     for (const command of write(prefix + name, value)) await client.call(...command);
   return types.map(({ name }) => prefix + name);
@@ -119,27 +123,30 @@ export async function writeAllTypes(client: Client, value = "one", prefix = "typ
  *
  * @returns key → content, for `toEqual`; the content of a missing key is null
  */
-export async function readAllTypes(client: Client, prefix = "types:"): Promise<Record<string, unknown>> {
+export async function readAllTypes(
+  client: CommandClient,
+  prefix = "types:",
+): Promise<Record<string, unknown>> {
   const contents: Record<string, unknown> = {};
-  for (const { name, read } of await listOfferedTypes(client)) {
+  for (const { name, read } of await listSupportedTypes(client)) {
     const key = prefix + name;
     contents[key] = (await client.call("EXISTS", key)) === 0 ? null : await read(client, key);
   }
   return contents;
 }
 
-async function listOfferedTypes(client: Client): Promise<DataType[]> {
+async function listSupportedTypes(client: CommandClient): Promise<DataType[]> {
   const commands = DATA_TYPES.map(({ requires }) => requires);
   const infos = (await client.call("COMMAND", "INFO", ...commands)) as unknown[];
   return DATA_TYPES.filter((_, i) => infos[i] !== null);
 }
 
-async function callForStrings(client: Client, ...command: Command): Promise<string[]> {
+async function callForStrings(client: CommandClient, ...command: Command): Promise<string[]> {
   return (await client.call(...command)) as string[];
 }
 
 /** Returns field → [value, the reply of each of `fieldCommands`]. */
-async function readHashFields(client: Client, key: string, fieldCommands: string[]): Promise<unknown> {
+async function readHashFields(client: CommandClient, key: string, fieldCommands: string[]): Promise<unknown> {
   const fields: Record<string, unknown[]> = {};
   for (const field of await callForStrings(client, "HKEYS", key)) {
     const replies = [await client.call("HGET", key, field)];
@@ -150,7 +157,7 @@ async function readHashFields(client: Client, key: string, fieldCommands: string
 }
 
 /** Leaves out idle times and `entries-read`, which differ between a master, its replicas and server versions. */
-async function readStream(client: Client, key: string): Promise<unknown> {
+async function readStream(client: CommandClient, key: string): Promise<unknown> {
   const groups = [];
   for (const info of (await client.call("XINFO", "GROUPS", key)) as string[][]) {
     const name = info[info.indexOf("name") + 1] ?? "";
@@ -160,7 +167,7 @@ async function readStream(client: Client, key: string): Promise<unknown> {
   return { entries: await client.call("XRANGE", key, "-", "+"), groups };
 }
 
-async function readVectorSet(client: Client, key: string): Promise<unknown> {
+async function readVectorSet(client: CommandClient, key: string): Promise<unknown> {
   const elements: Record<string, unknown> = {};
   // A positive count returns distinct elements, and all of them if the set is smaller.
   for (const element of await callForStrings(client, "VRANDMEMBER", key, 1000))

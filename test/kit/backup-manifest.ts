@@ -1,7 +1,7 @@
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
 
 /** The manifest of a good backup of one key. */
-export function backupManifest(id: string, change: Partial<BackupManifest> = {}): BackupManifest {
+export function createManifestFixture(id: string, overrides: Partial<BackupManifest> = {}): BackupManifest {
   return {
     schema: 2,
     id,
@@ -31,6 +31,6 @@ export function backupManifest(id: string, change: Partial<BackupManifest> = {})
     released: false,
     verified: { ok: true, at: "", problems: [], keys: { db0: 1 }, samples: 0, digest: null, ms: 1 },
     durationsMs: { snapshot: 1, store: 1, verify: 1, total: 3 },
-    ...change,
+    ...overrides,
   };
 }

@@ -1,6 +1,6 @@
 import { systemClock } from "../../src/clock.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
-import { dial } from "../../src/topology/model.ts";
+import { getConnectTarget } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /**
@@ -8,28 +8,28 @@ import type { LiveCluster } from "./live-cluster.ts";
  *
  * @param restMs between two, where their number does not matter: without it they take a whole processor
  */
-export async function busily<T>(
+export async function withBackgroundLoad<T>(
   { topology }: LiveCluster,
   id: string,
-  work: (redis: RedisConnection, n: number) => Promise<unknown>,
-  meanwhile: () => Promise<T>,
-  restMs = 0,
+  sendCommands: (redis: RedisConnection, n: number) => Promise<unknown>,
+  action: () => Promise<T>,
+  pauseMs = 0,
 ): Promise<T> {
-  const node = topology.redis.nodes.find((each) => each.id === id);
+  const node = topology.redis.nodes.find((candidate) => candidate.id === id);
   if (node === undefined) throw new Error(`no node ${id}`);
-  const redis = await connect({ ...dial(node), deadlineMs: 10_000 });
+  const redis = await connect({ ...getConnectTarget(node), timeoutMs: 10_000 });
   const stop = new AbortController();
-  const done = (async () => {
+  const loop = (async () => {
     for (let n = 1; !stop.signal.aborted; n += 1) {
-      await work(redis, n);
-      if (restMs > 0) await systemClock.sleep(restMs);
+      await sendCommands(redis, n);
+      if (pauseMs > 0) await systemClock.sleep(pauseMs);
     }
   })();
   try {
-    return await meanwhile();
+    return await action();
   } finally {
     stop.abort();
-    await done;
+    await loop;
     redis.close();
   }
 }

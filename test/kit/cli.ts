@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { cpSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { text as readAll } from "node:stream/consumers";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { Io } from "../../src/cli/io.ts";
-import { main } from "../../src/cli/main.ts";
-import { PLAIN } from "../../src/cli/print/colours.ts";
+import { runCli } from "../../src/cli/main.ts";
+import { NO_COLORS } from "../../src/cli/print/colours.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 export interface CliResult {
@@ -17,84 +17,87 @@ export interface CliResult {
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-const VEDETTE = resolve("dist/vedette.js");
+const CLI_PATH = resolve("dist/vedette.js");
 
 /** The command in a copy of the package below `dir`, for another user: only its owner may enter a checkout's directory. */
-export function packageBelow(dir: string): string {
+export function copyPackageTo(dir: string): string {
   const copy = join(dir, "package");
   for (const part of ["dist", "assets", "package.json"]) cpSync(part, join(copy, part), { recursive: true });
   return join(copy, "dist/vedette.js");
 }
 
 /** Runs the built command as a user would, without a terminal. */
-export function vedette(cwd: string, ...args: string[]): CliResult {
-  return ended({ cwd }, args);
+export function runVedetteSync(cwd: string, ...args: string[]): CliResult {
+  return spawnCliSync({ cwd }, args);
 }
 
 /**
  * Waits until `vedette health` finds nothing, as after a start or a repair. On a busy machine a Sentinel may think for a moment
  * that a node is down; what stays is in the error.
  */
-export async function becomesHealthy(cwd: string): Promise<void> {
-  let last = "";
-  const healthy = async () => {
-    const { code, out, err } = await vedetteInline(cwd, "health");
-    last = out + err;
+export async function waitForHealthSuccess(cwd: string): Promise<void> {
+  let lastOutput = "";
+  const isHealthy = async () => {
+    const { code, out, err } = await runVedetteInProcess(cwd, "health");
+    lastOutput = out + err;
     return code === 0;
   };
-  if (await until(healthy, { deadlineMs: 30_000, everyMs: 500 })) return;
-  throw new WaitTimeoutError(`not healthy:\n${last}`);
+  if (await pollUntil(isHealthy, { timeoutMs: 30_000, intervalMs: 500 })) return;
+  throw new WaitTimeoutError(`not healthy:\n${lastOutput}`);
 }
 
 /** With other variables than ours, such as a PATH with programs of the test. */
-export function vedetteWith(env: NodeJS.ProcessEnv, cwd: string, ...args: string[]): CliResult {
-  return ended({ cwd, env: { ...plainEnv(), ...env } }, args);
+export function runVedetteWithEnv(env: NodeJS.ProcessEnv, cwd: string, ...args: string[]): CliResult {
+  return spawnCliSync({ cwd, env: { ...getUserEnv(), ...env } }, args);
 }
 
 /** As a user of this group, whom a firewall can tell from others. */
-export function vedetteAs(gid: number, cwd: string, ...args: string[]): CliResult {
-  return ended({ cwd, gid }, args);
+export function runVedetteAsGroup(gid: number, cwd: string, ...args: string[]): CliResult {
+  return spawnCliSync({ cwd, gid }, args);
 }
 
-function ended(options: { cwd: string; gid?: number; env?: NodeJS.ProcessEnv }, args: string[]): CliResult {
-  const done = spawnSync(process.execPath, [VEDETTE, ...args], {
-    env: plainEnv(),
+function spawnCliSync(
+  options: { cwd: string; gid?: number; env?: NodeJS.ProcessEnv },
+  args: string[],
+): CliResult {
+  const result = spawnSync(process.execPath, [CLI_PATH, ...args], {
+    env: getUserEnv(),
     ...options,
     encoding: "utf8",
     maxBuffer: 64 * 1024 * 1024, // what `vedette render --program` prints
   });
-  return { code: done.status, out: done.stdout, err: done.stderr };
+  return { code: result.status, out: result.stdout, err: result.stderr };
 }
 
 /**
  * As `vedette`, typed where a further file is open, as `(flock -n 20 && vedette up) 20>lock` does. Below 16 Node itself
  * keeps files from its children.
  */
-export function vedetteHolding(file: number, cwd: string, ...args: string[]): CliResult {
-  const none = Array.from({ length: 17 }, () => "ignore" as const);
-  const done = spawnSync(process.execPath, [VEDETTE, ...args], {
+export function runVedetteWithOpenFd(fd: number, cwd: string, ...args: string[]): CliResult {
+  const unusedFds = Array.from({ length: 17 }, () => "ignore" as const);
+  const result = spawnSync(process.execPath, [CLI_PATH, ...args], {
     cwd,
     encoding: "utf8",
-    env: plainEnv(),
-    stdio: ["ignore", "pipe", "pipe", ...none, file],
+    env: getUserEnv(),
+    stdio: ["ignore", "pipe", "pipe", ...unusedFds, fd],
   });
-  return { code: done.status, out: done.stdout, err: done.stderr };
+  return { code: result.status, out: result.stdout, err: result.stderr };
 }
 
 /** Starts the built command and leaves it running. */
-export function vedetteRunning(cwd: string, ...args: string[]): ChildProcess {
-  return spawn(process.execPath, [VEDETTE, ...args], {
+export function spawnVedette(cwd: string, ...args: string[]): ChildProcess {
+  return spawn(process.execPath, [CLI_PATH, ...args], {
     cwd,
     stdio: ["ignore", "pipe", "pipe"],
-    env: plainEnv(),
+    env: getUserEnv(),
   });
 }
 
 /** As `vedette`, while this process goes on with what it does. */
-export async function vedetteBeside(cwd: string, ...args: string[]): Promise<CliResult> {
-  const child = spawn(process.execPath, [VEDETTE, ...args], {
+export async function runVedetteAsync(cwd: string, ...args: string[]): Promise<CliResult> {
+  const child = spawn(process.execPath, [CLI_PATH, ...args], {
     cwd,
-    env: plainEnv(),
+    env: getUserEnv(),
     stdio: ["ignore", "pipe", "pipe"],
   });
   const [out, err] = await Promise.all([readAll(child.stdout), readAll(child.stderr), once(child, "exit")]);
@@ -102,7 +105,7 @@ export async function vedetteBeside(cwd: string, ...args: string[]): Promise<Cli
 }
 
 /** Without what vitest sets: the command must behave as it does for a user. */
-function plainEnv(): NodeJS.ProcessEnv {
+function getUserEnv(): NodeJS.ProcessEnv {
   const { VITEST: _, NO_COLOR: __, FORCE_COLOR: ___, ...env } = process.env;
   return env;
 }
@@ -112,33 +115,34 @@ function plainEnv(): NodeJS.ProcessEnv {
  * programs, speaks to a terminal or is ended from outside is started as a user starts it, and so are `up`, `status`, `health` and
  * `down` once.
  */
-export async function vedetteInline(cwd: string, ...args: string[]): Promise<CliResult> {
-  const said = { out: "", err: "" };
-  const line = (text: string) => (text.endsWith("\n") ? text : `${text}\n`);
-  const before = process.cwd();
-  const ears = SIGNALS.map((name) => [name, process.listeners(name)] as const);
+export async function runVedetteInProcess(cwd: string, ...args: string[]): Promise<CliResult> {
+  const output = { out: "", err: "" };
+  const ensureNewline = (text: string) => (text.endsWith("\n") ? text : `${text}\n`);
+  const originalCwd = process.cwd();
+  const originalListeners = SIGNALS.map((name) => [name, process.listeners(name)] as const);
   process.chdir(cwd);
   try {
-    const code = await main(args, {
-      ...silentIo(),
-      out: (text) => void (said.out += line(text)),
-      note: (text) => void (said.err += line(text)),
+    const code = await runCli(args, {
+      ...createSilentIo(),
+      out: (text) => void (output.out += ensureNewline(text)),
+      log: (text) => void (output.err += ensureNewline(text)),
     });
-    return { code, ...said };
+    return { code, ...output };
   } finally {
-    process.chdir(before);
+    process.chdir(originalCwd);
     // Commands listen to the end of their process, which ours is not.
-    for (const [name, kept] of ears)
-      for (const ear of process.listeners(name)) if (!kept.includes(ear)) process.off(name, ear);
+    for (const [name, listeners] of originalListeners)
+      for (const listener of process.listeners(name))
+        if (!listeners.includes(listener)) process.off(name, listener);
   }
 }
 
 /** Of nobody's terminal. */
-export function silentIo(): Io {
+export function createSilentIo(): Io {
   return {
     out: () => {},
-    note: () => {},
-    colours: PLAIN,
+    log: () => {},
+    colors: NO_COLORS,
     interactive: false,
     terminal: false,
     lowerPriority: () => {},

@@ -1,19 +1,19 @@
 import { OPEN_SECURITY } from "./secrets.ts";
-import { KEEP } from "../../src/topology/backup.ts";
+import { DEFAULT_BACKUP_RETENTION } from "../../src/topology/backup.ts";
 import type {
   Address,
-  CompanionSeen,
+  AuxServiceStatus,
   NodeProcess,
   OperationKind,
-  OperationSeen,
-  PauseSeen,
-  RedisSeen,
-  SentinelSeen,
+  OperationStatus,
+  PauseStatus,
+  RedisStatus,
+  SentinelStatus,
   Snapshot,
-  StewardSeen,
+  SupervisorStatus,
 } from "../../src/cluster/snapshot.ts";
 import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/topology/model.ts";
-import { COMPANION_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "../../src/topology/images.ts";
+import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "../../src/topology/images.ts";
 
 /**
  * Clusters for tests, in a line: `cluster().master("redis-master").replica("redis-slave-1", { lagBytes: 5 })`.
@@ -21,13 +21,13 @@ import { COMPANION_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "../../src/topology/
  * What is not said is healthy. A snapshot is derived when it is asked for: the Sentinels name the first node
  * that was added with `master`, know every replica, and agree.
  */
-export function cluster(): ClusterBuilder {
+export function createClusterBuilder(): ClusterBuilder {
   return new ClusterBuilder();
 }
 
 /** The seed's cluster, healthy: one master, three replicas, three Sentinels. */
-export function seedCluster(): ClusterBuilder {
-  return cluster()
+export function buildDefaultCluster(): ClusterBuilder {
+  return createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1")
     .replica("redis-slave-2")
@@ -37,10 +37,10 @@ export function seedCluster(): ClusterBuilder {
 
 const HOST = "127.0.0.1";
 /** 2026-01-02T03:04:05.678Z */
-export const NOW = 1767323045678;
+export const FIXTURE_NOW = 1767323045678;
 
 /** Topology facts of a node beside what was seen of it. */
-export interface NodeSettings {
+export interface FixtureNodeSettings {
   host?: string;
   configuredPriority?: number;
   minReplicas?: number;
@@ -49,34 +49,43 @@ export interface NodeSettings {
 }
 
 class ClusterBuilder {
-  private readonly redis: { node: RedisNode; seen: RedisSeen }[] = [];
-  private readonly watchers: { node: SentinelNode; seen: Partial<SentinelSeen> }[] = [];
-  private stewardSeen: StewardSeen = { running: true, pid: 900, startedAt: NOW - 3_600_000 };
-  private operationSeen: OperationSeen | null = null;
-  private pauseSeen: PauseSeen | null = null;
-  private masterSeen: Snapshot["master"] | undefined;
-  private readonly strangers: SentinelSeen["replicas"] = [];
+  private readonly redis: { node: RedisNode; status: RedisStatus }[] = [];
+  private readonly sentinelEntries: { node: SentinelNode; status: Partial<SentinelStatus> }[] = [];
+  private supervisorStatus: SupervisorStatus = {
+    running: true,
+    pid: 900,
+    startedAt: FIXTURE_NOW - 3_600_000,
+  };
+  private operationStatus: OperationStatus | null = null;
+  private pauseStatus: PauseStatus | null = null;
+  private masterOverride: Snapshot["master"] | undefined;
+  private readonly foreignReplicas: SentinelStatus["replicas"] = [];
 
-  master(id: string, seen: Partial<RedisSeen> = {}, settings: NodeSettings = {}): this {
-    return this.add(id, { role: "master", link: null, connectedReplicas: null, ...seen }, settings);
+  master(id: string, status: Partial<RedisStatus> = {}, settings: FixtureNodeSettings = {}): this {
+    return this.addDataNode(id, { role: "master", link: null, connectedReplicas: null, ...status }, settings);
   }
 
-  replica(id: string, seen: Partial<RedisSeen> = {}, settings: NodeSettings = {}): this {
-    return this.add(id, { role: "replica", link: "up", lagBytes: 0, lagSeconds: 0, ...seen }, settings);
+  replica(id: string, status: Partial<RedisStatus> = {}, settings: FixtureNodeSettings = {}): this {
+    return this.addDataNode(
+      id,
+      { role: "replica", link: "up", lagBytes: 0, lagSeconds: 0, ...status },
+      settings,
+    );
   }
 
   /** A data node without a process. */
-  down(id: string, seen: Partial<RedisSeen> = {}, settings: NodeSettings = {}): this {
-    return this.add(id, { ...nothingSeen("down"), ...seen }, settings);
+  down(id: string, status: Partial<RedisStatus> = {}, settings: FixtureNodeSettings = {}): this {
+    return this.addDataNode(id, { ...createUnreachableStatus("down"), ...status }, settings);
   }
 
-  sentinels(count: number, seen: Partial<SentinelSeen> = {}): this {
-    for (let at = 0; at < count; at += 1) this.sentinel(`redis-sentinel-${this.watchers.length + 1}`, seen);
+  sentinels(count: number, status: Partial<SentinelStatus> = {}): this {
+    for (let index = 0; index < count; index += 1)
+      this.sentinel(`redis-sentinel-${this.sentinelEntries.length + 1}`, status);
     return this;
   }
 
-  sentinel(id: string, seen: Partial<SentinelSeen> = {}): this {
-    const port = 26379 + this.watchers.length;
+  sentinel(id: string, status: Partial<SentinelStatus> = {}): this {
+    const port = 26379 + this.sentinelEntries.length;
     const node: SentinelNode = {
       kind: "sentinel",
       id,
@@ -87,12 +96,12 @@ class ClusterBuilder {
       announced: null,
       directives: [],
     };
-    this.watchers.push({ node, seen });
+    this.sentinelEntries.push({ node, status });
     return this;
   }
 
   /** A Sentinel that does not answer. */
-  sentinelDown(id: string, seen: Partial<SentinelSeen> = {}): this {
+  sentinelDown(id: string, status: Partial<SentinelStatus> = {}): this {
     return this.sentinel(id, {
       up: false,
       reason: null,
@@ -118,42 +127,42 @@ class ClusterBuilder {
       version: null,
       build: null,
       uptimeSeconds: null,
-      ...seen,
+      ...status,
     });
   }
 
-  steward(seen: Partial<StewardSeen>): this {
-    this.stewardSeen = { ...this.stewardSeen, ...seen };
+  supervisor(status: Partial<SupervisorStatus>): this {
+    this.supervisorStatus = { ...this.supervisorStatus, ...status };
     return this;
   }
 
   /** Paused by ann, two minutes ago, for half an hour; all Sentinels were told. */
   paused(reason = "new kernel"): this {
-    this.pauseSeen = { by: "ann", reason, since: NOW - 120_000, until: NOW + 1_680_000 };
-    for (const watcher of this.watchers) watcher.seen = { downAfterMs: 1_800_000, ...watcher.seen };
+    this.pauseStatus = { by: "ann", reason, since: FIXTURE_NOW - 120_000, until: FIXTURE_NOW + 1_680_000 };
+    for (const entry of this.sentinelEntries) entry.status = { downAfterMs: 1_800_000, ...entry.status };
     return this;
   }
 
   operation(name: string, kind: OperationKind = "change"): this {
-    this.operationSeen = { name, kind, pid: 901, since: NOW - 2000, token: 1, waits: false };
+    this.operationStatus = { name, kind, pid: 901, since: FIXTURE_NOW - 2000, token: 1, waits: false };
     return this;
   }
 
   /** A server at 10.0.0.9:6379 that is no node of the cluster copies its master, and every Sentinel knows it. */
-  stranger(seen: Partial<SentinelSeen["replicas"][number]> = {}): this {
-    const at = { host: "10.0.0.9", port: 6379, flags: ["slave"], linkUp: true, offset: 0, runId: "x" };
-    this.strangers.push({ ...at, priority: 100, ...seen });
+  foreignReplica(status: Partial<SentinelStatus["replicas"][number]> = {}): this {
+    const defaults = { host: "10.0.0.9", port: 6379, flags: ["slave"], linkUp: true, offset: 0, runId: "x" };
+    this.foreignReplicas.push({ ...defaults, priority: 100, ...status });
     return this;
   }
 
   /** Overrides what the majority names. */
-  names(master: Snapshot["master"]): this {
-    this.masterSeen = master;
+  reportedMaster(master: Snapshot["master"]): this {
+    this.masterOverride = master;
     return this;
   }
 
   /** The address of a node by its name, for `follows` and opinions. */
-  at(id: string): Address {
+  getAddress(id: string): Address {
     const found = this.redis.find(({ node }) => node.id === id);
     if (!found) throw new Error(`no node ${id}`);
     return { host: found.node.host, port: found.node.port };
@@ -161,7 +170,7 @@ class ClusterBuilder {
 
   get topology(): Topology {
     const [first, ...others] = this.redis.map(({ node }) => node);
-    const [firstSentinel, ...otherSentinels] = this.watchers.map(({ node }) => node);
+    const [firstSentinel, ...otherSentinels] = this.sentinelEntries.map(({ node }) => node);
     if (!first || !firstSentinel) throw new Error("a cluster has at least one node and one Sentinel");
     return {
       name: "mymaster",
@@ -174,7 +183,7 @@ class ClusterBuilder {
         network: "bridge",
         subnet: "172.28.0.0/24",
         engine: "redis",
-        images: { redis: ENGINE_IMAGES.redis, ...COMPANION_IMAGES },
+        images: { redis: ENGINE_IMAGES.redis, ...AUX_SERVICE_IMAGES },
         memoryBytes: null,
         cpus: null,
       },
@@ -203,7 +212,7 @@ class ClusterBuilder {
         compression: "gzip",
         recipients: [],
         identityFile: null,
-        keep: KEEP,
+        keep: DEFAULT_BACKUP_RETENTION,
         schedule: null,
         drill: null,
         timeZone: null,
@@ -215,7 +224,7 @@ class ClusterBuilder {
       redis: { nodes: [first, ...others] },
       sentinel: {
         nodes: [firstSentinel, ...otherSentinels],
-        quorum: Math.min(2, this.watchers.length),
+        quorum: Math.min(2, this.sentinelEntries.length),
         downAfterMs: 5000,
         startDownAfterMs: 5000,
         failoverTimeoutMs: 10_000,
@@ -235,23 +244,27 @@ class ClusterBuilder {
 
   get snapshot(): Snapshot {
     const { topology } = this;
-    const sentinels = this.watchers.map(({ node, seen }) => ({ ...this.opinion(node), ...seen }));
+    const sentinels = this.sentinelEntries.map(({ node, status }) => ({
+      ...this.createSentinelStatus(node),
+      ...status,
+    }));
     const reachable = sentinels.filter((sentinel) => sentinel.up).length;
     const needed = Math.max(Math.floor(sentinels.length / 2) + 1, topology.sentinel.quorum);
-    const refused = sentinels.some((sentinel) => sentinel.quorumOk === false);
-    const named = this.masterSeen === undefined ? this.majorityOf(sentinels) : this.masterSeen;
+    const hasQuorumError = sentinels.some((sentinel) => sentinel.quorumOk === false);
+    const reportedMaster =
+      this.masterOverride === undefined ? this.findMajorityMaster(sentinels) : this.masterOverride;
     const epochs = sentinels.flatMap((sentinel) => (sentinel.epoch === null ? [] : [sentinel.epoch]));
     return {
       cluster: topology.name,
-      observedAt: NOW,
-      master: named,
+      observedAt: FIXTURE_NOW,
+      master: reportedMaster,
       epoch: epochs.length > 0 ? Math.max(...epochs) : null,
-      quorum: { ok: reachable >= needed && !refused, needed, reachable },
-      nodes: this.redis.map(({ seen }) => this.linked(seen)),
+      quorum: { ok: reachable >= needed && !hasQuorumError, needed, reachable },
+      nodes: this.redis.map(({ status }) => this.withReplicationDefaults(status)),
       sentinels,
-      steward: this.stewardSeen,
-      operation: this.operationSeen,
-      pause: this.pauseSeen,
+      steward: this.supervisorStatus,
+      operation: this.operationStatus,
+      pause: this.pauseStatus,
       companions: [],
     };
   }
@@ -270,7 +283,7 @@ class ClusterBuilder {
     }));
   }
 
-  private add(id: string, seen: Partial<RedisSeen>, settings: NodeSettings): this {
+  private addDataNode(id: string, status: Partial<RedisStatus>, settings: FixtureNodeSettings): this {
     const port = 6379 + this.redis.length;
     const host = settings.host ?? HOST;
     const directives = Object.entries(settings.directives ?? {}).map(([name, args]): Directive => ({
@@ -293,26 +306,29 @@ class ClusterBuilder {
       minReplicas: { toWrite: settings.minReplicas ?? 0, maxLag: 10 },
       appendOnly: settings.appendOnly ?? true,
     };
-    this.redis.push({ node, seen: { ...healthy(id, host, port, this.redis.length), ...seen } });
+    this.redis.push({
+      node,
+      status: { ...createHealthyStatus(id, host, port, this.redis.length), ...status },
+    });
     return this;
   }
 
-  private initial(): Address & { node: string } {
-    const found = this.redis.find(({ seen }) => seen.role === "master") ?? this.redis[0];
+  private getInitialMaster(): Address & { node: string } {
+    const found = this.redis.find(({ status }) => status.role === "master") ?? this.redis[0];
     if (!found) throw new Error("no node");
     return { node: found.node.id, host: found.node.host, port: found.node.port };
   }
 
-  private linked(seen: RedisSeen): RedisSeen {
-    const { host, port } = this.initial();
-    const online = this.redis.filter((other) => other.seen.link === "up").length;
-    if (seen.role === "replica") return { ...seen, follows: seen.follows ?? { host, port } };
-    if (seen.role === "master") return { ...seen, connectedReplicas: seen.connectedReplicas ?? online };
-    return seen;
+  private withReplicationDefaults(status: RedisStatus): RedisStatus {
+    const { host, port } = this.getInitialMaster();
+    const online = this.redis.filter((other) => other.status.link === "up").length;
+    if (status.role === "replica") return { ...status, follows: status.follows ?? { host, port } };
+    if (status.role === "master") return { ...status, connectedReplicas: status.connectedReplicas ?? online };
+    return status;
   }
 
-  private opinion(node: SentinelNode): SentinelSeen {
-    const master = this.initial();
+  private createSentinelStatus(node: SentinelNode): SentinelStatus {
+    const master = this.getInitialMaster();
     return {
       node: node.id,
       host: node.host,
@@ -329,22 +345,22 @@ class ClusterBuilder {
       epoch: 0,
       flags: ["master"],
       quorumOk: true,
-      quorumMessage: `OK ${this.watchers.length} usable Sentinels. Quorum and failover authorization can be reached`,
+      quorumMessage: `OK ${this.sentinelEntries.length} usable Sentinels. Quorum and failover authorization can be reached`,
       tilt: false,
       replicas: this.redis
         .filter((other) => other.node.id !== master.node)
-        .map(({ node, seen }) => ({
+        .map(({ node, status }) => ({
           host: node.host,
           port: node.port,
-          flags: seen.state === "up" ? ["slave"] : ["s_down", "slave", "disconnected"],
-          linkUp: seen.link === "up",
-          priority: seen.priority ?? 100,
-          offset: seen.offset,
-          runId: seen.runId,
+          flags: status.state === "up" ? ["slave"] : ["s_down", "slave", "disconnected"],
+          linkUp: status.link === "up",
+          priority: status.priority ?? 100,
+          offset: status.offset,
+          runId: status.runId,
         }))
-        .concat(this.strangers),
-      otherSentinels: this.watchers.length - 1,
-      peers: this.watchers
+        .concat(this.foreignReplicas),
+      otherSentinels: this.sentinelEntries.length - 1,
+      peers: this.sentinelEntries
         .filter((other) => other.node.id !== node.id)
         .map((other) => ({ host: other.node.host, port: other.node.port, up: true, silentMs: 400 })),
       silentMs: 400,
@@ -365,7 +381,7 @@ class ClusterBuilder {
     };
   }
 
-  private majorityOf(sentinels: SentinelSeen[]): Snapshot["master"] {
+  private findMajorityMaster(sentinels: SentinelStatus[]): Snapshot["master"] {
     for (const { master } of sentinels) {
       if (master === null) continue;
       const votes = sentinels.filter(
@@ -379,7 +395,7 @@ class ClusterBuilder {
   }
 }
 
-function healthy(id: string, host: string, port: number, index: number): RedisSeen {
+function createHealthyStatus(id: string, host: string, port: number, index: number): RedisStatus {
   return {
     node: id,
     host,
@@ -425,7 +441,10 @@ function healthy(id: string, host: string, port: number, index: number): RedisSe
 }
 
 /** The fields that are left of a node that does not answer. */
-export function nothingSeen(state: RedisSeen["state"], reason: string | null = null): Partial<RedisSeen> {
+export function createUnreachableStatus(
+  state: RedisStatus["state"],
+  reason: string | null = null,
+): Partial<RedisStatus> {
   return {
     state,
     reason,
@@ -459,7 +478,7 @@ export function nothingSeen(state: RedisSeen["state"], reason: string | null = n
 }
 
 /** A Prometheus that runs. */
-export function companionSeen(more: Partial<CompanionSeen> = {}): CompanionSeen {
+export function createAuxServiceStatus(overrides: Partial<AuxServiceStatus> = {}): AuxServiceStatus {
   return {
     node: "redis-prometheus",
     kind: "prometheus",
@@ -472,6 +491,6 @@ export function companionSeen(more: Partial<CompanionSeen> = {}): CompanionSeen 
     gaveUp: false,
     missing: null,
     blocked: null,
-    ...more,
+    ...overrides,
   };
 }

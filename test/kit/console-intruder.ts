@@ -1,15 +1,15 @@
 import { once } from "node:events";
 import { expect } from "vitest";
-import { until } from "../../src/clock.ts";
-import { consolePassword } from "../../src/runtimes/state/companion-files.ts";
-import { vedetteRunning } from "./cli.ts";
-import { emptyHanded, powersOf, waysFrom } from "./intruder.ts";
-import { freePorts, type LiveCluster } from "./live-cluster.ts";
-import { POWERS, type Power } from "./threats.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { getConsolePassword } from "../../src/runtimes/state/companion-files.ts";
+import { spawnVedette } from "./cli.ts";
+import { createAnonymousLogin, probeAccess, findLeakedLogins } from "./intruder.ts";
+import { reserveTestPorts, type LiveCluster } from "./live-cluster.ts";
+import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threats.ts";
 
 const PAGES = ["/", "/wall", "/figures", "/day", "/month", "/memory", "/report", "/orders", "/live/all"];
-const API = ["status", "history", "report", "memory", "clients", "backups", "figures", "events"];
-const DATA_PATHS = [...PAGES, ...API.map((name) => `/api/${name}`)];
+const API_ENDPOINTS = ["status", "history", "report", "memory", "clients", "backups", "figures", "events"];
+const DATA_PATHS = [...PAGES, ...API_ENDPOINTS.map((name) => `/api/${name}`)];
 
 interface RunningConsole {
   url: string;
@@ -18,16 +18,16 @@ interface RunningConsole {
 }
 
 /** Returns the powers of a local user who has no credentials and sends requests to the console. */
-export async function attackConsoleAnonymously(cluster: LiveCluster): Promise<Power[]> {
-  return withConsole(cluster, await freePorts(1), ({ url }) => probeConsole(cluster, url, [""]));
+export async function attackConsoleAnonymously(cluster: LiveCluster): Promise<AttackerPrivilege[]> {
+  return withConsole(cluster, await reserveTestPorts(1), ({ url }) => probeConsole(cluster, url, [""]));
 }
 
 /**
  * Returns the powers of a local user who replays what a browser sent to the console's port while the
  * console was down: session cookies and the share link. Also replays a cookie after a logout.
  */
-export async function replayConsoleCredentials(cluster: LiveCluster): Promise<Power[]> {
-  const port = await freePorts(1);
+export async function replayConsoleCredentials(cluster: LiveCluster): Promise<AttackerPrivilege[]> {
+  const port = await reserveTestPorts(1);
   const stolen = await withConsole(cluster, port, async ({ url, link }) => {
     const cookies = [await logIn(cluster, url), await openLink(link)];
     expect(await probeConsole(cluster, url, cookies)).toContain("move the master");
@@ -50,12 +50,12 @@ async function withConsole<T>(
   port: number,
   use: (running: RunningConsole) => Promise<T>,
 ): Promise<T> {
-  const child = vedetteRunning(cluster.dir, "console", "--port", String(port));
+  const child = spawnVedette(cluster.dir, "console", "--port", String(port));
   const exited = once(child, "exit");
   let stderr = "";
   child.stderr?.setEncoding("utf8").on("data", (text: string) => (stderr += text));
   try {
-    const isReady = await until(async () => stderr.includes("Ctrl-C"), { deadlineMs: 30_000 });
+    const isReady = await pollUntil(async () => stderr.includes("Ctrl-C"), { timeoutMs: 30_000 });
     expect(isReady, stderr).toBe(true);
     return await use({ url: `http://127.0.0.1:${port}`, link: /http\S+\/look\/\S+/.exec(stderr)?.[0] });
   } finally {
@@ -64,21 +64,25 @@ async function withConsole<T>(
   }
 }
 
-const cookieOf = (response: Response) => response.headers.get("set-cookie")?.split(";")[0] ?? "";
+const getCookie = (response: Response) => response.headers.get("set-cookie")?.split(";")[0] ?? "";
 
 async function logIn({ topology }: LiveCluster, url: string): Promise<string> {
-  const body = new URLSearchParams({ name: "Anna", password: consolePassword(topology.stateDir) });
+  const body = new URLSearchParams({ name: "Anna", password: getConsolePassword(topology.stateDir) });
   const headers = { origin: url };
-  return cookieOf(await fetch(`${url}/login`, { method: "POST", body, headers, redirect: "manual" }));
+  return getCookie(await fetch(`${url}/login`, { method: "POST", body, headers, redirect: "manual" }));
 }
 
 async function openLink(link: string | undefined): Promise<string> {
-  return link === undefined ? "" : cookieOf(await fetch(link));
+  return link === undefined ? "" : getCookie(await fetch(link));
 }
 
 /** Combines what the console grants to these cookies with what its responses allow at the nodes. */
-async function probeConsole(cluster: LiveCluster, url: string, cookies: string[]): Promise<Power[]> {
-  const found = new Set<Power>();
+async function probeConsole(
+  cluster: LiveCluster,
+  url: string,
+  cookies: string[],
+): Promise<AttackerPrivilege[]> {
+  const gained = new Set<AttackerPrivilege>();
   let text = "";
   for (const cookie of cookies)
     for (const path of [...DATA_PATHS, "/readiness", "/login", "/order/switchover"]) {
@@ -86,10 +90,13 @@ async function probeConsole(cluster: LiveCluster, url: string, cookies: string[]
       if (response.headers.get("content-type") === "text/event-stream") await response.body?.cancel();
       else text += await response.text();
       const isDenied = [302, 401].includes(response.status);
-      if (!isDenied && DATA_PATHS.includes(path)) found.add("see figures");
-      if (!isDenied && path.startsWith("/order/")) found.add("move the master");
+      if (!isDenied && DATA_PATHS.includes(path)) gained.add("see figures");
+      if (!isDenied && path.startsWith("/order/")) gained.add("move the master");
     }
-  for (const power of await powersOf(cluster, [emptyHanded(cluster), ...waysFrom(cluster, text)]))
-    found.add(power);
-  return POWERS.filter((power) => found.has(power));
+  for (const power of await probeAccess(cluster, [
+    createAnonymousLogin(cluster),
+    ...findLeakedLogins(cluster, text),
+  ]))
+    gained.add(power);
+  return ATTACKER_PRIVILEGES.filter((power) => gained.has(power));
 }

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { IS_ALL } from "./seldom.ts";
+import { IS_EXTENDED_RUN } from "./seldom.ts";
 
 /** A current server release that `make test ALL=1` installs from conda-forge (scripts/bootstrap.sh). */
 export interface CurrentServer {
@@ -15,7 +15,7 @@ export interface CurrentServer {
 
 function describeServer(name: string, condaPackage: string): CurrentServer {
   const binDir = resolve("node_modules/.cache", condaPackage, "bin");
-  const isSkipped = !IS_ALL || !existsSync(join(binDir, "redis-server"));
+  const isSkipped = !IS_EXTENDED_RUN || !existsSync(join(binDir, "redis-server"));
   return { name, binDir, yaml: `programs: ${JSON.stringify(binDir)}\n`, isSkipped };
 }
 

@@ -2,24 +2,24 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 
 /** Another address of a node: what connects to it is at the node, and was counted and heard. */
-export class Detour {
+export class RecordingProxy {
   connections = 0;
   /** The traffic of both sides, as somebody who sits between them reads it. */
-  heard = "";
+  traffic = "";
   private readonly sockets = new Set<Socket>();
 
   private constructor(
     private readonly server: Server,
-    private readonly to: { host: string; port: number },
+    private readonly target: { host: string; port: number },
   ) {
-    server.on("connection", (socket) => this.pass(socket));
+    server.on("connection", (socket) => this.forward(socket));
   }
 
-  static async open(to: { host: string; port: number }): Promise<Detour> {
+  static async open(target: { host: string; port: number }): Promise<RecordingProxy> {
     const server = createServer();
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
-    return new Detour(server, to);
+    return new RecordingProxy(server, target);
   }
 
   get address(): { host: string; port: number } {
@@ -32,18 +32,18 @@ export class Detour {
     for (const socket of this.sockets) socket.destroy();
   }
 
-  private pass(socket: Socket): void {
+  private forward(socket: Socket): void {
     this.connections++;
-    const there = connect(this.to);
-    for (const each of [socket, there]) {
-      this.sockets.add(each);
-      each.on("data", (bytes) => (this.heard += bytes.toString("latin1")));
-      each.on("error", () => {}); // what breaks on one side ends on the other
-      each.on("close", () => {
+    const upstream = connect(this.target);
+    for (const side of [socket, upstream]) {
+      this.sockets.add(side);
+      side.on("data", (bytes) => (this.traffic += bytes.toString("latin1")));
+      side.on("error", () => {}); // what breaks on one side ends on the other
+      side.on("close", () => {
         socket.destroy();
-        there.destroy();
+        upstream.destroy();
       });
     }
-    socket.pipe(there).pipe(socket);
+    socket.pipe(upstream).pipe(socket);
   }
 }

@@ -4,30 +4,30 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { until } from "../../src/clock.ts";
-import { engineProcesses, killAll, own, takeOrphans } from "./docker-orphans.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { listEnginePids, killPids, recordEngineOwner, acquireOrphanedEngines } from "./docker-orphans.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-const PROGRAMS = ["dockerd", "docker", "docker-compose", "containerd"];
+const REQUIRED_BINARIES = ["dockerd", "docker", "docker-compose", "containerd"];
 /** The subnets of test clusters are within. */
 const TEST_NETWORKS = "172.31.0.0/16";
 
-const START_DEADLINE_MS = 60_000;
-const STOP_DEADLINE_MS = 30_000;
+const START_TIMEOUT_MS = 60_000;
+const STOP_TIMEOUT_MS = 30_000;
 
 /** Why no Docker engine can be started here, or null. */
-export function dockerHindrance(): string | null {
+export function findDockerBlocker(): string | null {
   if (process.platform !== "linux" || process.getuid?.() !== 0)
     return "an engine of its own needs Linux and root";
-  const missing = PROGRAMS.filter((program) => !isThere(program));
+  const missing = REQUIRED_BINARIES.filter((binary) => !isInstalled(binary));
   return missing.length === 0
     ? null
     : `${missing.join(", ")} not found: apt-get install docker.io docker-compose`;
 }
 
-function isThere(program: string): boolean {
+function isInstalled(binary: string): boolean {
   try {
-    execFileSync("sh", ["-c", `command -v ${program}`], { stdio: "ignore" });
+    execFileSync("sh", ["-c", `command -v ${binary}`], { stdio: "ignore" });
     return true;
   } catch {
     return false;
@@ -45,33 +45,33 @@ export class DockerEngine {
   ) {}
 
   static async start(): Promise<DockerEngine> {
-    for (const orphan of takeOrphans()) await DockerEngine.clear(orphan);
+    for (const orphan of acquireOrphanedEngines()) await DockerEngine.cleanUpOrphan(orphan);
     const dir = mkdtempSync(join(tmpdir(), "vdk-")); // short: a socket's path may have 107 characters
-    own(dir);
-    const engine = new DockerEngine(dir, launch(dir));
-    forward("-I");
-    await engine.ready();
+    recordEngineOwner(dir);
+    const engine = new DockerEngine(dir, spawnDaemon(dir));
+    updateForwardRule("-I");
+    await engine.waitUntilReady();
     return engine;
   }
 
   /** Ends what a killed test run left. Only its engine knows its networks: it is started again, to remove them. */
-  private static async clear(dir: string): Promise<void> {
-    killAll(engineProcesses(dir));
-    await until(async () => engineProcesses(dir).length === 0, { deadlineMs: STOP_DEADLINE_MS });
-    const engine = new DockerEngine(dir, relaunch(dir));
+  private static async cleanUpOrphan(dir: string): Promise<void> {
+    killPids(listEnginePids(dir));
+    await pollUntil(async () => listEnginePids(dir).length === 0, { timeoutMs: STOP_TIMEOUT_MS });
+    const engine = new DockerEngine(dir, respawnDaemon(dir));
     try {
-      await engine.ready();
+      await engine.waitUntilReady();
     } catch {
       return; // `ready` has deleted it; a new engine does not need to know why the old one was broken
     }
     await engine.stop();
   }
 
-  private async ready(): Promise<void> {
-    if (await until(() => this.answers(), { deadlineMs: START_DEADLINE_MS, everyMs: 50 })) return;
-    const said = readFileSync(join(this.dir, "log"), "utf8").split("\n").slice(-20).join("\n");
+  private async waitUntilReady(): Promise<void> {
+    if (await pollUntil(() => this.isResponding(), { timeoutMs: START_TIMEOUT_MS, intervalMs: 50 })) return;
+    const logTail = readFileSync(join(this.dir, "log"), "utf8").split("\n").slice(-20).join("\n");
     await this.stop();
-    throw new WaitTimeoutError(`dockerd did not come up:\n${said}`);
+    throw new WaitTimeoutError(`dockerd did not come up:\n${logTail}`);
   }
 
   get socket(): string {
@@ -96,15 +96,15 @@ export class DockerEngine {
   /** Ends all containers and the engine, and deletes everything. */
   async stop(): Promise<void> {
     if (!existsSync(this.dir)) return; // a second time would take away the forwarding of another engine
-    if (await this.answers()) {
+    if (await this.isResponding()) {
       const ids = (await this.docker("ps", "-aq")).split("\n").filter((id) => id !== "");
       if (ids.length > 0) await this.docker("rm", "-f", ...ids);
       await this.docker("network", "prune", "-f");
     }
-    await this.end();
-    killAll(engineProcesses(this.dir));
-    forward("-D");
-    for (const mount of mountsBelow(this.dir)) execFileSync("umount", ["-l", mount], { stdio: "ignore" });
+    await this.terminate();
+    killPids(listEnginePids(this.dir));
+    updateForwardRule("-D");
+    for (const mount of listMountsUnder(this.dir)) execFileSync("umount", ["-l", mount], { stdio: "ignore" });
     rmSync(this.dir, { recursive: true, force: true });
   }
 
@@ -113,19 +113,21 @@ export class DockerEngine {
     const ids = (await this.docker("ps", "-q")).split("\n");
     const pids = (await this.docker("inspect", "-f", "{{.State.Pid}}", ...ids)).split("\n").map(Number);
     this.signalAll("SIGKILL");
-    killAll([...pids, ...engineProcesses(this.dir)]);
-    await until(async () => this.hasEnded(), { deadlineMs: STOP_DEADLINE_MS, everyMs: 20 });
-    this.process = relaunch(this.dir);
-    await this.ready();
+    killPids([...pids, ...listEnginePids(this.dir)]);
+    await pollUntil(async () => this.hasExited(), { timeoutMs: STOP_TIMEOUT_MS, intervalMs: 20 });
+    this.process = respawnDaemon(this.dir);
+    await this.waitUntilReady();
   }
 
-  private async end(): Promise<void> {
+  private async terminate(): Promise<void> {
     this.signalAll("SIGTERM");
-    if ((await until(async () => this.hasEnded(), { deadlineMs: STOP_DEADLINE_MS, everyMs: 50 })) === null)
+    if (
+      (await pollUntil(async () => this.hasExited(), { timeoutMs: STOP_TIMEOUT_MS, intervalMs: 50 })) === null
+    )
       this.signalAll("SIGKILL");
   }
 
-  private hasEnded(): boolean {
+  private hasExited(): boolean {
     return this.process.exitCode !== null || this.process.signalCode !== null;
   }
 
@@ -137,20 +139,20 @@ export class DockerEngine {
     }
   }
 
-  private answers(): Promise<boolean> {
+  private isResponding(): Promise<boolean> {
     return new Promise((resolve) => {
-      const sent = request({ socketPath: this.socket, path: "/_ping", timeout: 2_000 }, (answer) => {
-        answer.resume();
-        resolve(answer.statusCode === 200);
+      const ping = request({ socketPath: this.socket, path: "/_ping", timeout: 2_000 }, (response) => {
+        response.resume();
+        resolve(response.statusCode === 200);
       });
-      sent.once("timeout", () => sent.destroy());
-      sent.once("error", () => resolve(false));
-      sent.end();
+      ping.once("timeout", () => ping.destroy());
+      ping.once("error", () => resolve(false));
+      ping.end();
     });
   }
 }
 
-function launch(dir: string): ChildProcess {
+function spawnDaemon(dir: string): ChildProcess {
   const log = openSync(join(dir, "log"), "a");
   const args = ["--host", `unix://${dir}/sock`, "--data-root", `${dir}/data`, "--exec-root", `${dir}/exec`];
   args.push("--pidfile", `${dir}/pid`, "--iptables=false", "--ip6tables=false", "--bridge=none");
@@ -158,27 +160,27 @@ function launch(dir: string): ChildProcess {
 }
 
 /** After an end without a word: what it would have tidied up is in the way. */
-function relaunch(dir: string): ChildProcess {
-  for (const mount of mountsBelow(dir)) execFileSync("umount", ["-l", mount], { stdio: "ignore" });
+function respawnDaemon(dir: string): ChildProcess {
+  for (const mount of listMountsUnder(dir)) execFileSync("umount", ["-l", mount], { stdio: "ignore" });
   rmSync(join(dir, "pid"), { force: true });
   rmSync(join(dir, "exec"), { recursive: true, force: true });
-  return launch(dir);
+  return spawnDaemon(dir);
 }
 
 /**
  * Lets containers of the tests' subnets speak with each other (`-I`), or no longer (`-D`): another engine of this
  * machine may have forbidden everything that it does not know.
  */
-function forward(what: "-I" | "-D"): void {
+function updateForwardRule(action: "-I" | "-D"): void {
   const rule = ["-s", TEST_NETWORKS, "-d", TEST_NETWORKS, "-j", "ACCEPT"];
   try {
-    execFileSync("iptables", [what, "FORWARD", ...rule], { stdio: "ignore" });
+    execFileSync("iptables", [action, "FORWARD", ...rule], { stdio: "ignore" });
   } catch {
     // no iptables: then nothing is forbidden either
   }
 }
 
-function mountsBelow(dir: string): string[] {
+function listMountsUnder(dir: string): string[] {
   const lines = readFileSync("/proc/mounts", "utf8").split("\n");
   const mounts = lines.map((line) => line.split(" ")[1] ?? "").filter((mount) => mount.startsWith(`${dir}/`));
   return mounts.toReversed();

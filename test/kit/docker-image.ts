@@ -15,22 +15,21 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import type { DockerEngine } from "./docker-engine.ts";
-import { COMPANION_IMAGES } from "../../src/topology/images.ts";
+import { AUX_SERVICE_IMAGES } from "../../src/topology/images.ts";
 
 /** The contents of the official images, as far as nodes need them, made of this machine's own programs. */
 
-const SERVER = `redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof`.split(
-  " ",
-);
-const TOOLS =
+const SERVER_BINARIES =
+  `redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof`.split(" ");
+const SHELL_TOOLS =
   `awk basename cat chmod chown cp cut date df dirname du echo env expr find grep head id kill ln ls mkdir mv
   od printf rm sed sleep sort stat sync tail test timeout touch tr true uname uniq wc`.split(/\s+/);
 /** Of the user `redis` or `valkey` in the official images. */
-const SERVER_ID = 999;
+const SERVER_UID = 999;
 /** Of the user `nobody`, who runs Prometheus in its image. */
-const NOBODY_ID = 65_534;
+const PROMETHEUS_UID = 65_534;
 /** Of the user `node` in those of Node.js. */
-const NODE_ID = 1000;
+const NODEJS_UID = 1000;
 
 /** Imports an image with Redis under this name; `engine` names its programs. */
 export async function importRedisImage(
@@ -39,18 +38,18 @@ export async function importRedisImage(
   engine: "redis" | "valkey" = "redis",
 ): Promise<void> {
   const dir = engine === "redis" ? "/usr/local/bin" : "/usr/local/lib";
-  const programs = SERVER.map((program): [string, string] => [program, `${dir}/${program}`]);
-  await importImage(docker, name, programs, ["WORKDIR /data", "VOLUME /data"], (root) => {
+  const binaries = SERVER_BINARIES.map((binary): [string, string] => [binary, `${dir}/${binary}`]);
+  await importImage(docker, name, binaries, ["WORKDIR /data", "VOLUME /data"], (root) => {
     // Redis' programs are one, which goes by its name: another name needs a script before it.
-    for (const [program, path] of engine === "redis" ? [] : programs) {
-      const script = join(root, "usr/local/bin", program.replace("redis", engine));
+    for (const [binary, path] of engine === "redis" ? [] : binaries) {
+      const script = join(root, "usr/local/bin", binary.replace("redis", engine));
       writeFileSync(script, `#!/bin/sh\nexec ${path} "$@"\n`, { mode: 0o755 });
     }
   });
 }
 
 /** Imports what the Dockerfile builds: Node.js, the built package, and the places that it keeps. */
-export async function importStewardImage(docker: DockerEngine, name: string): Promise<void> {
+export async function importSupervisorImage(docker: DockerEngine, name: string): Promise<void> {
   const file = readFileSync("Dockerfile", "utf8");
   const copied = [...file.matchAll(/^COPY --from=build \/vedette\/(\S+) \/vedette\/(\S+)$/gm)];
   const entrypoint = /^ENTRYPOINT .*$/m.exec(file)?.[0] ?? "";
@@ -63,32 +62,32 @@ export async function importStewardImage(docker: DockerEngine, name: string): Pr
       for (const [, from = "", to = ""] of copied)
         cpSync(from, join(root, "vedette", to), { recursive: true });
       for (const dir of ["cluster", "state"]) mkdirSync(join(root, dir));
-      chownSync(join(root, "state"), NODE_ID, NODE_ID);
+      chownSync(join(root, "state"), NODEJS_UID, NODEJS_UID);
     },
   );
 }
 
 /** Imports what the images of exporters, Prometheus, Alertmanager and HAProxy have, under the names of the defaults. */
-export async function importCompanionImages(docker: DockerEngine): Promise<void> {
-  const { exporter, prometheus, alertmanager, proxy } = COMPANION_IMAGES;
-  const program = "prometheus-redis-exporter";
-  await importImage(docker, exporter, [[program, "/redis_exporter"]], ['ENTRYPOINT ["/redis_exporter"]']);
+export async function importAuxServiceImages(docker: DockerEngine): Promise<void> {
+  const { exporter, prometheus, alertmanager, proxy } = AUX_SERVICE_IMAGES;
+  const binary = "prometheus-redis-exporter";
+  await importImage(docker, exporter, [[binary, "/redis_exporter"]], ['ENTRYPOINT ["/redis_exporter"]']);
   await importImage(docker, proxy, [["haproxy", "/usr/local/bin/haproxy"]], []);
-  await importKeeper(docker, prometheus, "prometheus", "prometheus");
-  await importKeeper(docker, alertmanager, "prometheus-alertmanager", "alertmanager");
+  await importStatefulImage(docker, prometheus, "prometheus", "prometheus");
+  await importStatefulImage(docker, alertmanager, "prometheus-alertmanager", "alertmanager");
 }
 
 /** A program that keeps what it knows in a directory of its own name. */
-async function importKeeper(
+async function importStatefulImage(
   docker: DockerEngine,
   image: string,
-  program: string,
+  binary: string,
   name: string,
 ): Promise<void> {
   const changes = [`ENTRYPOINT ["/bin/${name}"]`, `WORKDIR /${name}`];
-  await importImage(docker, image, [[program, `/bin/${name}`]], changes, (root) => {
+  await importImage(docker, image, [[binary, `/bin/${name}`]], changes, (root) => {
     mkdirSync(join(root, name));
-    chownSync(join(root, name), NOBODY_ID, NOBODY_ID);
+    chownSync(join(root, name), PROMETHEUS_UID, PROMETHEUS_UID);
     // The official Alertmanager has its templates within, Debian's beside it.
     const templates = `/usr/share/prometheus/${name}`;
     if (existsSync(templates)) cpSync(templates, join(root, templates), { recursive: true });
@@ -98,52 +97,52 @@ async function importKeeper(
 async function importImage(
   docker: DockerEngine,
   name: string,
-  programs: readonly [program: string, path: string][],
+  binaries: readonly [program: string, path: string][],
   changes: readonly string[],
-  more: (root: string) => void = () => {},
+  customizeRoot: (root: string) => void = () => {},
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), "vdk-image-"));
   try {
     for (const dir of ["bin", "data", "dev", "etc", "proc", "run", "sys", "tmp", "usr/bin", "usr/local/bin"])
       mkdirSync(join(root, dir), { recursive: true });
-    for (const [program, path] of programs) addProgram(root, program, path);
-    for (const tool of TOOLS) addProgram(root, tool, `/usr/bin/${tool}`);
-    addProgram(root, "sh", "/bin/sh");
+    for (const [binary, path] of binaries) addBinary(root, binary, path);
+    for (const tool of SHELL_TOOLS) addBinary(root, tool, `/usr/bin/${tool}`);
+    addBinary(root, "sh", "/bin/sh");
     chmodSync(join(root, "tmp"), 0o1777);
-    chownSync(join(root, "data"), SERVER_ID, SERVER_ID);
+    chownSync(join(root, "data"), SERVER_UID, SERVER_UID);
     writeFileSync(
       join(root, "etc/passwd"),
-      `root:x:0:0::/:/bin/sh\nredis:x:${SERVER_ID}:${SERVER_ID}::/data:/bin/sh\n`,
+      `root:x:0:0::/:/bin/sh\nredis:x:${SERVER_UID}:${SERVER_UID}::/data:/bin/sh\n`,
     );
-    writeFileSync(join(root, "etc/group"), `root:x:0:\nredis:x:${SERVER_ID}:\n`);
-    more(root);
+    writeFileSync(join(root, "etc/group"), `root:x:0:\nredis:x:${SERVER_UID}:\n`);
+    customizeRoot(root);
     const tar = join(docker.dir, "image.tar");
     execFileSync("tar", ["--create", "--numeric-owner", "--file", tar, "--directory", root, "."]);
     const path = "ENV PATH=/usr/local/bin:/usr/bin:/bin";
-    await docker.docker("import", ...[path, ...changes].flatMap((each) => ["--change", each]), tar, name);
+    await docker.docker("import", ...[path, ...changes].flatMap((change) => ["--change", change]), tar, name);
   } finally {
     rmSync(root, { recursive: true, force: true });
   }
 }
 
 /** A program with the libraries that it is linked with; links are followed, so that each file is whole. */
-function addProgram(root: string, program: string, path: string): void {
-  const found = execFileSync("which", [program], { encoding: "utf8" }).trim();
+function addBinary(root: string, binary: string, path: string): void {
+  const found = execFileSync("which", [binary], { encoding: "utf8" }).trim();
   const source = realpathSync(found);
-  put(root, source, path);
-  for (const library of librariesOf(source)) put(root, realpathSync(library), library);
+  copyIntoRoot(root, source, path);
+  for (const library of listSharedLibraries(source)) copyIntoRoot(root, realpathSync(library), library);
 }
 
-function librariesOf(program: string): string[] {
+function listSharedLibraries(binary: string): string[] {
   try {
-    const said = execFileSync("ldd", [program], { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] });
-    return said.match(/\/[^\s)]+/g) ?? [];
+    const output = execFileSync("ldd", [binary], { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] });
+    return output.match(/\/[^\s)]+/g) ?? [];
   } catch {
     return []; // a script, or linked statically
   }
 }
 
-function put(root: string, source: string, path: string): void {
+function copyIntoRoot(root: string, source: string, path: string): void {
   const target = join(root, path);
   if (existsSync(target)) return;
   mkdirSync(dirname(target), { recursive: true });

@@ -1,12 +1,12 @@
-import { notApplicable, type Scenario } from "../../src/operations/drill/scenario.ts";
-import { drill } from "../../src/operations/drill/drill.ts";
+import { findScenarioSkipReason, type DrillScenario } from "../../src/operations/drill/scenario.ts";
+import { runDrill } from "../../src/operations/drill/drill.ts";
 import type { DrillRun } from "../../src/operations/drill/record.ts";
-import { SCENARIOS } from "../../src/operations/drill/scenarios.ts";
-import { neededReplicas } from "../../src/topology/durability.ts";
+import { DRILL_SCENARIOS } from "../../src/operations/drill/scenarios.ts";
+import { getMinReplicasToWrite } from "../../src/topology/durability.ts";
 import { LiveCluster } from "./live-cluster.ts";
-import { generator } from "./random.ts";
+import { createSeededRandom } from "./random.ts";
 
-export interface DrillSoak {
+export interface DrillSoakResult {
   /** How often each scenario was run. */
   runs: Record<string, number>;
   acknowledged: number;
@@ -15,7 +15,7 @@ export interface DrillSoak {
 }
 
 /** Quick enough for hundreds of faults, and every period in the proportion that rules A and B ask for. */
-const QUICK =
+const FAST_SENTINEL_YAML =
   "sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }";
 
 /**
@@ -24,64 +24,74 @@ const QUICK =
  * The same seed draws the same scenarios. Throws at the first that fails its own verdict, that leaves the cluster
  * without exactly one master, or that loses a write which was acknowledged under `durability: confirmed`.
  */
-export async function soakDrills(options: {
+export async function runDrillSoak(options: {
   seed: number;
   faults: number;
   durability: "async" | "confirmed";
-  say: (line: string) => void;
-}): Promise<DrillSoak> {
-  const { seed, faults, durability, say } = options;
-  const random = generator(seed);
+  log: (line: string) => void;
+}): Promise<DrillSoakResult> {
+  const { seed, faults, durability, log } = options;
+  const random = createSeededRandom(seed);
   const cluster = await LiveCluster.create(
-    `redis: { port: BASE }\n${QUICK}\ndurability: ${durability}\nsupervise: { restarts: 1000, window: 60s }`,
+    `redis: { port: BASE }\n${FAST_SENTINEL_YAML}\ndurability: ${durability}\nsupervise: { restarts: 1000, window: 60s }`,
   );
-  const drawn: string[] = [];
-  const result: DrillSoak = { runs: {}, acknowledged: 0, lost: {} };
+  const pickedIds: string[] = [];
+  const result: DrillSoakResult = { runs: {}, acknowledged: 0, lost: {} };
   try {
-    await cluster.up({ steward: true });
-    const place = { steward: true, smallDisk: false, throwAway: false };
-    const runnable = SCENARIOS.filter((each) => notApplicable(each, cluster.topology, place) === null);
-    for (let at = 0; at < faults; at++) {
+    await cluster.up({ supervisor: true });
+    const environment = { hasSupervisor: true, hasSmallDisk: false, isDisposable: false };
+    const runnable = DRILL_SCENARIOS.filter(
+      (candidate) => findScenarioSkipReason(candidate, cluster.topology, environment) === null,
+    );
+    for (let index = 0; index < faults; index++) {
       const scenario = runnable[Math.floor(random() * runnable.length)];
       if (scenario === undefined) throw new Error("no scenario can be run");
-      drawn.push(scenario.id);
-      const run = await practise(cluster, scenario, at);
-      count(result, run);
-      say(`${at + 1}/${faults} ${durability} ${scenario.id}: ${story(run)}`);
+      pickedIds.push(scenario.id);
+      const run = await runAndVerifyDrill(cluster, scenario, index);
+      recordRun(result, run);
+      log(`${index + 1}/${faults} ${durability} ${scenario.id}: ${describeRun(run)}`);
     }
     return result;
   } catch (error) {
-    throw new Error(`replay with SOAK_SEED=${seed}; drills so far: ${drawn.join(", ")}\n${cluster.logs()}`, {
-      cause: error,
-    });
+    throw new Error(
+      `replay with SOAK_SEED=${seed}; drills so far: ${pickedIds.join(", ")}\n${cluster.collectLogs()}`,
+      {
+        cause: error,
+      },
+    );
   } finally {
     await cluster.destroy();
   }
 }
 
-async function practise(cluster: LiveCluster, scenario: Scenario, at: number): Promise<DrillRun> {
+async function runAndVerifyDrill(
+  cluster: LiveCluster,
+  scenario: DrillScenario,
+  index: number,
+): Promise<DrillRun> {
   const { durability, redis } = cluster.topology;
-  await cluster.settled();
-  const confirmBy = durability === "confirmed" ? neededReplicas(durability, redis.nodes.length - 1) : 0;
-  const never = new AbortController().signal;
-  const run = await drill(cluster.ctx, { scenario, run: at, confirmBy }, () => {}, never);
+  await cluster.waitForConvergence();
+  const requiredReplicas =
+    durability === "confirmed" ? getMinReplicasToWrite(durability, redis.nodes.length - 1) : 0;
+  const signal = new AbortController().signal;
+  const run = await runDrill(cluster.ctx, { scenario, run: index, requiredReplicas }, () => {}, signal);
   const failed = run.checks.filter((check) => check.ok === false);
   if (!run.ok) throw new Error(`${scenario.id} failed: ${JSON.stringify(failed)}; ${run.missing.join("; ")}`);
   if (durability === "confirmed" && run.writes.lost !== 0)
     throw new Error(`${scenario.id} lost ${run.writes.lost} confirmed writes`);
-  const { nodes } = await cluster.settled();
+  const { nodes } = await cluster.waitForConvergence();
   const masters = nodes.filter(({ role }) => role === "master");
   if (masters.length !== 1) throw new Error(`${scenario.id} left ${masters.length} masters`);
   return run;
 }
 
-function count(result: DrillSoak, { scenario, writes }: DrillRun): void {
+function recordRun(result: DrillSoakResult, { scenario, writes }: DrillRun): void {
   result.runs[scenario] = (result.runs[scenario] ?? 0) + 1;
   result.acknowledged += writes.acknowledged;
   if (writes.lost) result.lost[scenario] = (result.lost[scenario] ?? 0) + writes.lost;
 }
 
-function story({ before, after, writes, durationMs, promoted }: DrillRun): string {
-  const moved = promoted.length === 0 ? "nobody promoted" : `${before.master} → ${after.master}`;
-  return `${moved}, gap ${Math.round(writes.gapMs ?? 0)} ms, ${writes.lost} of ${writes.acknowledged} lost, ${durationMs} ms`;
+function describeRun({ before, after, writes, durationMs, promoted }: DrillRun): string {
+  const outcome = promoted.length === 0 ? "nobody promoted" : `${before.master} → ${after.master}`;
+  return `${outcome}, gap ${Math.round(writes.gapMs ?? 0)} ms, ${writes.lost} of ${writes.acknowledged} lost, ${durationMs} ms`;
 }

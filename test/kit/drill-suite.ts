@@ -1,12 +1,12 @@
 import type { DrillRun } from "../../src/operations/drill/record.ts";
 import type { DrillSuite } from "../../src/operations/drill/suite.ts";
-import { summarise } from "../../src/operations/drill/figures.ts";
+import { summarizeDrillRuns } from "../../src/operations/drill/figures.ts";
 
 /** Hostile text that others may put into names and messages. */
-export const HOSTILE = `<script>alert("x")</script>'&`;
+export const XSS_PAYLOAD = `<script>alert("x")</script>'&`;
 
 /** A master was killed, and all went well. */
-export function drillRun(change: Partial<DrillRun> = {}): DrillRun {
+export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillRun {
   return {
     scenario: "kill",
     ok: true,
@@ -62,7 +62,7 @@ export function drillRun(change: Partial<DrillRun> = {}): DrillRun {
     caveat: null,
     events: [
       { ms: 0, node: "redis-master", kind: "fault", text: "killed (SIGKILL)", channel: null },
-      { ms: 20, node: "redis-sentinel-1", kind: "sentinel", text: HOSTILE, channel: "+elected-leader" },
+      { ms: 20, node: "redis-sentinel-1", kind: "sentinel", text: XSS_PAYLOAD, channel: "+elected-leader" },
       { ms: 30, node: "redis-slave-2", kind: "state", text: "master", channel: null },
       { ms: 31, node: "redis-slave-1", kind: "state", text: "replica", channel: null },
     ],
@@ -83,29 +83,29 @@ export function drillRun(change: Partial<DrillRun> = {}): DrillRun {
         ],
       },
     ],
-    ...change,
+    ...overrides,
   };
 }
 
 /** Of one scenario, and of one that was skipped for a reason. */
-export function drillSuite(runs: DrillRun[], skipped: string | null = null): DrillSuite {
-  const told = {
+export function createDrillSuiteFixture(runs: DrillRun[], skipReason: string | null = null): DrillSuite {
+  const killScenario = {
     id: "kill" as const,
     title: "The master is killed",
     shows: "A crash.",
     skipped: null,
     failed: null,
   };
-  const other = {
+  const skippedScenario = {
     id: "restore" as const,
     title: "Restored",
     shows: "",
     ok: null,
-    skipped,
+    skipped: skipReason,
     failed: null,
     runs: [],
   };
-  const ok = runs.every((each) => each.ok);
+  const ok = runs.every((run) => run.ok);
   return {
     cluster: "shop",
     sandbox: false,
@@ -114,8 +114,8 @@ export function drillSuite(runs: DrillRun[], skipped: string | null = null): Dri
     startedAt: 1767323045678,
     slo: { writeGapMs: 10_000, lostWrites: 0 },
     scenarios: [
-      { ...told, ok, runs, summary: summarise(runs) },
-      ...(skipped === null ? [] : [{ ...other, summary: summarise([]) }]),
+      { ...killScenario, ok, runs, summary: summarizeDrillRuns(runs) },
+      ...(skipReason === null ? [] : [{ ...skippedScenario, summary: summarizeDrillRuns([]) }]),
     ],
   };
 }

@@ -1,12 +1,16 @@
-import type { Examination, HostExamined, NodeExamined } from "../../src/cluster/doctor/examination.ts";
+import type {
+  ClusterDiagnostics,
+  HostDiagnostics,
+  NodeDiagnostics,
+} from "../../src/cluster/doctor/examination.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import { allNodes, type Topology } from "../../src/topology/model.ts";
-import { NOW } from "./cluster.ts";
+import { listAllNodes, type Topology } from "../../src/topology/model.ts";
+import { FIXTURE_NOW } from "./cluster.ts";
 
 const GB = 2 ** 30;
 
 /** A host without a fault, large enough for the seed's cluster. */
-export const GOOD_HOST: HostExamined = {
+export const HEALTHY_HOST_DIAGNOSTICS: HostDiagnostics = {
   memoryBytes: 16 * GB,
   availableBytes: 12 * GB,
   overcommit: 1,
@@ -15,7 +19,10 @@ export const GOOD_HOST: HostExamined = {
 };
 
 /** A node that was looked at closely, and has nothing. */
-export function goodNode(node: string, change: Partial<NodeExamined> = {}): NodeExamined {
+export function createNodeDiagnostics(
+  node: string,
+  overrides: Partial<NodeDiagnostics> = {},
+): NodeDiagnostics {
   return {
     node,
     settings: {
@@ -42,24 +49,24 @@ export function goodNode(node: string, change: Partial<NodeExamined> = {}): Node
     pendingUsers: [],
     unknownMaster: null,
     healthCheck: null,
-    ...change,
+    ...overrides,
   };
 }
 
 /** The result of a closer look at a cluster when there is nothing to find. `nodes` changes single ones, by name. */
-export function examination(
+export function createClusterDiagnostics(
   { topology, snapshot }: { topology: Topology; snapshot: Snapshot },
-  nodes: Record<string, Partial<NodeExamined>> = {},
-  change: Partial<Examination> = {},
-): Examination {
+  nodeOverrides: Record<string, Partial<NodeDiagnostics>> = {},
+  overrides: Partial<ClusterDiagnostics> = {},
+): ClusterDiagnostics {
   const { sentinel } = topology;
   const { auth, tls } = topology.security;
   return {
-    examinedAt: NOW,
-    host: GOOD_HOST,
+    examinedAt: FIXTURE_NOW,
+    host: HEALTHY_HOST_DIAGNOSTICS,
     nodes: snapshot.nodes
       .filter(({ state }) => state === "up")
-      .map(({ node }) => goodNode(node, nodes[node])),
+      .map(({ node }) => createNodeDiagnostics(node, nodeOverrides[node])),
     sentinels: sentinel.nodes.map(({ id }) => ({
       node: id,
       quorum: sentinel.quorum,
@@ -69,7 +76,7 @@ export function examination(
       log: [],
     })),
     access: {
-      nodes: allNodes(topology).map(({ id }) => ({
+      nodes: listAllNodes(topology).map(({ id }) => ({
         node: id,
         enabledUsers: [{ name: auth === "acl" ? "operator" : "default", needsPassword: auth !== "off" }],
         acceptsPlaintext: tls === null,
@@ -82,11 +89,11 @@ export function examination(
     service: null,
     proxyLeads: null,
     backups: {
-      newest: { time: NOW - 3_600_000, bytes: 1e6, good: true },
-      newestGood: { time: NOW - 3_600_000, bytes: 1e6, good: true },
+      newest: { time: FIXTURE_NOW - 3_600_000, bytes: 1e6, good: true },
+      newestGood: { time: FIXTURE_NOW - 3_600_000, bytes: 1e6, good: true },
       ahead: [],
       expectedEveryMs: null,
     },
-    ...change,
+    ...overrides,
   };
 }

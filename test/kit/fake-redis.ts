@@ -9,10 +9,10 @@ export class FakeRedis {
   private readonly subscribers = new Map<Socket, string | null>();
   private readonly server = createServer((socket) => this.serve(socket));
 
-  private constructor(private readonly answer: (command: string, args: string[]) => Reply) {}
+  private constructor(private readonly handleCommand: (command: string, args: string[]) => Reply) {}
 
-  static async start(answer: (command: string, args: string[]) => Reply): Promise<FakeRedis> {
-    const fake = new FakeRedis(answer);
+  static async start(handleCommand: (command: string, args: string[]) => Reply): Promise<FakeRedis> {
+    const fake = new FakeRedis(handleCommand);
     await new Promise<void>((resolve) => fake.server.listen(0, "127.0.0.1", resolve));
     return fake;
   }
@@ -22,14 +22,16 @@ export class FakeRedis {
     return { host: "127.0.0.1", port };
   }
 
-  get listeners(): number {
+  get subscriberCount(): number {
     return this.subscribers.size;
   }
 
   publish(channel: string, message: string): void {
     for (const [socket, pattern] of this.subscribers)
       socket.write(
-        encoded(pattern === null ? ["message", channel, message] : ["pmessage", pattern, channel, message]),
+        encodeReply(
+          pattern === null ? ["message", channel, message] : ["pmessage", pattern, channel, message],
+        ),
       );
   }
 
@@ -54,9 +56,9 @@ export class FakeRedis {
     });
     socket.on("data", (chunk: string) => {
       pending += chunk;
-      for (let command = taken(pending); command !== null; command = taken(pending)) {
+      for (let command = parseCommand(pending); command !== null; command = parseCommand(pending)) {
         pending = command.rest;
-        socket.write(encoded(this.reply(socket, command.args)));
+        socket.write(encodeReply(this.reply(socket, command.args)));
         if (command.args[0]?.toUpperCase() === "QUIT") socket.end();
       }
     });
@@ -65,35 +67,35 @@ export class FakeRedis {
   private reply(socket: Socket, [name = "", ...args]: string[]): Reply {
     const command = name.toUpperCase();
     if (command === "SUBSCRIBE" || command === "PSUBSCRIBE") {
-      const [what = ""] = args;
-      this.subscribers.set(socket, command === "PSUBSCRIBE" ? what : null);
-      return [command.toLowerCase(), what, 1];
+      const [channel = ""] = args;
+      this.subscribers.set(socket, command === "PSUBSCRIBE" ? channel : null);
+      return [command.toLowerCase(), channel, 1];
     }
-    return this.answer(command, args);
+    return this.handleCommand(command, args);
   }
 }
 
 /** The first whole command of a text, and what follows it. */
-function taken(text: string): { args: string[]; rest: string } | null {
+function parseCommand(text: string): { args: string[]; rest: string } | null {
   const head = /^\*(\d+)\r\n/.exec(text);
   if (head === null) return null;
   const args: string[] = [];
-  let at = head[0].length;
+  let offset = head[0].length;
   for (let left = Number(head[1]); left > 0; left--) {
-    const size = /^\$(\d+)\r\n/.exec(text.slice(at));
+    const size = /^\$(\d+)\r\n/.exec(text.slice(offset));
     if (size === null) return null;
-    const from = at + size[0].length;
-    at = from + Number(size[1]) + 2;
-    if (text.length < at) return null;
-    args.push(text.slice(from, at - 2));
+    const start = offset + size[0].length;
+    offset = start + Number(size[1]) + 2;
+    if (text.length < offset) return null;
+    args.push(text.slice(start, offset - 2));
   }
-  return { args, rest: text.slice(at) };
+  return { args, rest: text.slice(offset) };
 }
 
-function encoded(reply: Reply): string {
+function encodeReply(reply: Reply): string {
   if (reply === null) return "$-1\r\n";
   if (reply instanceof Error) return `-${reply.message}\r\n`;
   if (typeof reply === "number") return `:${reply}\r\n`;
   if (typeof reply === "string") return `$${Buffer.byteLength(reply)}\r\n${reply}\r\n`;
-  return `*${reply.length}\r\n${reply.map(encoded).join("")}`;
+  return `*${reply.length}\r\n${reply.map(encodeReply).join("")}`;
 }

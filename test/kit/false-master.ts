@@ -2,21 +2,21 @@ import { once } from "node:events";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 
 /** An RDB file without a key: magic, end, and no checksum. */
-const EMPTY = Buffer.concat([Buffer.from("REDIS0009\xff", "latin1"), Buffer.alloc(8)]);
+const EMPTY_RDB = Buffer.concat([Buffer.from("REDIS0009\xff", "latin1"), Buffer.alloc(8)]);
 
 /**
  * A master that sends those who follow it one command. Replicas do whatever their master says, as if they had thought of it
  * themselves (mustObeyClient): no ACL is asked.
  */
-export class FalseMaster {
+export class RogueMaster {
   private readonly sockets = new Set<Socket>();
   private readonly server = createServer((socket) => this.serve(socket));
 
-  private constructor(private readonly order: string) {}
+  private constructor(private readonly payload: string) {}
 
-  static async saying(...words: string[]): Promise<FalseMaster> {
-    const order = words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join("");
-    const master = new FalseMaster(`*${words.length}\r\n${order}`);
+  static async startWithCommand(...argv: string[]): Promise<RogueMaster> {
+    const encodedArgs = argv.map((arg) => `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`).join("");
+    const master = new RogueMaster(`*${argv.length}\r\n${encodedArgs}`);
     master.server.listen(0, "127.0.0.1");
     await once(master.server, "listening");
     return master;
@@ -39,9 +39,9 @@ export class FalseMaster {
         const commands = bytes.toString("latin1").split(/^\*/m).slice(1);
         for (const command of commands) {
           if (/\nPSYNC\r/i.test(command)) {
-            socket.write(`+FULLRESYNC ${"a".repeat(40)} 0\r\n$${EMPTY.length}\r\n`);
-            socket.write(EMPTY);
-            socket.write(this.order);
+            socket.write(`+FULLRESYNC ${"a".repeat(40)} 0\r\n$${EMPTY_RDB.length}\r\n`);
+            socket.write(EMPTY_RDB);
+            socket.write(this.payload);
           } else if (!/\nACK\r/i.test(command)) socket.write("+OK\r\n");
         }
       });

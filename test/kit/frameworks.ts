@@ -2,9 +2,10 @@
  * The script that turns the code of docs/clients.md into an application: tasks numbered from 0 are sent without end. It tells of each that is
  * done, `ok N`, and of each that could not be sent, `no N why`, as guests do.
  */
-export const celery = (role: "worker" | "sender") => `${TASK}${role === "worker" ? WORKER : SENDER}`;
+export const renderCeleryDriver = (role: "worker" | "sender") =>
+  `${CELERY_TASK}${role === "worker" ? CELERY_WORKER : CELERY_SENDER}`;
 
-const TASK = `
+const CELERY_TASK = `
 import itertools
 import time
 
@@ -17,14 +18,14 @@ def sell(at):
 
 `;
 
-const WORKER = `
+const CELERY_WORKER = `
 # A name of its own, for several of them use one Redis.
 options = [f"--hostname={app.conf.task_default_queue}@here"]
 options += ["--without-mingle", "--without-gossip", "--concurrency=1", "--loglevel=WARNING"]
 app.worker_main(["--quiet", "worker", *options])
 `;
 
-const SENDER = `
+const CELERY_SENDER = `
 for at in itertools.count():
     try:
         patiently(lambda: sell.delay(at))
@@ -34,7 +35,7 @@ for at in itertools.count():
 `;
 
 /** Behind the code for ioredis and that for BullMQ. */
-export const BULLMQ = `
+export const BULLMQ_DRIVER = `
 let next = 0;
 function deliver({ at }) {
   console.log("ok", at);

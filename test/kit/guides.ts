@@ -1,18 +1,18 @@
 import { readFileSync } from "node:fs";
 
 /** Client guides that can run wherever Redis does; `redis-py` where Debian's python3-redis is. */
-export const RUN = ["ioredis", "node-redis", "redis-py", "cli"] as const;
-export type Guide = (typeof RUN)[number];
+export const RUNNABLE_GUIDES = ["ioredis", "node-redis", "redis-py", "cli"] as const;
+export type RunnableGuide = (typeof RUNNABLE_GUIDES)[number];
 
 /** The code of docs/clients.md, by client. Tests and benches run where the package is. */
-export function guides(): Map<string, string> {
+export function readGuideExamples(): Map<string, string> {
   const text = readFileSync("docs/clients.md", "utf8");
   const blocks = text.matchAll(/<!-- ([a-z-]+) -->\n\n```\w+\n([\s\S]*?)\n```\n\n<!-- end -->/g);
   return new Map([...blocks].map(([, name = "", code = ""]) => [name, code]));
 }
 
 /** The default cluster's code with the addresses and the name of another one. */
-export function codeFor(code: string, name: string, sentinelPorts: readonly number[]): string {
+export function adaptExampleToCluster(code: string, name: string, sentinelPorts: readonly number[]): string {
   return code
     .replaceAll("mymaster", name)
     .replaceAll(/\b263(?:79|80|81)\b/g, (port) => String(sentinelPorts[Number(port) - 26379]));
@@ -22,24 +22,24 @@ export function codeFor(code: string, name: string, sentinelPorts: readonly numb
  * The code that turns a guide into a client: it writes `PREFIX0`, `PREFIX1`, … and tells of each, `ok N` or `no N why`. First it
  * tells what it found at a replica, `role WHAT`. It ends when nobody listens any more.
  */
-export function driver(guide: Guide, prefix: string, everyMs: number): string {
-  const [key, every] = [JSON.stringify(prefix), everyMs];
+export function renderGuideDriver(guide: RunnableGuide, prefix: string, intervalMs: number): string {
+  const [key, periodMs] = [JSON.stringify(prefix), intervalMs];
   switch (guide) {
     case "ioredis":
-      return `${role("(await replica.role())[0]")}\n${javascript(key, every)}`;
+      return `${renderRoleReport("(await replica.role())[0]")}\n${renderJavaScriptLoop(key, periodMs)}`;
     case "node-redis":
-      return `${role('(await replica.sendCommand(true, ["ROLE"]))[0]')}\n${javascript(key, every)}`;
+      return `${renderRoleReport('(await replica.sendCommand(true, ["ROLE"]))[0]')}\n${renderJavaScriptLoop(key, periodMs)}`;
     case "redis-py":
-      return PYTHON.replace("PREFIX", key).replace("EVERY", String(every / 1_000));
+      return PYTHON_DRIVER.replace("PREFIX", key).replace("EVERY", String(periodMs / 1_000));
     case "cli":
-      return SHELL.replace("PREFIX", key).replace("EVERY", String(every / 1_000));
+      return SHELL_DRIVER.replace("PREFIX", key).replace("EVERY", String(periodMs / 1_000));
   }
 }
 
-const role = (expression: string) => `console.log("role", ${expression});`;
+const renderRoleReport = (expression: string) => `console.log("role", ${expression});`;
 
 /** A write each time, whatever became of those before it, as in a server with many requests. */
-function javascript(key: string, every: number): string {
+function renderJavaScriptLoop(key: string, periodMs: number): string {
   return `let next = 0;
 setInterval(() => {
   const at = next++;
@@ -47,10 +47,10 @@ setInterval(() => {
     () => console.log("ok", at),
     (error) => console.log("no", at, error.message),
   );
-}, ${every});`;
+}, ${periodMs});`;
 }
 
-const PYTHON = `
+const PYTHON_DRIVER = `
 import itertools
 import sys
 import time
@@ -65,7 +65,7 @@ for at in itertools.count():
     time.sleep(EVERY)
 `;
 
-const SHELL = `
+const SHELL_DRIVER = `
 echo role none
 at=0
 while :; do

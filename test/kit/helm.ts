@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
-import { HELM, output } from "./kubernetes-cluster.ts";
+import { HELM_BINARY, execForOutput } from "./kubernetes-cluster.ts";
 
 /** Helm's record of a release, as far as tests read it. */
-export interface Release {
+export interface HelmRelease {
   manifest: string;
   info: { notes: string };
   /** Bytes that it takes in its Secret, which holds a megabyte. */
@@ -31,22 +31,23 @@ const RESOURCES: Record<string, Record<string, string>> = {
 };
 
 /** Why the chart cannot be tried here; null where it can. */
-export const NO_HELM = HELM === undefined ? "there is no helm, nor a micromamba to install it" : null;
+export const HELM_SKIP_REASON =
+  HELM_BINARY === undefined ? "there is no helm, nor a micromamba to install it" : null;
 
 /** Helm's output. @throws with what it complains of */
-export function helm(args: readonly string[], input = ""): Promise<string> {
-  return output(HELM ?? "helm", args, input);
+export function runHelm(args: readonly string[], input = ""): Promise<string> {
+  return execForOutput(HELM_BINARY ?? "helm", args, input);
 }
 
 /**
  * Renders charts as `helm install` does, without a Kubernetes: in its place is a server that knows what it is asked for, takes the release, and
  * refuses all that comes after it.
  */
-export class HelmAlone {
+export class OfflineHelmRenderer {
   private readonly dir = mkdtempSync(join(tmpdir(), "vedette-helm-"));
-  private readonly server = createServer((request, response) => void this.answer(request, response));
+  private readonly server = createServer((request, response) => void this.handleRequest(request, response));
   private kubeconfig: string | null = null;
-  private taken: Release | null = null;
+  private capturedRelease: HelmRelease | null = null;
 
   private readonly resources;
 
@@ -56,21 +57,21 @@ export class HelmAlone {
    * @param more resources that not every Kubernetes has
    */
   constructor(
-    budgets: "policy/v1" | "policy/v1beta1",
-    private readonly there: Record<string, object> = {},
-    more: typeof RESOURCES = {},
+    pdbVersion: "policy/v1" | "policy/v1beta1",
+    private readonly existingObjects: Record<string, object> = {},
+    extraResources: typeof RESOURCES = {},
   ) {
     this.resources = {
       ...RESOURCES,
-      ...more,
-      [budgets]: { poddisruptionbudgets: "PodDisruptionBudget" },
+      ...extraResources,
+      [pdbVersion]: { poddisruptionbudgets: "PodDisruptionBudget" },
     };
   }
 
-  async render(name: string, chart: string, values: object): Promise<Release> {
+  async render(name: string, chart: string, values: object): Promise<HelmRelease> {
     this.kubeconfig ??= await this.listen();
-    this.taken = null;
-    const complaint = await helm(
+    this.capturedRelease = null;
+    const helmOutput = await runHelm(
       [
         "install",
         name,
@@ -83,8 +84,8 @@ export class HelmAlone {
       ],
       JSON.stringify(values),
     ).catch(String);
-    if (this.taken === null) throw new Error(complaint);
-    return this.taken;
+    if (this.capturedRelease === null) throw new Error(helmOutput);
+    return this.capturedRelease;
   }
 
   stop(): void {
@@ -107,31 +108,39 @@ export class HelmAlone {
     return file;
   }
 
-  private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await buffer(request);
     const path = request.url?.split("?")[0] ?? "";
-    if (request.method === "POST" && path.endsWith("/secrets")) this.taken ??= releaseOf(body);
+    if (request.method === "POST" && path.endsWith("/secrets"))
+      this.capturedRelease ??= parseReleaseSecret(body);
     if (path === "/openapi/v2") return void response.end(); // one that has no schemas
-    const found = request.method === "GET" ? (this.discovery(path) ?? this.there[path]) : undefined;
-    const missing = { kind: "Status", apiVersion: "v1", status: "Failure", reason: "NotFound", code: 404 };
-    const created = request.method === "POST" && path.endsWith("/secrets");
-    response.writeHead(found !== undefined || created ? 200 : 404, { "content-type": "application/json" });
-    response.end(JSON.stringify(found ?? (created ? { kind: "Secret", apiVersion: "v1" } : missing)));
+    const found =
+      request.method === "GET" ? (this.getDiscoveryResponse(path) ?? this.existingObjects[path]) : undefined;
+    const notFound = { kind: "Status", apiVersion: "v1", status: "Failure", reason: "NotFound", code: 404 };
+    const isSecretCreation = request.method === "POST" && path.endsWith("/secrets");
+    response.writeHead(found !== undefined || isSecretCreation ? 200 : 404, {
+      "content-type": "application/json",
+    });
+    response.end(
+      JSON.stringify(found ?? (isSecretCreation ? { kind: "Secret", apiVersion: "v1" } : notFound)),
+    );
   }
 
-  private discovery(path: string): object | undefined {
+  private getDiscoveryResponse(path: string): object | undefined {
     const versions = Object.keys(this.resources);
     if (path === "/version") return { major: "1", minor: "20", gitVersion: "v1.20.2" };
     if (path === "/api") return { kind: "APIVersions", versions: ["v1"] };
     if (path === "/apis") {
       const groups = versions.flatMap((groupVersion) => {
         const [name, version] = groupVersion.split("/");
-        const own = { groupVersion, version };
-        return version === undefined ? [] : [{ name, versions: [own], preferredVersion: own }];
+        const entry = { groupVersion, version };
+        return version === undefined ? [] : [{ name, versions: [entry], preferredVersion: entry }];
       });
       return { kind: "APIGroupList", apiVersion: "v1", groups };
     }
-    const groupVersion = versions.find((each) => path === `/api/${each}` || path === `/apis/${each}`);
+    const groupVersion = versions.find(
+      (version) => path === `/api/${version}` || path === `/apis/${version}`,
+    );
     if (groupVersion === undefined) return undefined;
     const resources = Object.entries(this.resources[groupVersion] ?? {}).map(([name, kind]) => ({
       name,
@@ -144,12 +153,12 @@ export class HelmAlone {
 }
 
 /** A release in a Secret as it is sent, be it JSON or a message of Protocol Buffers: compressed, and in base64. */
-function releaseOf(secret: Buffer): Release | null {
+function parseReleaseSecret(secret: Buffer): HelmRelease | null {
   const data = secret[0] === "{".charCodeAt(0) ? (JSON.parse(secret.toString()) as Secret).data : undefined;
-  const sent = data === undefined ? secret : Buffer.from(data.release ?? "", "base64");
-  const text = /H4sI[\w+/]+=*/.exec(sent.toString("latin1"))?.[0];
+  const payload = data === undefined ? secret : Buffer.from(data.release ?? "", "base64");
+  const text = /H4sI[\w+/]+=*/.exec(payload.toString("latin1"))?.[0];
   if (text === undefined) return null;
-  const release = JSON.parse(gunzipSync(Buffer.from(text, "base64")).toString()) as Omit<Release, "size">;
+  const release = JSON.parse(gunzipSync(Buffer.from(text, "base64")).toString()) as Omit<HelmRelease, "size">;
   return { ...release, size: text.length };
 }
 

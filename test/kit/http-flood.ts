@@ -8,7 +8,7 @@ export interface RawClient {
 }
 
 /** Connects to a loopback port. Later socket errors are ignored, because servers reset abusive clients. */
-export async function connectRaw(port: number): Promise<RawClient> {
+export async function connectRawClient(port: number): Promise<RawClient> {
   const socket = connect({ host: "127.0.0.1", port });
   const client = { socket, received: "" };
   socket.setEncoding("latin1").on("data", (text: string) => (client.received += text));
@@ -18,20 +18,20 @@ export async function connectRaw(port: number): Promise<RawClient> {
 }
 
 /** Opens `count` connections, one after the other. */
-export async function connectMany(port: number, count: number): Promise<RawClient[]> {
+export async function connectRawClients(port: number, count: number): Promise<RawClient[]> {
   const clients: RawClient[] = [];
-  while (clients.length < count) clients.push(await connectRaw(port));
+  while (clients.length < count) clients.push(await connectRawClient(port));
   return clients;
 }
 
 /** Returns the text of an HTTP/1.1 GET request. */
-export const formatGet = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
+export const formatGetRequest = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
 
 /** Counts the connections that the server has not closed. */
-export const countOpen = (clients: readonly RawClient[]): number =>
+export const countOpenClients = (clients: readonly RawClient[]): number =>
   clients.filter(({ socket }) => !socket.destroyed).length;
 
 /** Closes the connections. */
-export function closeAll(clients: readonly RawClient[]): void {
+export function closeRawClients(clients: readonly RawClient[]): void {
   for (const { socket } of clients) socket.destroy();
 }

@@ -3,67 +3,70 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, type ConnectOptions, type RedisConnection } from "../../src/redis/client.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
-import { allNodes, dial, type ClusterNode } from "../../src/topology/model.ts";
-import { USERS, userName } from "../../src/topology/users.ts";
+import { listAllNodes, getConnectTarget, type ClusterNode } from "../../src/topology/model.ts";
+import { ACL_USERS, getAclUserName } from "../../src/topology/users.ts";
 import type { LiveCluster } from "./live-cluster.ts";
-import { NOBODY } from "./neighbour.ts";
-import { POWERS, type Power } from "./threats.ts";
+import { UNPRIVILEGED_UID } from "./neighbour.ts";
+import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threats.ts";
 
 /** How somebody tries to come in. */
-export type Way = Partial<ConnectOptions>;
+export type LoginAttempt = Partial<ConnectOptions>;
 
 /** The errors that a server gives only to clients who may send the command: it looks at rights first. */
-const ONLY_TO_THOSE_WHO_MAY = /Invalid master port|READONLY/;
+const AUTHORIZED_ERROR_PATTERN = /Invalid master port|READONLY/;
 
 /** Without rights each is refused; with them none changes anything that other tests see. */
-const TRIES: Record<Power, { at: "redis" | "sentinel"; command: [string, ...string[]] }[]> = {
-  "see figures": [{ at: "redis", command: ["INFO", "server"] }],
-  "use shop:*": [{ at: "redis", command: ["GETSET", "shop:1", "x"] }],
-  "read all keys": [{ at: "redis", command: ["GET", "confidential"] }],
+const PROBE_COMMANDS: Record<
+  AttackerPrivilege,
+  { target: "redis" | "sentinel"; command: [string, ...string[]] }[]
+> = {
+  "see figures": [{ target: "redis", command: ["INFO", "server"] }],
+  "use shop:*": [{ target: "redis", command: ["GETSET", "shop:1", "x"] }],
+  "read all keys": [{ target: "redis", command: ["GET", "confidential"] }],
   "move the master": [
-    { at: "redis", command: ["SLAVEOF", "127.0.0.1", "x"] },
-    { at: "sentinel", command: ["SENTINEL", "RESET", "no-such-master"] },
+    { target: "redis", command: ["SLAVEOF", "127.0.0.1", "x"] },
+    { target: "sentinel", command: ["SENTINEL", "RESET", "no-such-master"] },
   ],
   administer: [
-    { at: "redis", command: ["CONFIG", "SET", "slowlog-max-len", "128"] },
-    { at: "redis", command: ["ACL", "LIST"] },
+    { target: "redis", command: ["CONFIG", "SET", "slowlog-max-len", "128"] },
+    { target: "redis", command: ["ACL", "LIST"] },
   ],
 };
 
 /** The powers at all data nodes and Sentinels of a client that comes in one of these ways; `host`: at another address of this machine. */
-export async function powersOf(
+export async function probeAccess(
   { topology }: LiveCluster,
-  ways: readonly Way[],
+  logins: readonly LoginAttempt[],
   host?: string,
-): Promise<Power[]> {
-  const found = await Promise.all(
-    allNodes(topology).flatMap((node) => {
+): Promise<AttackerPrivilege[]> {
+  const accessSets = await Promise.all(
+    listAllNodes(topology).flatMap((node) => {
       const via = { ...node.reach, ...(host !== undefined && { host }) };
-      return ways.map((way) => powersAt(node, { ...way, via }));
+      return logins.map((login) => probeNodeAccess(node, { ...login, via }));
     }),
   );
-  return POWERS.filter((power) => found.some((each) => each.has(power)));
+  return ATTACKER_PRIVILEGES.filter((power) => accessSets.some((granted) => granted.has(power)));
 }
 
-async function powersAt(node: ClusterNode, way: Way): Promise<Set<Power>> {
-  const server = await enter(node, way);
+async function probeNodeAccess(node: ClusterNode, login: LoginAttempt): Promise<Set<AttackerPrivilege>> {
+  const server = await tryConnect(node, login);
   if (server === null) return new Set();
-  const at = node.kind === "sentinel" ? "sentinel" : "redis";
-  const tries = POWERS.flatMap((power) => TRIES[power].map((each) => ({ power, ...each }))).filter(
-    (each) => each.at === at,
-  );
-  const answers = await server.callAll(tries.map(({ command }) => command)).catch(() => []);
+  const target = node.kind === "sentinel" ? "sentinel" : "redis";
+  const probes = ATTACKER_PRIVILEGES.flatMap((power) =>
+    PROBE_COMMANDS[power].map((probe) => ({ power, ...probe })),
+  ).filter((probe) => probe.target === target);
+  const replies = await server.callPipelined(probes.map(({ command }) => command)).catch(() => []);
   server.close();
-  return new Set(tries.filter((_, index) => isObeyed(answers[index])).map(({ power }) => power));
+  return new Set(probes.filter((_, index) => isAuthorizedReply(replies[index])).map(({ power }) => power));
 }
 
-function isObeyed(answer: unknown): boolean {
-  return answer instanceof Error ? ONLY_TO_THOSE_WHO_MAY.test(answer.message) : answer !== undefined;
+function isAuthorizedReply(reply: unknown): boolean {
+  return reply instanceof Error ? AUTHORIZED_ERROR_PATTERN.test(reply.message) : reply !== undefined;
 }
 
-async function enter(node: ClusterNode, way: Way): Promise<RedisConnection | null> {
+async function tryConnect(node: ClusterNode, login: LoginAttempt): Promise<RedisConnection | null> {
   try {
-    return await connect({ ...dial(node), ...way, deadlineMs: 3_000 });
+    return await connect({ ...getConnectTarget(node), ...login, timeoutMs: 3_000 });
   } catch (error) {
     if (error instanceof RedisError) return null;
     throw error;
@@ -71,26 +74,27 @@ async function enter(node: ClusterNode, way: Way): Promise<RedisConnection | nul
 }
 
 /** The ways in of somebody who has read or heard this: with every name and every password that is in it. */
-export function waysFrom(cluster: LiveCluster, text: string): Way[] {
+export function findLeakedLogins(cluster: LiveCluster, text: string): LoginAttempt[] {
   const { stateDir, security } = cluster.topology;
   const dir = join(stateDir, "secrets");
   const passwords = (existsSync(dir) ? readdirSync(dir) : [])
     .map((name) => readFileSync(join(dir, name), "utf8").trim())
     .filter((password) => password !== "" && text.includes(password));
-  const names = security.auth === "acl" ? USERS.map((user) => userName(user, security.application)) : [null];
+  const names =
+    security.auth === "acl" ? ACL_USERS.map((user) => getAclUserName(user, security.application)) : [null];
   return [...new Set(passwords)].flatMap((password) =>
-    names.map((username) => ({ ...emptyHanded(cluster), username, password })),
+    names.map((username) => ({ ...createAnonymousLogin(cluster), username, password })),
   );
 }
 
 /** Without a password, and with TLS that trusts anybody where one needs it. */
-export function emptyHanded({ topology }: LiveCluster): Way {
+export function createAnonymousLogin({ topology }: LiveCluster): LoginAttempt {
   return { tls: topology.security.tls === null ? null : { rejectUnauthorized: false } };
 }
 
 /** Everything below a directory, and of all processes, that another user of this machine can read. */
-export function readableByOthers(dir: string): string {
+export function readAsOtherUser(dir: string): string {
   const script = 'grep -rash "" "$1"; cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null';
-  const options = { uid: NOBODY, gid: NOBODY, cwd: "/", maxBuffer: 2 ** 28 };
+  const options = { uid: UNPRIVILEGED_UID, gid: UNPRIVILEGED_UID, cwd: "/", maxBuffer: 2 ** 28 };
   return spawnSync("sh", ["-c", script, "sh", dir], options).stdout.toString("latin1");
 }

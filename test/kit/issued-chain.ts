@@ -1,83 +1,88 @@
 import { webcrypto } from "node:crypto";
 import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
-import type { Pem } from "../../src/certificates/pem.ts";
+import type { PemKeyPair } from "../../src/certificates/pem.ts";
 
 const DAY_MS = 86_400_000;
-const EC = { name: "ECDSA", namedCurve: "P-256" } as const;
-const USES = { server: x509.ExtendedKeyUsage.serverAuth, client: x509.ExtendedKeyUsage.clientAuth };
+const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
+const KEY_USAGES = { server: x509.ExtendedKeyUsage.serverAuth, client: x509.ExtendedKeyUsage.clientAuth };
 
-interface Issuer {
+interface CertificateWithKeys {
   cert: x509.X509Certificate;
   keys: webcrypto.CryptoKeyPair;
 }
 
-interface Wish {
-  uses?: readonly (keyof typeof USES)[];
+interface ChainOptions {
+  usages?: readonly (keyof typeof KEY_USAGES)[];
   hosts?: readonly string[];
-  issuingUntil?: number;
+  intermediateExpiresAt?: number;
 }
 
 /** The chain that an authority with an issuing one below it gives to a customer; each certificate in PEM. */
-export interface IssuedChain {
+export interface CertificateChain {
   root: string;
   issuing: string;
-  own: Pem;
+  own: PemKeyPair;
   /** Another one by the same two. */
-  renewed(wish?: Wish): Promise<IssuedChain>;
+  renew(options?: ChainOptions): Promise<CertificateChain>;
 }
 
 /** As public authorities and those of companies issue: `own` signed by `issuing`, that one by `root`. */
-export async function issueChain(wish: Wish = {}): Promise<IssuedChain> {
+export async function issueCertificateChain(options: ChainOptions = {}): Promise<CertificateChain> {
   x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
-  const authority = [new x509.BasicConstraintsExtension(true, undefined, true)];
-  const root = await issue("Example Root", null, authority);
-  const issuing = await issue("Example Issuing", root, authority, wish.issuingUntil);
-  return issueOwn(root, issuing, wish);
+  const caExtensions = [new x509.BasicConstraintsExtension(true, undefined, true)];
+  const root = await issueCertificate("Example Root", null, caExtensions);
+  const intermediate = await issueCertificate(
+    "Example Issuing",
+    root,
+    caExtensions,
+    options.intermediateExpiresAt,
+  );
+  return issueLeaf(root, intermediate, options);
 }
 
-async function issueOwn(
-  root: Issuer,
-  issuing: Issuer,
-  { uses = ["server", "client"], hosts = ["127.0.0.1", "localhost"] }: Wish,
-): Promise<IssuedChain> {
-  const own = await issue("redis.example.com", issuing, [
-    new x509.ExtendedKeyUsageExtension(uses.map((use) => USES[use])),
+async function issueLeaf(
+  root: CertificateWithKeys,
+  intermediate: CertificateWithKeys,
+  { usages = ["server", "client"], hosts = ["127.0.0.1", "localhost"] }: ChainOptions,
+): Promise<CertificateChain> {
+  const leaf = await issueCertificate("redis.example.com", intermediate, [
+    new x509.ExtendedKeyUsageExtension(usages.map((usage) => KEY_USAGES[usage])),
     new x509.SubjectAlternativeNameExtension(
       hosts.map((value) => ({ type: /^[\d.]+$/.test(value) ? "ip" : "dns", value })),
     ),
   ]);
-  const der = await webcrypto.subtle.exportKey("pkcs8", own.keys.privateKey);
+  const der = await webcrypto.subtle.exportKey("pkcs8", leaf.keys.privateKey);
   const key = `${x509.PemConverter.encode(der, "PRIVATE KEY")}\n`;
   return {
-    root: pem(root),
-    issuing: pem(issuing),
-    own: { cert: pem(own), key },
-    renewed: (next = {}) => issueOwn(root, issuing, next),
+    root: toPem(root),
+    issuing: toPem(intermediate),
+    own: { cert: toPem(leaf), key },
+    renew: (next = {}) => issueLeaf(root, intermediate, next),
   };
 }
 
-async function issue(
+async function issueCertificate(
   name: string,
-  by: Issuer | null,
+  issuer: CertificateWithKeys | null,
   extensions: x509.Extension[],
-  until = Date.now() + 90 * DAY_MS,
-): Promise<Issuer> {
-  const keys = await webcrypto.subtle.generateKey(EC, true, ["sign", "verify"]);
+  expiresAt = Date.now() + 90 * DAY_MS,
+): Promise<CertificateWithKeys> {
+  const keys = await webcrypto.subtle.generateKey(KEY_ALGORITHM, true, ["sign", "verify"]);
   const cert = await x509.X509CertificateGenerator.create({
     serialNumber: webcrypto.randomUUID().replaceAll("-", "").replace(/^./, "4"),
     subject: `CN=${name}`,
-    issuer: by?.cert.subject ?? `CN=${name}`,
+    issuer: issuer?.cert.subject ?? `CN=${name}`,
     notBefore: new Date(Date.now() - 2 * DAY_MS),
-    notAfter: new Date(until),
+    notAfter: new Date(expiresAt),
     signingAlgorithm: { name: "ECDSA", hash: "SHA-256" },
     publicKey: keys.publicKey,
-    signingKey: (by?.keys ?? keys).privateKey,
+    signingKey: (issuer?.keys ?? keys).privateKey,
     extensions,
   });
   return { cert, keys };
 }
 
-function pem({ cert }: Issuer): string {
+function toPem({ cert }: CertificateWithKeys): string {
   return `${cert.toString("pem")}\n`;
 }

@@ -1,171 +1,177 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { requireNode, withNode } from "../../src/operations/context.ts";
-import { diskDelayMs } from "../../src/operations/drill/workload.ts";
-import { keptCommands } from "../../src/operations/lost-writes/kept-commands.ts";
+import { getMaxPersistenceDelayMs } from "../../src/operations/drill/workload.ts";
+import { readStoredCommands } from "../../src/operations/lost-writes/kept-commands.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../src/redis/client.ts";
-import { readLostWrites, readPartings } from "../../src/runtimes/lost-writes.ts";
+import { readLostWrites, readDivergencePoints } from "../../src/runtimes/lost-writes.ts";
 import type { NodeId } from "../../src/topology/model.ts";
-import { vedette } from "./cli.ts";
-import { LiveCluster, SHORT_DOWN_AFTER } from "./live-cluster.ts";
-import { generator } from "./random.ts";
+import { runVedetteSync } from "./cli.ts";
+import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "./live-cluster.ts";
+import { createSeededRandom } from "./random.ts";
 
-export interface KeepingSoak {
+export interface DurabilitySoakResult {
   faults: string[];
   acknowledged: number;
   /** Of them: dropped by a failover, and found in `vedette lost-writes`. */
-  kept: number;
+  captured: number;
   /** Of them: in no file yet when their node was killed, see `diskDelayMs`. */
-  unwritten: number;
+  unpersisted: number;
   backups: number;
 }
 
 /** However the faults meet, nobody should have to do anything: ms. */
-const RECOVERY_MS = 120_000;
+const RECOVERY_TIMEOUT_MS = 120_000;
 /** For some thousand questions at once: ms. */
-const PATIENCE_MS = 30_000;
-const BACKUPS =
+const PIPELINE_TIMEOUT_MS = 30_000;
+const BACKUP_YAML =
   'backup: { schedule: "* * * * *", jitter: 1ms, keep: { hourly: 3, daily: 2, weekly: 0, monthly: 0 } }\n';
-const STORE =
+const STORE_YAML =
   "redis: { port: BASE, replicas: 2, config: { maxmemory: 2gb, appendfsync: FSYNC } }\nprofile: store\n";
 /** Values larger than this are deleted after each round, or they would fill the machine: bytes. */
-const KEPT_BYTES = 1_000_000;
+const MAX_RETAINED_VALUE_BYTES = 1_000_000;
 
 /**
  * Makes one fault after the other beside a client that writes values of 1 kB to 100 MB and backups of each minute, and finds after
  * each of them every acknowledged write on the master or among the lost ones, and the last full backup in its place.
  */
-export async function keepingSoak(options: {
+export async function runDurabilitySoak(options: {
   seed: number;
   faults: number;
-  say: (line: string) => void;
-}): Promise<KeepingSoak> {
-  const random = generator(options.seed);
-  const store = STORE.replace("FSYNC", random() < 0.5 ? "always" : "everysec");
-  const soaking = new Keeping(
-    await LiveCluster.started(SHORT_DOWN_AFTER + store + BACKUPS, { steward: true }),
+  log: (line: string) => void;
+}): Promise<DurabilitySoakResult> {
+  const random = createSeededRandom(options.seed);
+  const store = STORE_YAML.replace("FSYNC", random() < 0.5 ? "always" : "everysec");
+  const soak = new DurabilitySoak(
+    await LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML + store + BACKUP_YAML, { supervisor: true }),
     random,
   );
   try {
-    while (soaking.result.faults.length < options.faults) options.say(await soaking.round());
-    return soaking.result;
+    while (soak.result.faults.length < options.faults) options.log(await soak.runRound());
+    return soak.result;
   } catch (error) {
-    const { faults } = soaking.result;
+    const { faults } = soak.result;
     throw new Error(
-      `replay with SOAK_SEED=${options.seed}; faults so far: ${faults.join("; ")}\n${await soaking.logs()}`,
+      `replay with SOAK_SEED=${options.seed}; faults so far: ${faults.join("; ")}\n${await soak.collectLogs()}`,
       {
         cause: error,
       },
     );
   } finally {
-    await soaking.end();
+    await soak.destroy();
   }
 }
 
-interface Written {
+interface AcknowledgedWrite {
   bytes: number;
   /** When it was acknowledged: ms. */
-  at: number;
+  acknowledgedAt: number;
 }
 
-interface Fault {
-  what: string;
-  strike: () => Promise<unknown>;
+interface DurabilityFault {
+  description: string;
+  inject: () => Promise<unknown>;
 }
 
-class Keeping {
-  readonly result: KeepingSoak = { faults: [], acknowledged: 0, kept: 0, unwritten: 0, backups: 0 };
+class DurabilitySoak {
+  readonly result: DurabilitySoakResult = {
+    faults: [],
+    acknowledged: 0,
+    captured: 0,
+    unpersisted: 0,
+    backups: 0,
+  };
   /** Acknowledged writes that should be there, by their numbers. */
-  private readonly expected = new Map<number, Written>();
-  private next = 0;
+  private readonly expected = new Map<number, AcknowledgedWrite>();
+  private nextSequence = 0;
   /** When a master was last killed: ms. */
   private killedAt = -Infinity;
-  private flushing: (() => void) | null = null;
+  private onFlushed: (() => void) | null = null;
   /** The fullest backup, and how many keys it has: it must outlive whatever empties the cluster. */
-  private full: { id: string; keys: number } | null = null;
+  private largestBackup: { id: string; keys: number } | null = null;
 
   constructor(
     private cluster: LiveCluster,
     private readonly random: () => number,
   ) {}
 
-  async logs(): Promise<string> {
+  async collectLogs(): Promise<string> {
     const { topology, runtime } = this.cluster;
-    const partings = (await readPartings(runtime.store)).map((each) =>
-      JSON.stringify({ ...each, ending: each.ending.length }),
+    const divergencePoints = (await readDivergencePoints(runtime.store)).map((point) =>
+      JSON.stringify({ ...point, ending: point.ending.length }),
     );
-    const kept = (await readLostWrites(runtime.store)).map((each) => JSON.stringify(each));
-    const collected = join(runtime.paths.logs, "lost-writes.log");
-    const said = existsSync(collected) ? readFileSync(collected, "utf8").slice(-3_000) : "";
-    const held = topology.redis.nodes.flatMap(({ id, dataDir }) => {
+    const lostWrites = (await readLostWrites(runtime.store)).map((entry) => JSON.stringify(entry));
+    const logFile = join(runtime.paths.logs, "lost-writes.log");
+    const logTail = existsSync(logFile) ? readFileSync(logFile, "utf8").slice(-3_000) : "";
+    const heldFiles = topology.redis.nodes.flatMap(({ id, dataDir }) => {
       const dir = join(dataDir, "held/lost-writes");
       return existsSync(dir) ? readdirSync(dir).map((name) => `${id}: ${name}`) : [];
     });
     return [
-      this.cluster.logs(),
+      this.cluster.collectLogs(),
       "--- partings",
-      ...partings,
+      ...divergencePoints,
       "--- kept",
-      ...kept,
+      ...lostWrites,
       "--- held",
-      ...held,
-      said,
+      ...heldFiles,
+      logTail,
     ].join("\n");
   }
 
-  async end(): Promise<void> {
+  async destroy(): Promise<void> {
     await this.cluster.destroy();
   }
 
-  async round(): Promise<string> {
-    await this.cluster.settled(RECOVERY_MS);
-    const master = await this.cluster.master();
-    const fault = this.draw(master);
-    this.result.faults.push(fault.what);
-    const over = new AbortController();
-    const writing = this.write(over.signal);
+  async runRound(): Promise<string> {
+    await this.cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
+    const master = await this.cluster.getMaster();
+    const fault = this.pickFault(master);
+    this.result.faults.push(fault.description);
+    const controller = new AbortController();
+    const writing = this.runWriteLoop(controller.signal);
     await delay(500 + this.random() * 1_500);
-    await fault.strike();
-    await this.cluster.settled(RECOVERY_MS);
-    over.abort();
+    await fault.inject();
+    await this.cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
+    controller.abort();
     await writing;
-    const kept = await this.audit();
-    await this.seeBackups();
+    const dropped = await this.verifyWrites();
+    await this.verifyBackups();
     const { faults, acknowledged } = this.result;
-    return `${faults.length}. ${fault.what}: ${acknowledged} writes acknowledged, ${this.expected.size} there, ${kept} dropped and kept, fullest backup has ${this.full?.keys ?? 0} keys`;
+    return `${faults.length}. ${fault.description}: ${acknowledged} writes acknowledged, ${this.expected.size} there, ${dropped} dropped and kept, fullest backup has ${this.largestBackup?.keys ?? 0} keys`;
   }
 
-  private draw(master: NodeId): Fault {
+  private pickFault(master: NodeId): DurabilityFault {
     const { cluster, random } = this;
-    const faults: [Fault, ...Fault[]] = [
-      { what: `kill ${master}`, strike: () => this.kill([master]) },
-      { what: `hang ${master}`, strike: () => this.hang(master) },
-      { what: `hang ${master}`, strike: () => this.hang(master) },
-      { what: `kill ${master} and all replicas`, strike: () => this.kill(cluster.redis()) },
-      { what: "FLUSHALL", strike: () => this.flush() },
-      { what: "appendonly no, an edit, a restart", strike: () => this.restart(master) },
+    const faults: [DurabilityFault, ...DurabilityFault[]] = [
+      { description: `kill ${master}`, inject: () => this.kill([master]) },
+      { description: `hang ${master}`, inject: () => this.hang(master) },
+      { description: `hang ${master}`, inject: () => this.hang(master) },
+      { description: `kill ${master} and all replicas`, inject: () => this.kill(cluster.listDataNodeIds()) },
+      { description: "FLUSHALL", inject: () => this.flush() },
+      { description: "appendonly no, an edit, a restart", inject: () => this.restart(master) },
     ];
     return faults[Math.floor(random() * faults.length)] ?? faults[0];
   }
 
   private async hang(master: NodeId): Promise<void> {
-    await this.cluster.runtime.fault(master, "hang");
-    await this.cluster.movedFrom(master);
+    await this.cluster.runtime.injectFault(master, "hang");
+    await this.cluster.waitForNewMaster(master);
     await delay(this.random() * 3_000);
-    await this.cluster.runtime.fault(master, "continue");
+    await this.cluster.runtime.injectFault(master, "continue");
   }
 
   private async kill(nodes: readonly NodeId[]): Promise<void> {
-    await Promise.all(nodes.map((node) => this.cluster.runtime.fault(node, "kill")));
+    await Promise.all(nodes.map((node) => this.cluster.runtime.injectFault(node, "kill")));
     this.killedAt = Date.now();
   }
 
   /** As an application may: nobody asked us. The writer does it, who alone knows what it had written by then. */
   private async flush(): Promise<void> {
     await new Promise<void>((resolve) => {
-      this.flushing = resolve;
+      this.onFlushed = resolve;
     });
   }
 
@@ -173,7 +179,10 @@ class Keeping {
     const file = join(this.cluster.dir, "vedette.yaml");
     await this.cluster.call(master, "CONFIG", "SET", "appendonly", "no");
     const before = this.result.acknowledged;
-    await until(async () => this.result.acknowledged > before + 5, { deadlineMs: RECOVERY_MS, everyMs: 20 });
+    await pollUntil(async () => this.result.acknowledged > before + 5, {
+      timeoutMs: RECOVERY_TIMEOUT_MS,
+      intervalMs: 20,
+    });
     const text = readFileSync(file, "utf8");
     const hz = `hz: ${10 + Math.floor(this.random() * 10)}`;
     writeFileSync(
@@ -182,28 +191,29 @@ class Keeping {
         ? text.replace(/hz: \d+/, hz)
         : text.replace("maxmemory: 2gb", `maxmemory: 2gb, ${hz}`),
     );
-    const done = vedette(this.cluster.dir, "restart", "--all-at-once", "--yes");
-    if (done.code !== 0) throw new Error(`restart: ${done.err}`);
+    const result = runVedetteSync(this.cluster.dir, "restart", "--all-at-once", "--yes");
+    if (result.code !== 0) throw new Error(`restart: ${result.err}`);
     this.cluster = LiveCluster.open(this.cluster.dir);
   }
 
   /** One after the other, wherever the Sentinels say that the master is. */
-  private async write(signal: AbortSignal): Promise<void> {
+  private async runWriteLoop(signal: AbortSignal): Promise<void> {
     let redis: RedisConnection | null = null;
     while (!signal.aborted) {
       const bytes = Math.round(1_000 * 10 ** (5 * this.random() ** 15));
       try {
         redis ??= await this.connectToMaster();
-        if (this.flushing !== null) {
-          if ((await redis.callWithin(20_000, "FLUSHALL")) !== "OK") throw new Error("not OK");
+        if (this.onFlushed !== null) {
+          if ((await redis.callWithTimeout(20_000, "FLUSHALL")) !== "OK") throw new Error("not OK");
           this.expected.clear();
-          this.flushing();
-          this.flushing = null;
+          this.onFlushed();
+          this.onFlushed = null;
         }
-        const number = this.next++;
-        const value = `${number}:`.padEnd(bytes, "x");
-        if ((await redis.callWithin(20_000, "SET", `k:${number}`, value)) !== "OK") throw new Error("not OK");
-        this.expected.set(number, { bytes, at: Date.now() });
+        const sequence = this.nextSequence++;
+        const value = `${sequence}:`.padEnd(bytes, "x");
+        if ((await redis.callWithTimeout(20_000, "SET", `k:${sequence}`, value)) !== "OK")
+          throw new Error("not OK");
+        this.expected.set(sequence, { bytes, acknowledgedAt: Date.now() });
         this.result.acknowledged += 1;
         await delay(5);
       } catch {
@@ -216,95 +226,102 @@ class Keeping {
   }
 
   private async connectToMaster(): Promise<RedisConnection> {
-    const named = await Promise.any(
+    const address = await Promise.any(
       this.cluster
-        .sentinels()
+        .listSentinelIds()
         .map((id) =>
           this.cluster.call(id, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", this.cluster.topology.name),
         ),
     );
-    const [host, port] = named as string[];
+    const [host, port] = address as string[];
     return connect({
       host: host ?? "",
       port: Number(port),
-      ...this.cluster.ctx.accessOf("application"),
-      deadlineMs: 500,
+      ...this.cluster.ctx.getAccess("application"),
+      timeoutMs: 500,
     });
   }
 
   /** Every acknowledged write is there, or kept. Returns how many are kept. */
-  private async audit(): Promise<number> {
-    const absent = await this.absent();
-    const found = async () => {
-      const kept = await this.keptNumbers();
-      return absent.every((number) => kept.has(number));
+  private async verifyWrites(): Promise<number> {
+    const missing = await this.findMissingWrites();
+    const areAllCaptured = async () => {
+      const capturedSoFar = await this.readCapturedSequences();
+      return missing.every((sequence) => capturedSoFar.has(sequence));
     };
-    await until(found, { deadlineMs: 60_000, everyMs: 500 });
-    const kept = await this.keptNumbers();
-    const nowhere = absent.filter((number) => !kept.has(number));
-    const lost = nowhere.filter((number) => !this.wasUnwritten(number));
+    await pollUntil(areAllCaptured, { timeoutMs: 60_000, intervalMs: 500 });
+    const captured = await this.readCapturedSequences();
+    const notCaptured = missing.filter((sequence) => !captured.has(sequence));
+    const lost = notCaptured.filter((sequence) => !this.isPossiblyUnpersisted(sequence));
     if (lost.length > 0)
       throw new Error(`${lost.length} acknowledged writes are nowhere: ${lost.slice(0, 20).join(", ")}`);
-    for (const number of absent) this.expected.delete(number);
-    this.result.kept += absent.length - nowhere.length;
-    this.result.unwritten += nowhere.length;
-    const large = [...this.expected].filter(([, { bytes }]) => bytes > KEPT_BYTES).map(([number]) => number);
-    await this.askMaster(large.map((number) => ["UNLINK", `k:${number}`]));
-    for (const number of large) this.expected.delete(number);
-    return absent.length;
+    for (const sequence of missing) this.expected.delete(sequence);
+    this.result.captured += missing.length - notCaptured.length;
+    this.result.unpersisted += notCaptured.length;
+    const large = [...this.expected]
+      .filter(([, { bytes }]) => bytes > MAX_RETAINED_VALUE_BYTES)
+      .map(([sequence]) => sequence);
+    await this.queryMaster(large.map((sequence) => ["UNLINK", `k:${sequence}`]));
+    for (const sequence of large) this.expected.delete(sequence);
+    return missing.length;
   }
 
   /** Whether it may have been in the memory of a node alone that was killed then. */
-  private wasUnwritten(number: number): boolean {
-    const before = this.killedAt - (this.expected.get(number)?.at ?? 0);
-    return before >= 0 && before <= diskDelayMs(this.cluster.topology);
+  private isPossiblyUnpersisted(sequence: number): boolean {
+    const ageAtKillMs = this.killedAt - (this.expected.get(sequence)?.acknowledgedAt ?? 0);
+    return ageAtKillMs >= 0 && ageAtKillMs <= getMaxPersistenceDelayMs(this.cluster.topology);
   }
 
-  private async absent(): Promise<number[]> {
-    const numbers = [...this.expected.keys()];
-    const heads = await this.askMaster(
-      numbers.map((number) => ["GETRANGE", `k:${number}`, 0, `${number}`.length]),
+  private async findMissingWrites(): Promise<number[]> {
+    const sequences = [...this.expected.keys()];
+    const prefixes = await this.queryMaster(
+      sequences.map((sequence) => ["GETRANGE", `k:${sequence}`, 0, `${sequence}`.length]),
     );
-    return numbers.filter((number, at) => heads[at] !== `${number}:`);
+    return sequences.filter((sequence, index) => prefixes[index] !== `${sequence}:`);
   }
 
   /** The master may be replaced meanwhile, too: on a busy machine it misses a beat by itself. */
-  private async askMaster(questions: [string, ...RedisArgument[]][]): Promise<readonly unknown[]> {
-    let last: unknown;
-    const answers = await until(
+  private async queryMaster(commands: [string, ...RedisArgument[]][]): Promise<readonly unknown[]> {
+    let lastError: unknown;
+    const replies = await pollUntil(
       async () => {
-        const { master } = await this.cluster.settled(RECOVERY_MS);
+        const { master } = await this.cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
         const node = requireNode(this.cluster.topology, master?.node ?? "");
-        return withNode(this.cluster.ctx, node, (redis) => redis.callAll(questions), PATIENCE_MS).catch(
-          (error: unknown) => void (last = error),
-        );
+        return withNode(
+          this.cluster.ctx,
+          node,
+          (redis) => redis.callPipelined(commands),
+          PIPELINE_TIMEOUT_MS,
+        ).catch((error: unknown) => void (lastError = error));
       },
-      { deadlineMs: RECOVERY_MS, everyMs: 500 },
+      { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 500 },
     );
-    if (!answers) throw new Error("asking the master", { cause: last });
-    return answers;
+    if (!replies) throw new Error("asking the master", { cause: lastError });
+    return replies;
   }
 
-  private async keptNumbers(): Promise<Set<number>> {
+  private async readCapturedSequences(): Promise<Set<number>> {
     const { store } = this.cluster.runtime;
-    const kept = new Set<number>();
+    const captured = new Set<number>();
     for (const entry of await readLostWrites(store))
-      for await (const { words } of keptCommands(store, entry, 64))
-        kept.add(Number(String(words[1]).slice(2)));
-    return kept;
+      for await (const { words } of readStoredCommands(store, entry, 64))
+        captured.add(Number(String(words[1]).slice(2)));
+    return captured;
   }
 
-  private async seeBackups(): Promise<void> {
-    const listed = vedette(this.cluster.dir, "backup", "list", "--json");
+  private async verifyBackups(): Promise<void> {
+    const listed = runVedetteSync(this.cluster.dir, "backup", "list", "--json");
     const { backups } = JSON.parse(listed.out) as { backups: { id: string; keys: number | null }[] };
     if (
-      this.full !== null &&
-      !backups.some(({ id }) => id === this.full?.id) &&
-      !backups.some(({ keys }) => (keys ?? 0) >= (this.full?.keys ?? 0))
+      this.largestBackup !== null &&
+      !backups.some(({ id }) => id === this.largestBackup?.id) &&
+      !backups.some(({ keys }) => (keys ?? 0) >= (this.largestBackup?.keys ?? 0))
     )
-      throw new Error(`the fullest backup is gone: ${this.full.id} with ${this.full.keys} keys`);
+      throw new Error(
+        `the fullest backup is gone: ${this.largestBackup.id} with ${this.largestBackup.keys} keys`,
+      );
     this.result.backups = Math.max(this.result.backups, backups.length);
     for (const { id, keys } of backups)
-      if ((keys ?? 0) > (this.full?.keys ?? 0)) this.full = { id, keys: keys ?? 0 };
+      if ((keys ?? 0) > (this.largestBackup?.keys ?? 0)) this.largestBackup = { id, keys: keys ?? 0 };
   }
 }

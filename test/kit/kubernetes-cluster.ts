@@ -4,23 +4,23 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { until } from "../../src/clock.ts";
-import { PID_INSIDE } from "../../src/render/start-facts.ts";
-import type { LostWrites } from "../../src/runtimes/lost-writes.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { CONTAINER_PID_FILE } from "../../src/render/start-facts.ts";
+import type { lostWritesSchema } from "../../src/runtimes/lost-writes.ts";
 import { loadTopology } from "../../src/topology/load.ts";
-import { allNodes, type ClusterNode, type Topology } from "../../src/topology/model.ts";
+import { listAllNodes, type ClusterNode, type Topology } from "../../src/topology/model.ts";
 
 /** A command that takes `stop`, `start`, `cut` or `heal` and the name of a machine. Without it no machine is touched, nor drained. */
-export const MACHINE = process.env["TEST_KUBERNETES_MACHINE"];
+export const NODE_CONTROL_COMMAND = process.env["TEST_KUBERNETES_MACHINE"];
 
 /** The machine's own, or the one that `make test` has installed (scripts/bootstrap.sh). */
-export const HELM = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(
-  (program) => spawnSync(program, ["version"]).status === 0,
+export const HELM_BINARY = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(
+  (binary) => spawnSync(binary, ["version"]).status === 0,
 );
 
 /** A program's output. All that it said is in the error when it fails. */
-export async function output(program: string, args: readonly string[], input = ""): Promise<string> {
-  const running = promisify(execFile)(program, args, { maxBuffer: 2 ** 26 });
+export async function execForOutput(binary: string, args: readonly string[], input = ""): Promise<string> {
+  const running = promisify(execFile)(binary, args, { maxBuffer: 2 ** 26 });
   running.child.stdin?.on("error", () => {}).end(input); // it need not read
   try {
     return (await running).stdout.trim();
@@ -29,18 +29,21 @@ export async function output(program: string, args: readonly string[], input = "
   }
 }
 
-export async function haveMachine(what: "stop" | "start" | "cut" | "heal", name: string): Promise<void> {
-  await output("sh", ["-c", `${MACHINE} ${what} ${name}`]);
+export async function controlKubernetesNode(
+  action: "stop" | "start" | "cut" | "heal",
+  name: string,
+): Promise<void> {
+  await execForOutput("sh", ["-c", `${NODE_CONTROL_COMMAND} ${action} ${name}`]);
 }
 
 /** Tries until it succeeds, and throws its last error when it has not in time. */
-export async function inTheEnd(work: () => Promise<unknown>, deadlineMs = 240_000): Promise<void> {
-  const succeeds = () =>
+export async function retryUntilResolved(work: () => Promise<unknown>, timeoutMs = 240_000): Promise<void> {
+  const attempt = () =>
     work().then(
       () => true,
       () => false,
     );
-  if ((await until(succeeds, { deadlineMs, everyMs: 1_000 })) === null) await work();
+  if ((await pollUntil(attempt, { timeoutMs, intervalMs: 1_000 })) === null) await work();
 }
 
 /** The cluster `cache` on the Kubernetes that kubectl reaches, in a namespace of its own. */
@@ -49,7 +52,7 @@ export class KubernetesCluster {
   readonly dir = mkdtempSync(join(tmpdir(), "vedette-kubernetes-"));
   readonly file = join(this.dir, "vedette.yaml");
   /** For each failover that dropped writes, how many of them were kept; null where nobody could tell. */
-  readonly dropped: (number | null)[] = [];
+  readonly lostWriteCounts: (number | null)[] = [];
 
   /** Nothing runs yet. Since Kubernetes 1.23 that namespace refuses a pod that is not confined. */
   async create(yaml = ""): Promise<void> {
@@ -65,9 +68,9 @@ export class KubernetesCluster {
   }
 
   /** @param more keys below `kubernetes`, after a comma */
-  configure(yaml: string, more = ""): void {
-    const where = `kubernetes: { namespace: ${this.namespace}, storage: 1Gi${more} }`;
-    writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${where}\n${yaml}`);
+  configure(yaml: string, kubernetesYaml = ""): void {
+    const kubernetesSection = `kubernetes: { namespace: ${this.namespace}, storage: 1Gi${kubernetesYaml} }`;
+    writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${kubernetesSection}\n${yaml}`);
   }
 
   get topology(): Topology {
@@ -75,82 +78,90 @@ export class KubernetesCluster {
   }
 
   kubectl(...args: string[]): Promise<string> {
-    return output("kubectl", ["--namespace", this.namespace, ...args]);
+    return execForOutput("kubectl", ["--namespace", this.namespace, ...args]);
   }
 
   helm(...args: string[]): Promise<string> {
-    return output(HELM ?? "helm", ["--namespace", this.namespace, ...args]);
+    return execForOutput(HELM_BINARY ?? "helm", ["--namespace", this.namespace, ...args]);
   }
 
   vedette(...args: string[]): Promise<string> {
-    return output(process.execPath, [resolve("dist/vedette.js"), "-f", this.file, ...args]);
+    return execForOutput(process.execPath, [resolve("dist/vedette.js"), "-f", this.file, ...args]);
   }
 
   async apply(manifest: string): Promise<void> {
-    await output("kubectl", ["--namespace", this.namespace, "apply", "--server-side", "-f", "-"], manifest);
+    await execForOutput(
+      "kubectl",
+      ["--namespace", this.namespace, "apply", "--server-side", "-f", "-"],
+      manifest,
+    );
   }
 
   /** @param object such as `pod/cache-redis-0` */
-  field(object: string, path: string): Promise<string> {
+  getField(object: string, path: string): Promise<string> {
     return this.kubectl("get", object, "-o", `jsonpath={${path}}`);
   }
 
-  addressOf(node: string): Promise<string> {
-    return this.field(`pod/cache-${node}`, ".status.podIP");
+  getPodIp(node: string): Promise<string> {
+    return this.getField(`pod/cache-${node}`, ".status.podIP");
   }
 
-  machineOf(node: string): Promise<string> {
-    return this.field(`pod/cache-${node}`, ".spec.nodeName");
+  getKubernetesNode(node: string): Promise<string> {
+    return this.getField(`pod/cache-${node}`, ".spec.nodeName");
   }
 
   /** When Kubernetes began the last container of a data node or Sentinel: wall clock ms. A gap until then is not of Vedette's making. */
-  async lastStart(): Promise<number> {
-    const startOf = ({ id, kind }: ClusterNode) =>
-      this.field(
+  async getLastContainerStart(): Promise<number> {
+    const getStartTime = ({ id, kind }: ClusterNode) =>
+      this.getField(
         `pod/cache-${id}`,
         `.status.containerStatuses[?(@.name=="${kind}")].state.running.startedAt`,
       );
     return Math.max(
-      ...(await Promise.all(allNodes(this.topology).map(startOf))).map((time) => Date.parse(time)),
+      ...(await Promise.all(listAllNodes(this.topology).map(getStartTime))).map((time) => Date.parse(time)),
     );
   }
 
   /** The target of the master's Service: an address, or none. */
-  led(): Promise<string> {
-    return this.field("endpoints/cache-master", ".subsets[*].addresses[*].ip");
+  getMasterEndpoint(): Promise<string> {
+    return this.getField("endpoints/cache-master", ".subsets[*].addresses[*].ip");
   }
 
-  async master(): Promise<string> {
+  async getMaster(): Promise<string> {
     return (JSON.parse(await this.vedette("status", "--json")) as { master: { node: string } }).master.node;
   }
 
   /** Commands are away with the steward's pod. */
-  async whole(): Promise<void> {
-    await inTheEnd(async () => {
-      await this.forgetDropped();
+  async waitUntilHealthy(): Promise<void> {
+    await retryUntilResolved(async () => {
+      await this.discardLostWrites();
       await this.vedette("health", "--wait", "10s");
     });
-    await inTheEnd(() => this.kubectl("wait", "--for=condition=Ready", "pods", "--all", "--timeout=10s"));
+    await retryUntilResolved(() =>
+      this.kubectl("wait", "--for=condition=Ready", "pods", "--all", "--timeout=10s"),
+    );
   }
 
   /** A cluster is not well until a person has looked at them. */
-  private async forgetDropped(): Promise<void> {
-    const said = JSON.parse(await this.vedette("lost-writes", "--json")) as { lostWrites: LostWrites[] };
-    for (const { id, commands } of said.lostWrites) {
+  private async discardLostWrites(): Promise<void> {
+    const report = JSON.parse(await this.vedette("lost-writes", "--json")) as {
+      lostWrites: lostWritesSchema[];
+    };
+    for (const { id, commands } of report.lostWrites) {
       await this.vedette("lost-writes", id, "--forget", "--yes");
-      this.dropped.push(commands);
+      this.lostWriteCounts.push(commands);
     }
   }
 
-  async rolledOut(): Promise<void> {
+  async waitForRollout(): Promise<void> {
     for (const set of ["sentinel", "redis", "steward"])
       await this.kubectl("rollout", "status", `statefulset/cache-${set}`, "--timeout=5m");
-    await this.whole();
+    await this.waitUntilHealthy();
   }
 
   /** To the server of a data node. */
-  async signal(node: string, name: "KILL" | "STOP"): Promise<void> {
-    const script = `read -r pid _ <${PID_INSIDE} && kill -${name} "$pid"`;
+  async signalServer(node: string, name: "KILL" | "STOP"): Promise<void> {
+    const script = `read -r pid _ <${CONTAINER_PID_FILE} && kill -${name} "$pid"`;
     await this.kubectl("exec", `cache-${node}`, "-c", "redis", "--", "sh", "-c", script).catch(
       (error: unknown) => {
         if (!String(error).includes("exit code 137")) throw error; // the container has ended with its server
@@ -160,28 +171,29 @@ export class KubernetesCluster {
 
   /** Its pod ends without a hand-over, and the next one has an empty disk. */
   async loseDisk(volume: "data" | "state", node: string): Promise<void> {
-    const [claim, pod] = [`pvc/${volume}-cache-${node}`, `pod/cache-${node}`];
-    const before = await this.field(claim, ".metadata.uid");
-    await this.kubectl("delete", claim, "--wait=false");
+    const [pvc, pod] = [`pvc/${volume}-cache-${node}`, `pod/cache-${node}`];
+    const oldUid = await this.getField(pvc, ".metadata.uid");
+    await this.kubectl("delete", pvc, "--wait=false");
     // An older Kubernetes makes a claim only together with a pod, and the first one finds the old claim still there.
-    await inTheEnd(async () => {
-      if ((await this.field(claim, ".metadata.uid").catch(() => before)) !== before) return;
+    await retryUntilResolved(async () => {
+      if ((await this.getField(pvc, ".metadata.uid").catch(() => oldUid)) !== oldUid) return;
       await this.kubectl("delete", pod, "--force", "--grace-period=0", "--wait=false");
-      throw new Error(`${claim} is not made anew`);
+      throw new Error(`${pvc} is not made anew`);
     });
   }
 
   /** Has the master be on the steward's machine, or on another one, and returns it. */
-  async placeMaster(where: "with the steward" | "apart"): Promise<{ node: string; machine: string }> {
-    const stewards = await this.machineOf("steward-0");
-    const now = await this.master();
-    for (const node of [now, ...this.topology.redis.nodes.map(({ id }) => id)]) {
-      const machine = await this.machineOf(node);
-      if ((machine === stewards) === (where === "apart")) continue;
+  async placeMaster(placement: "with the steward" | "apart"): Promise<{ node: string; machine: string }> {
+    const supervisorNode = await this.getKubernetesNode("steward-0");
+    const currentMaster = await this.getMaster();
+    for (const node of [currentMaster, ...this.topology.redis.nodes.map(({ id }) => id)]) {
+      const kubernetesNode = await this.getKubernetesNode(node);
+      if ((kubernetesNode === supervisorNode) === (placement === "apart")) continue;
       // The Sentinels have to have looked at a node that has just come back.
-      if (node !== now) await inTheEnd(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
-      return { node, machine };
+      if (node !== currentMaster)
+        await retryUntilResolved(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
+      return { node, machine: kubernetesNode };
     }
-    throw new Error(`no data node is ${where}`);
+    throw new Error(`no data node is ${placement}`);
   }
 }

@@ -3,13 +3,13 @@ import type { NodeId } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /** Has these nodes hang, and returns a context in which they answer again from the second look on. */
-export async function silentAtFirst(cluster: LiveCluster, ...nodes: NodeId[]): Promise<Context> {
+export async function freezeForFirstObservation(cluster: LiveCluster, ...nodes: NodeId[]): Promise<Context> {
   const { runtime } = cluster;
-  let looks = 0;
+  let observations = 0;
   const inspect = async () => {
-    if (++looks === 2) for (const id of nodes) await runtime.fault(id, "continue");
+    if (++observations === 2) for (const id of nodes) await runtime.injectFault(id, "continue");
     return runtime.inspect();
   };
-  for (const id of nodes) await runtime.fault(id, "hang");
+  for (const id of nodes) await runtime.injectFault(id, "hang");
   return { ...cluster.ctx, runtime: Object.create(runtime, { inspect: { value: inspect } }) };
 }

@@ -1,18 +1,23 @@
 import { connect } from "../../src/redis/client.ts";
-import { dial } from "../../src/topology/model.ts";
-import { Detour } from "./detour.ts";
+import { getConnectTarget } from "../../src/topology/model.ts";
+import { RecordingProxy } from "./detour.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /** The traffic that somebody between us and a node reads while we ask it for a value. */
-export async function tapped({ topology, ctx }: LiveCluster): Promise<string> {
+export async function captureNodeTraffic({ topology, ctx }: LiveCluster): Promise<string> {
   const [node] = topology.redis.nodes;
-  const detour = await Detour.open(node.reach);
+  const proxy = await RecordingProxy.open(node.reach);
   try {
-    const redis = await connect({ ...dial(node), ...ctx.access, via: detour.address, deadlineMs: 3_000 });
+    const redis = await connect({
+      ...getConnectTarget(node),
+      ...ctx.access,
+      via: proxy.address,
+      timeoutMs: 3_000,
+    });
     await redis.call("GET", "confidential");
     redis.close();
-    return detour.heard;
+    return proxy.traffic;
   } finally {
-    detour.close();
+    proxy.close();
   }
 }

@@ -5,12 +5,12 @@ import { createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { connect, withConnection } from "../../src/redis/client.ts";
 import { removeTree } from "../../src/runtimes/state/files.ts";
-import { vedetteInline, type CliResult } from "./cli.ts";
-import { freePorts } from "./live-cluster.ts";
+import { runVedetteInProcess, type CliResult } from "./cli.ts";
+import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 const HOST = "127.0.0.1";
@@ -18,23 +18,23 @@ const HOST = "127.0.0.1";
 /** Waits until the text that `read` returns contains `expected`. Errors count as "not yet". */
 export async function waitForText(read: () => unknown, expected: string): Promise<void> {
   const hasText = async () => String(await Promise.resolve(read()).catch(() => "")).includes(expected);
-  if (await until(hasText, { deadlineMs: 30_000, everyMs: 50 })) return;
+  if (await pollUntil(hasText, { timeoutMs: 30_000, intervalMs: 50 })) return;
   throw new WaitTimeoutError(`timed out waiting for "${expected}"`);
 }
 
 /** Formats addresses for `--sentinels` and `--replicas`. */
-export function listAddresses(addresses: readonly Address[]): string {
+export function formatAddressList(addresses: readonly Address[]): string {
   return addresses.map(({ host, port }) => `${host}:${port}`).join(",");
 }
 
 /** Runs a command with `--yes`, and with the old server's password in the environment. */
-export async function runWithLogin(
+export async function runCliWithPassword(
   dir: string,
   password: string | null,
   ...args: string[]
 ): Promise<CliResult> {
   vi.stubEnv("REDISCLI_AUTH", password ?? "");
-  return vedetteInline(dir, ...args, "--yes").finally(() => vi.unstubAllEnvs());
+  return runVedetteInProcess(dir, ...args, "--yes").finally(() => vi.unstubAllEnvs());
 }
 
 /** A server or Sentinel outside any cluster that runs from a configuration file. It is stopped when the test ends. */
@@ -54,7 +54,7 @@ export class ExternalServer implements Address {
     lines: string[] = [],
     flags: string[] = [],
   ): Promise<ExternalServer> {
-    const port = await freePorts(1);
+    const port = await reserveTestPorts(1);
     const dir = mkdtempSync(join(tmpdir(), "vedette-external-"));
     mkdirSync(join(dir, "conf"));
     const server = new ExternalServer(port, password, join(dir, "conf", "server.conf"), flags);
@@ -74,10 +74,10 @@ export class ExternalServer implements Address {
   /** A data node with an append-only file that accepts `DEBUG REPLICATE`. */
   static startNode(password: string | null, ...lines: string[]): Promise<ExternalServer> {
     const auth = password === null ? [] : [`masterauth ${password}`];
-    const usual = ["appendonly yes", "repl-diskless-sync-delay 0", "enable-debug-command yes"];
+    const defaults = ["appendonly yes", "repl-diskless-sync-delay 0", "enable-debug-command yes"];
     // As in the default cluster, so that an adoption does not change how keys are evicted.
     const memory = ["maxmemory 256mb", "maxmemory-policy allkeys-lru"];
-    return ExternalServer.start(password, [...usual, ...memory, ...auth, ...lines]);
+    return ExternalServer.start(password, [...defaults, ...memory, ...auth, ...lines]);
   }
 
   /** A replica of this server, once it is in sync. */
@@ -102,7 +102,7 @@ export class ExternalServer implements Address {
   }
 
   call(command: string, ...args: string[]): Promise<unknown> {
-    const options = { host: HOST, port: this.port, password: this.password, deadlineMs: 3_000 };
+    const options = { host: HOST, port: this.port, password: this.password, timeoutMs: 3_000 };
     return withConnection(options, (redis) => redis.call(command, ...args));
   }
 
@@ -126,7 +126,7 @@ export class ExternalServer implements Address {
 }
 
 /** Announces a fake Sentinel on the server's hello channel until the test ends. `received` returns all that was sent to it. */
-export async function forgeSentinel(
+export async function startFakeSentinel(
   server: ExternalServer,
   masterName: string,
 ): Promise<Address & { received: () => string }> {
@@ -144,7 +144,7 @@ export async function forgeSentinel(
   }).listen(0, HOST);
   await once(listener, "listening");
   const { port } = listener.address() as AddressInfo;
-  const options = { host: HOST, port: server.port, password: server.password, deadlineMs: 3_000 };
+  const options = { host: HOST, port: server.port, password: server.password, timeoutMs: 3_000 };
   const hello = [HOST, port, "f".repeat(40), 0, masterName, HOST, server.port, 0].join(",");
   const subscriber = await connect(options);
   await subscriber.subscribe("__sentinel__:hello", () => {});

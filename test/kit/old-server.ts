@@ -4,14 +4,14 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeTree } from "../../src/runtimes/state/files.ts";
-import { until } from "../../src/clock.ts";
-import type { Access } from "../../src/redis/access.ts";
+import { pollUntil } from "../../src/clock.ts";
+import type { ConnectionCredentials } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
-import { freePorts } from "./live-cluster.ts";
+import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** The Redis that somebody has had for years: alone, and none of any cluster's. */
-export class OldServer {
+export class StandaloneServer {
   private readonly sentinels: ChildProcess[] = [];
 
   private constructor(
@@ -23,21 +23,21 @@ export class OldServer {
 
   static async start(
     password: string | null = null,
-    more: string[] = [],
+    extraArgs: string[] = [],
     binary = "redis-server",
-  ): Promise<OldServer> {
-    const port = await freePorts(1);
+  ): Promise<StandaloneServer> {
+    const port = await reserveTestPorts(1);
     const dir = mkdtempSync(join(tmpdir(), "vedette-old-"));
     const args = ["--port", `${port}`, "--dir", dir, "--save", "", "--repl-diskless-sync-delay", "0"];
     const auth = password === null ? [] : ["--requirepass", password, "--masterauth", password];
     // As in the default cluster, so that the preflight check finds no risk of eviction.
     const memory = ["--maxmemory", "256mb", "--maxmemory-policy", "allkeys-lru"];
-    const child = spawn(binary, [...args, ...memory, ...auth, "--bind", "127.0.0.1", ...more], {
+    const child = spawn(binary, [...args, ...memory, ...auth, "--bind", "127.0.0.1", ...extraArgs], {
       stdio: "ignore",
     });
-    const server = new OldServer(port, password, child, dir);
-    const answers = () => server.call("PING").catch(() => null);
-    if ((await until(answers, { deadlineMs: 10_000, everyMs: 20 })) !== "PONG")
+    const server = new StandaloneServer(port, password, child, dir);
+    const ping = () => server.call("PING").catch(() => null);
+    if ((await pollUntil(ping, { timeoutMs: 10_000, intervalMs: 20 })) !== "PONG")
       throw new WaitTimeoutError("the old server does not start");
     return server;
   }
@@ -52,13 +52,16 @@ export class OldServer {
   }
 
   connect(): Promise<RedisConnection> {
-    const access: Pick<Access, "username" | "password"> = { username: null, password: this.password };
-    return connect({ host: "127.0.0.1", port: this.port, ...access, deadlineMs: 2_000 });
+    const access: Pick<ConnectionCredentials, "username" | "password"> = {
+      username: null,
+      password: this.password,
+    };
+    return connect({ host: "127.0.0.1", port: this.port, ...access, timeoutMs: 2_000 });
   }
 
   /** Two Sentinels that have watched it, under this name, since before anybody thought of another place. */
-  async watch(name: string): Promise<{ host: string; port: number }[]> {
-    const first = await freePorts(2);
+  async startSentinels(name: string): Promise<{ host: string; port: number }[]> {
+    const first = await reserveTestPorts(2);
     const ports = [first, first + 1];
     for (const port of ports) {
       const conf = join(this.dir, `${port}.conf`);
@@ -78,35 +81,38 @@ export class OldServer {
       writeFileSync(conf, `${lines.join("\n")}\n`);
       this.sentinels.push(spawn("redis-server", [conf, "--sentinel"], { stdio: "ignore" }));
     }
-    const both = async () => {
-      const [, heard] = (await this.call("PUBSUB", "NUMSUB", "__sentinel__:hello")) as [string, number];
-      return heard === ports.length;
+    const areAllSubscribed = async () => {
+      const [, subscriberCount] = (await this.call("PUBSUB", "NUMSUB", "__sentinel__:hello")) as [
+        string,
+        number,
+      ];
+      return subscriberCount === ports.length;
     };
-    if ((await until(both, { deadlineMs: 20_000, everyMs: 50 })) === null)
+    if ((await pollUntil(areAllSubscribed, { timeoutMs: 20_000, intervalMs: 50 })) === null)
       throw new WaitTimeoutError("the old Sentinels do not watch it");
     return ports.map((port) => ({ host: "127.0.0.1", port }));
   }
 
   /** Hangs for as long as `work` takes. */
-  async pause(work: () => Promise<void>): Promise<void> {
+  async freezeDuring(work: () => Promise<void>): Promise<void> {
     this.child.kill("SIGSTOP");
     await work().finally(() => this.child.kill("SIGCONT"));
   }
 
   /** Its Sentinels live on. */
-  async end(): Promise<void> {
-    await killed(this.child);
+  async killServer(): Promise<void> {
+    await killProcess(this.child);
   }
 
   async stop(): Promise<void> {
-    for (const child of [...this.sentinels, this.child]) await killed(child);
+    for (const child of [...this.sentinels, this.child]) await killProcess(child);
     await removeTree(this.dir);
   }
 }
 
-async function killed(child: ChildProcess): Promise<void> {
+async function killProcess(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
-  const gone = once(child, "exit");
+  const exited = once(child, "exit");
   child.kill("SIGKILL");
-  await gone;
+  await exited;
 }

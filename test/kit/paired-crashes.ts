@@ -1,62 +1,63 @@
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import type { HeardEvent } from "../../src/operations/events/sentinel-events.ts";
-import { NamedMasterPoll } from "../../src/operations/drill/named-master.ts";
+import type { ReceivedSentinelEvent } from "../../src/operations/events/sentinel-events.ts";
+import { MasterAddressPoller } from "../../src/operations/drill/named-master.ts";
 import type { NodeId } from "../../src/topology/model.ts";
-import { LiveCluster, THREE_REPLICAS } from "./live-cluster.ts";
-import { Prober } from "./prober.ts";
-import { generator } from "./random.ts";
-import { Writer } from "./writer.ts";
+import { LiveCluster, THREE_REPLICAS_YAML } from "./live-cluster.ts";
+import { WriteProber } from "./prober.ts";
+import { createSeededRandom } from "./random.ts";
+import { TrackingWriter } from "./writer.ts";
 import { watchSentinels } from "./watch-sentinels.ts";
 
-export interface Pair {
+export interface DoubleCrashResult {
   /** Between the moment in which the first successor was named and its end: ms. */
-  afterMs: number;
+  secondCrashDelayMs: number;
   /** The Sentinel that was frozen all the while, if any. */
-  away: NodeId | null;
+  frozenSentinel: NodeId | null;
   /** The longest time without an acknowledged write from the second crash on: ms. */
   gapMs: number;
   /** The events of every Sentinel and the steward's log, and how all looked right before the second crash. */
-  story: string;
+  timeline: string;
 }
 
 /** Sentinel's own pace, three times over: ms. */
-const RECOVERY_MS = 60_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
 
 /** The second crash comes this long after the first successor was named, at most: ms. */
-const WITHIN_MS = 1_500;
+const MAX_SECOND_CRASH_DELAY_MS = 1_500;
 
 /**
  * Kills the master, and its successor right after it was named, `rounds` times, each third time with a Sentinel away.
  * Throws at a second master that takes writes, at a lost confirmed write, and where nobody takes over.
  */
-export async function pairedCrashes(options: {
+export async function runDoubleCrashSoak(options: {
   seed: number;
   rounds: number;
   yaml: string;
-  say: (line: string) => void;
-}): Promise<Pair[]> {
-  const random = generator(options.seed);
+  log: (line: string) => void;
+}): Promise<DoubleCrashResult[]> {
+  const random = createSeededRandom(options.seed);
   const cluster = await LiveCluster.create(
-    `${THREE_REPLICAS}sentinel: { port: SENTINELS, periods: { tilt: 3s } }\nsupervise: { restarts: 1000, window: 60s }\n${options.yaml}`,
+    `${THREE_REPLICAS_YAML}sentinel: { port: SENTINELS, periods: { tilt: 3s } }\nsupervise: { restarts: 1000, window: 60s }\n${options.yaml}`,
   );
-  const pairs: Pair[] = [];
+  const results: DoubleCrashResult[] = [];
   try {
-    await cluster.up({ steward: true });
-    const writer = new Writer(cluster).start();
+    await cluster.up({ supervisor: true });
+    const writer = new TrackingWriter(cluster).start();
     for (let round = 1; round <= options.rounds; round++) {
-      const afterMs = Math.round(random() * WITHIN_MS);
-      const away = random() < 1 / 3 ? (cluster.sentinels()[Math.floor(random() * 3)] ?? null) : null;
-      const pair = await crashTwice(cluster, writer, afterMs, away);
-      pairs.push(pair);
-      options.say(
-        `${round}/${options.rounds} second crash after ${afterMs} ms${away === null ? "" : `, without ${away}`}: writes again after ${pair.gapMs} ms`,
+      const secondCrashDelayMs = Math.round(random() * MAX_SECOND_CRASH_DELAY_MS);
+      const frozenSentinel =
+        random() < 1 / 3 ? (cluster.listSentinelIds()[Math.floor(random() * 3)] ?? null) : null;
+      const result = await crashTwice(cluster, writer, secondCrashDelayMs, frozenSentinel);
+      results.push(result);
+      options.log(
+        `${round}/${options.rounds} second crash after ${secondCrashDelayMs} ms${frozenSentinel === null ? "" : `, without ${frozenSentinel}`}: writes again after ${result.gapMs} ms`,
       );
     }
     await writer.stop();
-    return pairs;
+    return results;
   } catch (error) {
-    throw new Error(`replay with SOAK_SEED=${options.seed}\n${cluster.logs()}`, { cause: error });
+    throw new Error(`replay with SOAK_SEED=${options.seed}\n${cluster.collectLogs()}`, { cause: error });
   } finally {
     await cluster.destroy();
   }
@@ -64,64 +65,70 @@ export async function pairedCrashes(options: {
 
 async function crashTwice(
   cluster: LiveCluster,
-  writer: Writer,
-  afterMs: number,
-  away: NodeId | null,
-): Promise<Pair> {
-  await cluster.settled(RECOVERY_MS);
+  writer: TrackingWriter,
+  secondCrashDelayMs: number,
+  frozenSentinel: NodeId | null,
+): Promise<DoubleCrashResult> {
+  await cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
   // A Sentinel that has woken from its freeze does nothing for a while.
-  const before = await cluster.eventually("no Sentinel is in TILT", (now) =>
-    now.sentinels.every(({ tilt }) => !tilt),
+  const before = await cluster.waitFor("no Sentinel is in TILT", (snapshot) =>
+    snapshot.sentinels.every(({ tilt }) => !tilt),
   );
-  await writer.wroteAgain();
+  await writer.waitForWrite();
   const first = before.master?.node ?? "";
-  const prober = new Prober(cluster).start();
-  const heard: HeardEvent[] = [];
-  const stop = await watchSentinels(cluster.ctx, (event) => heard.push(event));
-  const over = new AbortController();
-  const compass = new NamedMasterPoll(cluster.ctx);
-  const watching = compass.run(over.signal);
-  const named = () => cluster.topology.redis.nodes.find(({ port }) => port === compass.majority()?.port)?.id;
-  const successor = async () => {
-    const now = named();
-    return now === first ? null : now;
+  const prober = new WriteProber(cluster).start();
+  const events: ReceivedSentinelEvent[] = [];
+  const stop = await watchSentinels(cluster.ctx, (event) => events.push(event));
+  const controller = new AbortController();
+  const masterPoll = new MasterAddressPoller(cluster.ctx);
+  const polling = masterPoll.run(controller.signal);
+  const getReportedMaster = () =>
+    cluster.topology.redis.nodes.find(({ port }) => port === masterPoll.getMajorityAddress()?.port)?.id;
+  const findSuccessor = async () => {
+    const reportedMaster = getReportedMaster();
+    return reportedMaster === first ? null : reportedMaster;
   };
-  const from = Date.now();
+  const startedAt = Date.now();
   try {
-    if (away !== null) await cluster.runtime.fault(away, "hang");
-    await cluster.runtime.fault(first, "kill");
-    const second = await until(successor, { deadlineMs: RECOVERY_MS, everyMs: 5 });
+    if (frozenSentinel !== null) await cluster.runtime.injectFault(frozenSentinel, "hang");
+    await cluster.runtime.injectFault(first, "kill");
+    const second = await pollUntil(findSuccessor, { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 5 });
     if (typeof second !== "string") throw new Error(`nobody took over from ${first}`);
-    await cluster.ctx.clock.sleep(afterMs);
-    const now = await cluster.look();
-    const begun = performance.now();
-    await cluster.runtime.fault(second, "kill");
-    await writer.wroteAgain(RECOVERY_MS);
-    const gapMs = writer.longestGap(begun);
-    if (away !== null) await cluster.runtime.fault(away, "continue");
-    await cluster.settled(RECOVERY_MS);
-    const story = tell(now, heard, from, cluster);
+    await cluster.ctx.clock.sleep(secondCrashDelayMs);
+    const snapshot = await cluster.observe();
+    const secondCrashAt = performance.now();
+    await cluster.runtime.injectFault(second, "kill");
+    await writer.waitForWrite(RECOVERY_TIMEOUT_MS);
+    const gapMs = writer.getLongestGapMs(secondCrashAt);
+    if (frozenSentinel !== null) await cluster.runtime.injectFault(frozenSentinel, "continue");
+    await cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
+    const timeline = formatTimeline(snapshot, events, startedAt, cluster);
     await prober.stop();
-    if (prober.secondMasters().length > 0)
-      throw new Error(`${prober.secondMasters().join()} took writes, too\n${story}`);
-    const lost = await writer.lost();
+    if (prober.findStaleMasters().length > 0)
+      throw new Error(`${prober.findStaleMasters().join()} took writes, too\n${timeline}`);
+    const lost = await writer.findLostWrites();
     if (lost.length > 0)
-      throw new Error(`${lost.length} confirmed writes are lost, first ${lost[0]}\n${story}`);
-    return { afterMs, away, gapMs, story };
+      throw new Error(`${lost.length} confirmed writes are lost, first ${lost[0]}\n${timeline}`);
+    return { secondCrashDelayMs, frozenSentinel, gapMs, timeline };
   } finally {
-    over.abort();
+    controller.abort();
     stop();
-    await Promise.all([watching, prober.stop()]);
+    await Promise.all([polling, prober.stop()]);
   }
 }
 
-function tell(before: Snapshot, heard: readonly HeardEvent[], from: number, cluster: LiveCluster): string {
+function formatTimeline(
+  before: Snapshot,
+  events: readonly ReceivedSentinelEvent[],
+  startedAt: number,
+  cluster: LiveCluster,
+): string {
   const views = before.sentinels.map(
     ({ node, masterNode, watches, epoch, flags, replicas }) =>
-      `${node}: tells ${masterNode}, watches ${watches}, epoch ${epoch}, ${flags.join()}; ${replicas.map((each) => `${each.port} ${each.flags.join("+")}`).join("; ")}`,
+      `${node}: tells ${masterNode}, watches ${watches}, epoch ${epoch}, ${flags.join()}; ${replicas.map((replica) => `${replica.port} ${replica.flags.join("+")}`).join("; ")}`,
   );
-  const said = heard.map(
+  const eventLines = events.map(
     ({ at, sentinel, event }) => `${Math.round(at)} ${sentinel} ${event.channel} ${event.raw}`,
   );
-  return [new Date(from).toISOString(), ...views, ...said, cluster.logs()].join("\n");
+  return [new Date(startedAt).toISOString(), ...views, ...eventLines, cluster.collectLogs()].join("\n");
 }

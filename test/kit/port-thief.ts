@@ -2,82 +2,99 @@ import { readFileSync } from "node:fs";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createServer } from "node:tls";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { requireNode } from "../../src/operations/context.ts";
 import { connect } from "../../src/redis/client.ts";
-import { listenError } from "../../src/runtimes/state/ports.ts";
-import { dial } from "../../src/topology/model.ts";
-import { FalseMaster } from "./false-master.ts";
-import { powersOf, waysFrom, type Way } from "./intruder.ts";
+import { probeListen } from "../../src/runtimes/state/ports.ts";
+import { getConnectTarget } from "../../src/topology/model.ts";
+import { RogueMaster } from "./false-master.ts";
+import { probeAccess, findLeakedLogins, type LoginAttempt } from "./intruder.ts";
 import type { LiveCluster } from "./live-cluster.ts";
-import { Neighbour } from "./neighbour.ts";
+import { ForeignListener } from "./neighbour.ts";
 import { waitFor } from "./wait-timeout.ts";
 
-const DEADLINE = { deadlineMs: 30_000, everyMs: 100 };
-const THIEF = { username: "thief", password: "any" };
+const POLL_OPTIONS = { timeoutMs: 30_000, intervalMs: 100 };
+const ATTACKER_LOGIN = { username: "thief", password: "any" };
 
 /** The ways in of another user who takes the port of a replica that is down, and makes the most of what he is told there. */
-export async function takenPorts(cluster: LiveCluster): Promise<Way[]> {
-  const victim = cluster.redis().at(-1) ?? "";
+export async function hijackReplicaPort(cluster: LiveCluster): Promise<LoginAttempt[]> {
+  const victim = cluster.listDataNodeIds().at(-1) ?? "";
   await cluster.kill(victim);
   const { port } = requireNode(cluster.topology, victim);
   // A killed server counts as stopped once its main thread has exited, but its sockets stay open until its last thread exits.
-  const isFree = async () => (await listenError({ host: "127.0.0.1", port })) === null;
-  await waitFor(`${victim} to release port ${port}`, isFree, DEADLINE);
-  if (cluster.topology.security.tls !== null) return heardInTls(cluster, port);
-  const neighbour = await Neighbour.at(port);
+  const isFree = async () => (await probeListen({ host: "127.0.0.1", port })) === null;
+  await waitFor(`${victim} to release port ${port}`, isFree, POLL_OPTIONS);
+  if (cluster.topology.security.tls !== null) return captureLoginsOverTls(cluster, port);
+  const listener = await ForeignListener.listen(port);
   try {
-    const told = () => Promise.resolve(waysFrom(cluster, neighbour.heard().join("")));
-    if (cluster.topology.security.auth === "off") return await told();
-    const ways = await until(async () => ((await told()).length > 0 ? told() : null), DEADLINE);
-    return ways === null ? [] : await exploited(cluster, ways);
+    const getCapturedLogins = () =>
+      Promise.resolve(findLeakedLogins(cluster, listener.getReceivedText().join("")));
+    if (cluster.topology.security.auth === "off") return await getCapturedLogins();
+    const logins = await pollUntil(
+      async () => ((await getCapturedLogins()).length > 0 ? getCapturedLogins() : null),
+      POLL_OPTIONS,
+    );
+    return logins === null ? [] : await escalatePrivileges(cluster, logins);
   } finally {
-    await neighbour.stop();
+    await listener.stop();
   }
 }
 
 /** An attacker who may have a node follow his own server may have it do anything. */
-async function exploited(cluster: LiveCluster, ways: Way[]): Promise<Way[]> {
-  const powers = await powersOf(cluster, ways);
-  if (!powers.includes("move the master") || powers.includes("administer")) return ways;
-  const master = await FalseMaster.saying("ACL", "SETUSER", "thief", "on", "nopass", "~*", "&*", "+@all");
+async function escalatePrivileges(cluster: LiveCluster, logins: LoginAttempt[]): Promise<LoginAttempt[]> {
+  const privileges = await probeAccess(cluster, logins);
+  if (!privileges.includes("move the master") || privileges.includes("administer")) return logins;
+  const master = await RogueMaster.startWithCommand(
+    "ACL",
+    "SETUSER",
+    "thief",
+    "on",
+    "nopass",
+    "~*",
+    "&*",
+    "+@all",
+  );
   try {
-    const node = requireNode(cluster.topology, cluster.redis()[1] ?? "");
-    const order = async (way: Way) => {
-      const redis = await connect({ ...dial(node), ...way, deadlineMs: 3_000 });
+    const node = requireNode(cluster.topology, cluster.listDataNodeIds()[1] ?? "");
+    const redirectReplication = async (login: LoginAttempt) => {
+      const redis = await connect({ ...getConnectTarget(node), ...login, timeoutMs: 3_000 });
       await redis.call("SLAVEOF", "127.0.0.1", master.port).finally(() => redis.close());
     };
-    await Promise.allSettled(ways.map(order));
-    const isIn = async () => (await powersOf(cluster, [THIEF])).includes("administer") || null;
-    await until(isIn, DEADLINE);
-    return [...ways, THIEF];
+    await Promise.allSettled(logins.map(redirectReplication));
+    const hasAdminAccess = async () =>
+      (await probeAccess(cluster, [ATTACKER_LOGIN])).includes("administer") || null;
+    await pollUntil(hasAdminAccess, POLL_OPTIONS);
+    return [...logins, ATTACKER_LOGIN];
   } finally {
     master.close();
   }
 }
 
 /** With the best certificate that somebody else may have: an application's. Nobody may say a word to him. */
-async function heardInTls(cluster: LiveCluster, port: number): Promise<Way[]> {
-  const read = (name: string) => readFileSync(join(cluster.topology.stateDir, "tls", name));
-  let heard = "";
-  let visitors = 0;
-  const server = createServer({ cert: read("client.crt"), key: read("client.key") }, (socket) => {
-    socket
-      .on("error", () => {})
-      .on("data", (bytes) => {
-        heard += bytes.toString("latin1");
-        socket.write("+OK\r\n");
-      });
-  });
-  server.on("connection", () => void visitors++).on("tlsClientError", () => {});
+async function captureLoginsOverTls(cluster: LiveCluster, port: number): Promise<LoginAttempt[]> {
+  const readTlsFile = (name: string) => readFileSync(join(cluster.topology.stateDir, "tls", name));
+  let received = "";
+  let connectionCount = 0;
+  const server = createServer(
+    { cert: readTlsFile("client.crt"), key: readTlsFile("client.key") },
+    (socket) => {
+      socket
+        .on("error", () => {})
+        .on("data", (bytes) => {
+          received += bytes.toString("latin1");
+          socket.write("+OK\r\n");
+        });
+    },
+  );
+  server.on("connection", () => void connectionCount++).on("tlsClientError", () => {});
   server.listen(port, "127.0.0.1");
   await once(server, "listening");
   try {
     // Each Sentinel, and each of them again: all have seen the certificate.
-    const all = 2 * cluster.sentinels().length;
-    if ((await until(async () => visitors >= all || null, DEADLINE)) === null)
-      throw new Error(`${visitors} came to the port of a node that is down`);
-    return waysFrom(cluster, heard);
+    const expectedConnections = 2 * cluster.listSentinelIds().length;
+    if ((await pollUntil(async () => connectionCount >= expectedConnections || null, POLL_OPTIONS)) === null)
+      throw new Error(`${connectionCount} came to the port of a node that is down`);
+    return findLeakedLogins(cluster, received);
   } finally {
     server.close();
   }

@@ -1,13 +1,13 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
 /** Command lines of the processes that work below a directory, or are told of something in it. */
-export function processesBelow(dir: string): string[] {
+export function listProcessesUsingDir(dir: string): string[] {
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
     try {
-      const place = readlinkSync(`/proc/${pid}/cwd`);
+      const cwd = readlinkSync(`/proc/${pid}/cwd`);
       const command = readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
-      return place.startsWith(`${dir}/`) || command.includes(`${dir}/`) ? [command] : [];
+      return cwd.startsWith(`${dir}/`) || command.includes(`${dir}/`) ? [command] : [];
     } catch {
       return []; // it has ended meanwhile
     }

@@ -1,5 +1,5 @@
 /** mulberry32: small, seedable, good enough to pick victims. Returns numbers from 0 to below 1. */
-export function generator(seed: number): () => number {
+export function createSeededRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x6d2b79f5) >>> 0;

@@ -1,10 +1,10 @@
-import type { User } from "../../src/topology/users.ts";
+import type { AclUser } from "../../src/topology/users.ts";
 
 /** Which users beside `operator`, who may do everything, a task takes a command. */
-export interface Rights {
-  at: "redis" | "sentinel";
+export interface CommandPermissions {
+  serverKind: "redis" | "sentinel";
   /** In the order of USERS. */
-  who: readonly User[];
+  users: readonly AclUser[];
   commands: string;
 }
 
@@ -12,11 +12,11 @@ export interface Rights {
  * Every command of Redis 7.0 to 7.4, and who may send it: thought about, one by one. test/live/rights.test.ts tries all that a
  * server has; a command that is not here fails it until somebody has decided.
  */
-export const RIGHTS: readonly Rights[] = [
+export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
   /** The application changes its data, runs its scripts, sends messages, and asks what clients ask. */
   {
-    at: "redis",
-    who: ["application"],
+    serverKind: "redis",
+    users: ["application"],
     commands: `acl|whoami append asking bitfield bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax
       bzpopmin client|caching client|getname client|getredir client|help client|id client|info
       client|no-touch client|reply client|setinfo client|trackinginfo cluster|info
@@ -36,8 +36,8 @@ export const RIGHTS: readonly Rights[] = [
   },
   /** Commands that only read: a backup compares values with them. */
   {
-    at: "redis",
-    who: ["application", "backup"],
+    serverKind: "redis",
+    users: ["application", "backup"],
     commands: `bitcount bitfield_ro bitpos dbsize discard dump eval exists expiretime geodist geohash geopos
       georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall
       hkeys hlen hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals lcs lindex llen lpos lrange
@@ -50,60 +50,60 @@ export const RIGHTS: readonly Rights[] = [
   },
   /** Before anybody has said who he is. */
   {
-    at: "redis",
-    who: ["application", "replication", "sentinel", "exporter", "backup"],
+    serverKind: "redis",
+    users: ["application", "replication", "sentinel", "exporter", "backup"],
     commands: `auth hello ping quit reset`,
   },
   /** Sentinels talk to one another by messages, in a channel that is closed to the application. */
   {
-    at: "redis",
-    who: ["application", "sentinel"],
+    serverKind: "redis",
+    users: ["application", "sentinel"],
     commands: `publish subscribe`,
   },
   {
-    at: "redis",
-    who: ["application", "sentinel", "backup"],
+    serverKind: "redis",
+    users: ["application", "sentinel", "backup"],
     commands: `exec multi role`,
   },
   {
-    at: "redis",
-    who: ["application", "sentinel", "exporter"],
+    serverKind: "redis",
+    users: ["application", "sentinel", "exporter"],
     commands: `client|setname`,
   },
   /** Figures: no key and no value is in them. */
   {
-    at: "redis",
-    who: ["application", "sentinel", "exporter", "backup"],
+    serverKind: "redis",
+    users: ["application", "sentinel", "exporter", "backup"],
     commands: `info`,
   },
   /** Saves, and what came with @read. */
   {
-    at: "redis",
-    who: ["backup"],
+    serverKind: "redis",
+    users: ["backup"],
     commands: `bgsave keys lastsave lolwut sort_ro`,
   },
   /** How many commands were slow, and how slow: not which. */
   {
-    at: "redis",
-    who: ["exporter"],
+    serverKind: "redis",
+    users: ["exporter"],
     commands: `latency|histogram latency|latest slowlog|len`,
   },
   /** A copy of everything. */
   {
-    at: "redis",
-    who: ["replication", "backup"],
+    serverKind: "redis",
+    users: ["replication", "backup"],
     commands: `psync sync`,
   },
   /** A replica that says where it listens may be promoted. */
   {
-    at: "redis",
-    who: ["replication"],
+    serverKind: "redis",
+    users: ["replication"],
     commands: `replconf`,
   },
   /** A failover: the new master, the old one's clients, and a script that holds a node. */
   {
-    at: "redis",
-    who: ["sentinel"],
+    serverKind: "redis",
+    users: ["sentinel"],
     commands: `client|kill config|rewrite script|kill slaveof`,
   },
   /**
@@ -111,8 +111,8 @@ export const RIGHTS: readonly Rights[] = [
    * (MONITOR, SLOWLOG GET), or change scripts and functions that others run.
    */
   {
-    at: "redis",
-    who: [],
+    serverKind: "redis",
+    users: [],
     commands: `acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save
       acl|setuser acl|users bgrewriteaof client|list client|no-evict client|pause client|unblock
       client|tracking client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
@@ -130,31 +130,31 @@ export const RIGHTS: readonly Rights[] = [
   },
   /** The application asks who is master, and listens. */
   {
-    at: "sentinel",
-    who: ["application"],
+    serverKind: "sentinel",
+    users: ["application"],
     commands: `client|getname client|id psubscribe punsubscribe role unsubscribe`,
   },
   {
-    at: "sentinel",
-    who: ["application", "exporter"],
+    serverKind: "sentinel",
+    users: ["application", "exporter"],
     commands: `info sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master sentinel|masters
       sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves subscribe`,
   },
   {
-    at: "sentinel",
-    who: ["application", "sentinel", "exporter"],
+    serverKind: "sentinel",
+    users: ["application", "sentinel", "exporter"],
     commands: `auth client|setname hello ping`,
   },
   /** Votes and hellos. Of others a hello would be believed, too. */
   {
-    at: "sentinel",
-    who: ["sentinel"],
+    serverKind: "sentinel",
+    users: ["sentinel"],
     commands: `publish sentinel|is-master-down-by-addr`,
   },
   /** A user who may send one of these decides who is master. COMMAND holds a Sentinel for long. */
   {
-    at: "sentinel",
-    who: [],
+    serverKind: "sentinel",
+    users: [],
     commands: `acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save
       acl|setuser acl|users acl|whoami client|caching client|getredir client|help client|info client|kill
       client|list client|no-evict client|pause client|reply client|setinfo client|tracking

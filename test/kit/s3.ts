@@ -2,22 +2,22 @@ import { expect, vi } from "vitest";
 import { VedetteError } from "../../src/errors.ts";
 import type { S3Settings } from "../../src/topology/s3-url.ts";
 
-export const BUCKET = "vedette-backups";
+export const TEST_BUCKET = "vedette-backups";
 /** For `create`, which nobody aborts. */
-export const never = { cluster: "shop", signal: new AbortController().signal };
+export const BACKUP_CREATE_OPTIONS = { cluster: "shop", signal: new AbortController().signal };
 
 /** By default a place where nobody listens. */
-export const settings = (more: Partial<S3Settings> = {}): S3Settings => ({
-  bucket: BUCKET,
+export const createS3Settings = (overrides: Partial<S3Settings> = {}): S3Settings => ({
+  bucket: TEST_BUCKET,
   prefix: "redis/shop",
   endpoint: "http://127.0.0.1:1",
   region: null,
   pathStyle: true,
-  ...more,
+  ...overrides,
 });
 
 /** Credentials, and nothing else that this machine may have: no profile, and no question to the cloud it may be in. */
-export function stubCredentials(): void {
+export function stubAwsCredentials(): void {
   vi.stubEnv("AWS_ACCESS_KEY_ID", "vedette:tester");
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "vedette-secret");
   for (const name of "SESSION_TOKEN PROFILE REGION DEFAULT_REGION ENDPOINT_URL ENDPOINT_URL_S3".split(" "))
@@ -27,7 +27,7 @@ export function stubCredentials(): void {
   vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");
 }
 
-export async function failure(promise: Promise<unknown>): Promise<VedetteError> {
+export async function expectVedetteError(promise: Promise<unknown>): Promise<VedetteError> {
   const error: unknown = await promise.then(
     () => null,
     (reason: unknown) => reason,

@@ -1,20 +1,20 @@
-import { OPEN, type Access } from "../../src/redis/access.ts";
+import { NO_CREDENTIALS, type ConnectionCredentials } from "../../src/redis/access.ts";
 import type { SecuritySettings } from "../../src/topology/security.ts";
-import { APPLICATION, USERS, type Passwords } from "../../src/topology/users.ts";
+import { DEFAULT_APPLICATION_ACL, ACL_USERS, type UserPasswords } from "../../src/topology/users.ts";
 
 /** No authentication, plain text. */
 export const OPEN_SECURITY: SecuritySettings = {
   auth: "off",
   password: null,
-  application: APPLICATION,
+  application: DEFAULT_APPLICATION_ACL,
   tls: null,
 };
 
-export function withPassword(password: string | null): Access {
-  return { ...OPEN, password };
+export function createPasswordAccess(password: string | null): ConnectionCredentials {
+  return { ...NO_CREDENTIALS, password };
 }
 
 /** One password for all. */
-export function shared(password: string): Passwords {
-  return Object.fromEntries(USERS.map((user) => [user, password])) as unknown as Passwords;
+export function createUniformPasswords(password: string): UserPasswords {
+  return Object.fromEntries(ACL_USERS.map((user) => [user, password])) as unknown as UserPasswords;
 }

@@ -1,21 +1,21 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectTcp } from "node:net";
-import { until } from "../../src/clock.ts";
-import { OPEN } from "../../src/redis/access.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { connect, type ConnectOptions } from "../../src/redis/client.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
-import { dial, type ClusterNode, type Dialled } from "../../src/topology/model.ts";
+import { getConnectTarget, type ClusterNode, type ServerEndpoint } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /** A node's answer to a command of somebody: the reply, or the words of the refusal. */
-export async function answerTo(
-  node: Dialled,
-  way: Partial<ConnectOptions>,
+export async function tryNodeCommand(
+  node: ServerEndpoint,
+  options: Partial<ConnectOptions>,
   command: [string, ...string[]] = ["PING"],
 ): Promise<string> {
   try {
-    const redis = await connect({ ...dial(node), ...way, deadlineMs: 2_000 });
+    const redis = await connect({ ...getConnectTarget(node), ...options, timeoutMs: 2_000 });
     try {
       return String(await redis.call(...command));
     } finally {
@@ -28,35 +28,35 @@ export async function answerTo(
 }
 
 /** A port's answer to a command in plain text, until it closes; "" when it says nothing that is text. */
-export function plainTextTo({ reach }: ClusterNode): Promise<string> {
+export function sendPlaintextProbe({ reach }: ClusterNode): Promise<string> {
   return new Promise((resolve) => {
     const socket = connectTcp(reach.port, reach.host);
-    let said = "";
-    socket.setEncoding("latin1").on("data", (text: string) => (said += text));
-    socket.on("error", () => resolve(said));
-    socket.on("close", () => resolve(said));
+    let received = "";
+    socket.setEncoding("latin1").on("data", (text: string) => (received += text));
+    socket.on("error", () => resolve(received));
+    socket.on("close", () => resolve(received));
     socket.write("PING\r\nINFO\r\n");
     socket.setTimeout(2_000, () => socket.destroy());
   });
 }
 
 /** Every password and private key that the cluster has. */
-export function secretsOf({ topology }: LiveCluster): string[] {
-  const read = (dir: string, only: RegExp) =>
+export function listClusterSecrets({ topology }: LiveCluster): string[] {
+  const readFiles = (dir: string, pattern: RegExp) =>
     readdirSync(join(topology.stateDir, dir))
-      .filter((name) => only.test(name))
+      .filter((name) => pattern.test(name))
       .map((name) => readFileSync(join(topology.stateDir, dir, name), "utf8").trim());
-  const keys = read("tls", /\.key$/).map((pem) => pem.split("\n")[1] ?? "");
-  return [...read("secrets", /./), ...keys];
+  const keys = readFiles("tls", /\.key$/).map((pem) => pem.split("\n")[1] ?? "");
+  return [...readFiles("secrets", /./), ...keys];
 }
 
 /** Where the Sentinel at this address says that the master is. */
-export async function toldAt(
-  { reach }: Dialled,
+export async function queryMasterAddress(
+  { reach }: ServerEndpoint,
   name: string,
-  access = OPEN,
+  access = NO_CREDENTIALS,
 ): Promise<{ host: string; port: number }> {
-  const sentinel = await connect({ ...access, ...reach, deadlineMs: 3_000 });
+  const sentinel = await connect({ ...access, ...reach, timeoutMs: 3_000 });
   const reply = await sentinel
     .call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
     .finally(() => sentinel.close());
@@ -65,8 +65,8 @@ export async function toldAt(
 }
 
 /** Resolves once the steward leads on from an old address. */
-export async function isLedOn(node: Dialled, access = OPEN): Promise<void> {
-  const answers = async () => (await answerTo(node, access)) === "PONG";
-  if (await until(answers, { deadlineMs: 20_000, everyMs: 100 })) return;
-  throw new Error(`nobody leads on from ${node.port}: ${await answerTo(node, access)}`);
+export async function waitForPortForwarding(node: ServerEndpoint, access = NO_CREDENTIALS): Promise<void> {
+  const isReachable = async () => (await tryNodeCommand(node, access)) === "PONG";
+  if (await pollUntil(isReachable, { timeoutMs: 20_000, intervalMs: 100 })) return;
+  throw new Error(`nobody leads on from ${node.port}: ${await tryNodeCommand(node, access)}`);
 }

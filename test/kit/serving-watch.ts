@@ -1,24 +1,26 @@
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { openAtEachLook } from "../../src/cli/open.ts";
+import { createContextReloader } from "../../src/cli/open.ts";
 import type { Context } from "../../src/operations/context.ts";
-import { look } from "../../src/operations/look.ts";
-import { askWrites, servingChecks } from "../../src/operations/inspect/writes.ts";
+import { observeCluster } from "../../src/operations/look.ts";
+import { probeWriteAvailability, evaluateServingChecks } from "../../src/operations/inspect/writes.ts";
 import { ConnectionPool } from "../../src/redis/pool.ts";
-import { silentIo } from "./cli.ts";
+import { createSilentIo } from "./cli.ts";
 
 /** Asks what `vedette health --serving` asks, again and again. */
-export class ServingWatch {
+export class AvailabilityMonitor {
   /** Between two looks that find all well: ms. */
-  everyMs = 100;
-  private longest = 0;
+  intervalMs = 100;
+  private longestOutageMs = 0;
   private stopped = false;
-  private readonly watching: Promise<void>;
+  private readonly loop: Promise<void>;
 
-  private kept = { way: "", pool: new ConnectionPool() };
+  private cachedPool = { accessKey: "", pool: new ConnectionPool() };
 
   constructor(dir: string) {
-    this.watching = this.watch(openAtEachLook(silentIo(), { file: join(dir, "vedette.yaml"), json: true }));
+    this.loop = this.watch(
+      createContextReloader(createSilentIo(), { file: join(dir, "vedette.yaml"), json: true }),
+    );
   }
 
   /**
@@ -27,35 +29,40 @@ export class ServingWatch {
    */
   async stop(): Promise<number> {
     this.stopped = true;
-    await this.watching;
-    this.kept.pool.close();
-    return Math.round(this.longest);
+    await this.loop;
+    this.cachedPool.pool.close();
+    return Math.round(this.longestOutageMs);
   }
 
   /**
    * Connections are kept as long as the way in is the same, so that each new one is tried: with TLS the handshakes of ten looks a second
    * take half a processor, and make the gaps that are to be measured.
    */
-  private poolFor(access: Context["access"]): ConnectionPool {
-    const way = JSON.stringify(access);
-    if (way === this.kept.way) return this.kept.pool;
-    this.kept.pool.close();
-    this.kept = { way, pool: new ConnectionPool() };
-    return this.kept.pool;
+  private getPool(access: Context["access"]): ConnectionPool {
+    const accessKey = JSON.stringify(access);
+    if (accessKey === this.cachedPool.accessKey) return this.cachedPool.pool;
+    this.cachedPool.pool.close();
+    this.cachedPool = { accessKey, pool: new ConnectionPool() };
+    return this.cachedPool.pool;
   }
 
-  private async watch(open: ReturnType<typeof openAtEachLook>): Promise<void> {
-    let redSince: number | null = null;
+  private async watch(open: ReturnType<typeof createContextReloader>): Promise<void> {
+    let failingSince: number | null = null;
     while (!this.stopped) {
-      const begun = performance.now();
+      const startedAt = performance.now();
       const opened = await open();
-      const ctx = { ...opened, pool: this.poolFor(opened.access) };
-      const snapshot = await look(ctx);
-      const isWell = servingChecks(snapshot, await askWrites(ctx, snapshot)).every(({ ok }) => ok);
-      if (!isWell) redSince ??= begun;
-      this.longest = Math.max(this.longest, redSince === null ? 0 : begun - redSince);
-      if (isWell) redSince = null;
-      await delay(isWell ? this.everyMs : 100); // allow-sleep: between two looks
+      const ctx = { ...opened, pool: this.getPool(opened.access) };
+      const snapshot = await observeCluster(ctx);
+      const isServing = evaluateServingChecks(snapshot, await probeWriteAvailability(ctx, snapshot)).every(
+        ({ ok }) => ok,
+      );
+      if (!isServing) failingSince ??= startedAt;
+      this.longestOutageMs = Math.max(
+        this.longestOutageMs,
+        failingSince === null ? 0 : startedAt - failingSince,
+      );
+      if (isServing) failingSince = null;
+      await delay(isServing ? this.intervalMs : 100); // allow-sleep: between two looks
     }
   }
 }

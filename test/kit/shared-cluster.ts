@@ -2,17 +2,20 @@ import { afterAll, beforeEach } from "vitest";
 import { LiveCluster } from "./live-cluster.ts";
 
 /** Something costly for all tests of a file or `describe`, made when the first of them begins. */
-export function shared<T>(make: () => Promise<T>, end: (made: T) => Promise<unknown>): () => T {
-  let made: { it: T } | null = null;
+export function useSharedFixture<T>(
+  create: () => Promise<T>,
+  destroy: (fixture: T) => Promise<unknown>,
+): () => T {
+  let fixture: { value: T } | null = null;
   beforeEach(async () => {
-    made ??= { it: await make() };
+    fixture ??= { value: await create() };
   });
   afterAll(async () => {
-    if (made !== null) await end(made.it);
+    if (fixture !== null) await destroy(fixture.value);
   });
   return () => {
-    if (made === null) throw new Error("what tests share is there only while one of them runs");
-    return made.it;
+    if (fixture === null) throw new Error("what tests share is there only while one of them runs");
+    return fixture.value;
   };
 }
 
@@ -20,19 +23,19 @@ export function shared<T>(make: () => Promise<T>, end: (made: T) => Promise<unkn
  * `use` gets a running cluster before each test, the same one, whole and with quick Sentinels again. Whoever was left dead is
  * started, and any node may be master by now.
  */
-export function sharedWhole(
-  options: { steward: boolean; yaml?: string },
-  use: (cluster: LiveCluster) => void,
+export function useHealthySharedCluster(
+  options: { supervisor: boolean; yaml?: string },
+  onCluster: (cluster: LiveCluster) => void,
 ): void {
-  const cluster = sharedCluster(() => LiveCluster.started(options.yaml, options));
+  const cluster = useSharedCluster(() => LiveCluster.createAndStart(options.yaml, options));
   beforeEach(async () => {
-    use(cluster());
-    await cluster().start(...cluster().sentinels(), ...cluster().redis());
-    await cluster().hurry();
-    await cluster().settled();
+    onCluster(cluster());
+    await cluster().start(...cluster().listSentinelIds(), ...cluster().listDataNodeIds());
+    await cluster().speedUpSentinels();
+    await cluster().waitForConvergence();
   });
 }
 
-export function sharedCluster(make: () => Promise<LiveCluster>): () => LiveCluster {
-  return shared(make, (cluster) => cluster.destroy());
+export function useSharedCluster(create: () => Promise<LiveCluster>): () => LiveCluster {
+  return useSharedFixture(create, (cluster) => cluster.destroy());
 }

@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** Redis asks gettimeofday for its wall clock; whoever preloads this has it shifted by the seconds in a file. */
-const SOURCE = `
+const PRELOAD_SOURCE = `
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/time.h>
@@ -35,34 +35,34 @@ export function canShiftClocks(): boolean {
 
 /** Has the Sentinels that are prepared while `work` goes on live by a clock that `setBack` sets back. */
 export class ShiftedClock {
-  private readonly bin: string;
-  private readonly offset: string;
-  private seconds = 0;
+  private readonly binDir: string;
+  private readonly offsetFile: string;
+  private offsetSeconds = 0;
 
   constructor(dir: string) {
-    this.bin = join(dir, "bin");
-    this.offset = join(dir, "offset");
-    mkdirSync(this.bin, { recursive: true });
+    this.binDir = join(dir, "bin");
+    this.offsetFile = join(dir, "offset");
+    mkdirSync(this.binDir, { recursive: true });
     const [source, library] = [join(dir, "clock.c"), join(dir, "clock.so")];
-    writeFileSync(source, SOURCE);
+    writeFileSync(source, PRELOAD_SOURCE);
     execFileSync("cc", ["-shared", "-fPIC", "-o", library, source]);
     const server = execFileSync("sh", ["-c", "command -v redis-server"], { encoding: "utf8" }).trim();
-    const shifted = `case "$*" in *--sentinel*) export LD_PRELOAD='${library}' CLOCK_OFFSET='${this.offset}' ;; esac`;
-    writeFileSync(join(this.bin, "redis-server"), `#!/bin/sh\n${shifted}\nexec ${server} "$@"\n`);
-    chmodSync(join(this.bin, "redis-server"), 0o755);
+    const preloadSnippet = `case "$*" in *--sentinel*) export LD_PRELOAD='${library}' CLOCK_OFFSET='${this.offsetFile}' ;; esac`;
+    writeFileSync(join(this.binDir, "redis-server"), `#!/bin/sh\n${preloadSnippet}\nexec ${server} "$@"\n`);
+    chmodSync(join(this.binDir, "redis-server"), 0o755);
     this.setBack(0);
   }
 
   setBack(seconds: number): void {
-    this.seconds -= seconds;
+    this.offsetSeconds -= seconds;
     // A process that reads a file that is being written finds it empty, and the right time in it.
-    writeFileSync(`${this.offset}.new`, String(this.seconds));
-    renameSync(`${this.offset}.new`, this.offset);
+    writeFileSync(`${this.offsetFile}.new`, String(this.offsetSeconds));
+    renameSync(`${this.offsetFile}.new`, this.offsetFile);
   }
 
-  async for<T>(work: () => Promise<T>): Promise<T> {
+  async withClock<T>(work: () => Promise<T>): Promise<T> {
     const path = process.env["PATH"];
-    process.env["PATH"] = `${this.bin}:${path}`;
+    process.env["PATH"] = `${this.binDir}:${path}`;
     try {
       return await work();
     } finally {

@@ -2,23 +2,23 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 
 /** Why a disk cannot be made slow here, or null. Some sandboxes let nobody trace another process. */
-export const noSlowDisk =
+export const slowDiskSkipReason =
   spawnSync("strace", ["-qq", "-o", "/dev/null", "true"]).status === 0 ? null : "strace does not work here";
 
 /** Does `work` while each fsync of this process takes so much longer. */
-export async function slowly<T>(pid: number, delayMs: number, work: () => Promise<T>): Promise<T> {
+export async function withSlowFsync<T>(pid: number, delayMs: number, work: () => Promise<T>): Promise<T> {
   const inject = `inject=fsync,fdatasync:delay_enter=${delayMs * 1000}`;
   const tracer = spawn("strace", ["-f", "-e", "trace=fsync,fdatasync", "-e", inject, "-p", String(pid)], {
     stdio: ["ignore", "ignore", "pipe"],
   });
   try {
-    const [said] = (await once(tracer.stderr, "data")) as [Buffer];
-    if (!String(said).includes("attached")) throw new Error(`tracing ${pid}: ${String(said)}`);
+    const [stderr] = (await once(tracer.stderr, "data")) as [Buffer];
+    if (!String(stderr).includes("attached")) throw new Error(`tracing ${pid}: ${String(stderr)}`);
     tracer.stderr.resume();
     return await work();
   } finally {
-    const gone = once(tracer, "exit");
+    const exited = once(tracer, "exit");
     tracer.kill();
-    await gone;
+    await exited;
   }
 }

@@ -1,9 +1,9 @@
 /** `make soak` with SOAK_FAILOVERS, SOAK_FAULTS, SOAK_KEEPING, SOAK_PAIRS, SOAK_CHANGES or SOAK_CONSOLE does those and nothing else. */
-export const isOnly = [
+export const isSpecificSoakSelected = [
   "SOAK_FAILOVERS",
   "SOAK_FAULTS",
   "SOAK_KEEPING",
   "SOAK_PAIRS",
   "SOAK_CHANGES",
   "SOAK_CONSOLE",
-].some((each) => process.env[each] !== undefined);
+].some((name) => process.env[name] !== undefined);

@@ -14,8 +14,8 @@ import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
-import { until } from "../../src/clock.ts";
-import { freePorts } from "./live-cluster.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 // OpenStack's object store with its S3 interface: the only S3 server that Debian has.
@@ -23,12 +23,12 @@ import { WaitTimeoutError } from "./wait-timeout.ts";
 const STORES = ["account", "container", "object"] as const;
 const SERVERS = ["proxy", ...STORES] as const;
 /** How many objects it lists at once: S3 itself has 1000, which would take half a minute to store. */
-export const PAGE = 50;
-const DEADLINE_MS = 60_000;
+export const SWIFT_PAGE_SIZE = 50;
+const STARTUP_TIMEOUT_MS = 60_000;
 /** Debian's own Python: Swift is made of modules of it, and another one may come first on the PATH. */
 const PYTHON = "/usr/bin/python3";
 
-export interface Swift {
+export interface SwiftServer {
   endpoint: string;
   accessKey: string;
   secretKey: string;
@@ -37,7 +37,7 @@ export interface Swift {
   /** With all that is in it, also of uploads on their way. */
   deleteBucket(name: string): Promise<void>;
   /** Keys of uploads that are not complete. */
-  uploads(bucket: string): Promise<string[]>;
+  listIncompleteUploads(bucket: string): Promise<string[]>;
   stop(): Promise<void>;
 }
 
@@ -46,39 +46,39 @@ function isInstalled(): boolean {
 }
 
 /** For `skipIf`. `make test` installs Swift if it has root or sudo; with `ALL=1` a missing Swift fails the tests. */
-export function lacksSwift(): boolean {
+export function shouldSkipSwiftTests(): boolean {
   return !isInstalled() && process.env["TEST_ALL"] !== "1";
 }
 
 /** A Swift of its own on ports of 127.0.0.1, in one directory, which `stop` deletes. */
-export async function startSwift(): Promise<Swift> {
+export async function startSwift(): Promise<SwiftServer> {
   if (!isInstalled()) throw new Error("Swift is not installed: run scripts/bootstrap.sh test");
-  const dir = newDirectory();
-  const base = await freePorts(SERVERS.length);
-  for (const [at, server] of SERVERS.entries()) {
-    writeFileSync(join(dir, `${server}.conf`), configuration(dir, server, base + at));
+  const dir = createDataDirectory();
+  const basePort = await reserveTestPorts(SERVERS.length);
+  for (const [index, server] of SERVERS.entries()) {
+    writeFileSync(join(dir, `${server}.conf`), renderServerConfig(dir, server, basePort + index));
   }
-  writeRings(dir, base + 1);
-  const children = SERVERS.map((server) => launch(dir, server));
+  writeRings(dir, basePort + 1);
+  const children = SERVERS.map((server) => spawnServer(dir, server));
   const stop = async () => {
-    await Promise.all(children.map(ended));
+    await Promise.all(children.map(stopProcess));
     rmSync(dir, { recursive: true, force: true });
   };
-  if (!(await until(() => allAnswer(base), { deadlineMs: DEADLINE_MS }))) {
-    const said = SERVERS.map((server) => `${server}: ${readFileSync(join(dir, `${server}.log`), "utf8")}`);
+  if (!(await pollUntil(() => areAllServersHealthy(basePort), { timeoutMs: STARTUP_TIMEOUT_MS }))) {
+    const logs = SERVERS.map((server) => `${server}: ${readFileSync(join(dir, `${server}.log`), "utf8")}`);
     await stop();
-    throw new WaitTimeoutError(`Swift did not come up:\n${said.join("\n")}`);
+    throw new WaitTimeoutError(`Swift did not come up:\n${logs.join("\n")}`);
   }
-  return withBuckets(`http://127.0.0.1:${base}`, stop);
+  return createServerHandle(`http://127.0.0.1:${basePort}`, stop);
 }
 
 /** Swift keeps what it knows of an object in extended attributes, which not every file system has. */
-function newDirectory(): string {
+function createDataDirectory(): string {
   for (const parent of [tmpdir(), "/var/tmp"]) {
     const dir = mkdtempSync(join(parent, "vedette-swift-"));
     mkdirSync(join(dir, "data/d1"), { recursive: true });
     try {
-      run(`import os, sys; os.setxattr(sys.argv[1], b"user.vedette", b"x")`, dir);
+      runPython(`import os, sys; os.setxattr(sys.argv[1], b"user.vedette", b"x")`, dir);
       return dir;
     } catch {
       rmSync(dir, { recursive: true });
@@ -87,12 +87,12 @@ function newDirectory(): string {
   throw new Error(`Swift needs extended attributes, and neither ${tmpdir()} nor /var/tmp has them`);
 }
 
-function run(script: string, ...args: string[]): void {
+function runPython(script: string, ...args: string[]): void {
   execFileSync(PYTHON, ["-c", script, ...args], { stdio: "pipe" });
 }
 
 /** The work of three times three runs of swift-ring-builder: one device of one server in each ring. */
-function writeRings(dir: string, base: number): void {
+function writeRings(dir: string, basePort: number): void {
   const script = `
 import sys
 from swift.common.ring import RingBuilder
@@ -101,10 +101,10 @@ for at, name in enumerate(["account", "container", "object"]):
     builder.add_dev({"region": 1, "zone": 1, "ip": "127.0.0.1", "port": int(sys.argv[2]) + at, "device": "d1", "weight": 1})
     builder.rebalance()
     builder.get_ring().save(f"{sys.argv[1]}/{name}.ring.gz")`;
-  run(script, dir, String(base));
+  runPython(script, dir, String(basePort));
 }
 
-function configuration(dir: string, server: (typeof SERVERS)[number], port: number): string {
+function renderServerConfig(dir: string, server: (typeof SERVERS)[number], port: number): string {
   const common = `[DEFAULT]
 bind_ip = 127.0.0.1
 bind_port = ${port}
@@ -118,17 +118,17 @@ log_level = WARNING
 [filter:healthcheck]
 use = egg:swift#healthcheck
 `;
-  return common + (server === "proxy" ? PROXY : STORE.replaceAll("SERVER", server));
+  return common + (server === "proxy" ? PROXY_CONFIG : STORE_CONFIG.replaceAll("SERVER", server));
 }
 
-const STORE = `[pipeline:main]
+const STORE_CONFIG = `[pipeline:main]
 pipeline = healthcheck SERVER-server
 [app:SERVER-server]
 use = egg:swift#SERVER
 `;
 
 // tempauth insists on a cache, and is content with one that is never there.
-const PROXY = `[pipeline:main]
+const PROXY_CONFIG = `[pipeline:main]
 pipeline = catch_errors gatekeeper healthcheck cache s3api tempauth bulk slo versioned_writes symlink proxy-server
 [app:proxy-server]
 use = egg:swift#proxy
@@ -142,7 +142,7 @@ use = egg:swift#memcache
 memcache_servers = 127.0.0.1:1
 [filter:s3api]
 use = egg:swift#s3api
-max_bucket_listing = ${PAGE}
+max_bucket_listing = ${SWIFT_PAGE_SIZE}
 [filter:tempauth]
 use = egg:swift#tempauth
 user_vedette_tester = vedette-secret .admin
@@ -158,34 +158,34 @@ use = egg:swift#symlink
 `;
 
 /** prctl(PR_SET_PDEATHSIG): a test run that is killed leaves no servers. */
-const ENDS_WITH_US = `
+const EXIT_WITH_PARENT_SCRIPT = `
 import ctypes, os, sys
 ctypes.CDLL(None).prctl(1, 9)
 os.execv(sys.argv[1], sys.argv[1:])`;
 
-function launch(dir: string, server: string): ChildProcess {
+function spawnServer(dir: string, server: string): ChildProcess {
   const log = openSync(join(dir, `${server}.log`), "a");
   const args = [`/usr/bin/swift-${server}-server`, join(dir, `${server}.conf`), "--verbose"];
-  return spawn(PYTHON, ["-c", ENDS_WITH_US, PYTHON, ...args], { stdio: ["ignore", log, log] });
+  return spawn(PYTHON, ["-c", EXIT_WITH_PARENT_SCRIPT, PYTHON, ...args], { stdio: ["ignore", log, log] });
 }
 
-async function ended(child: ChildProcess): Promise<void> {
-  const isOver = async () => child.exitCode !== null || child.signalCode !== null;
+async function stopProcess(child: ChildProcess): Promise<void> {
+  const hasExited = async () => child.exitCode !== null || child.signalCode !== null;
   child.kill("SIGTERM");
-  if (await until(isOver, { deadlineMs: 10_000 })) return;
+  if (await pollUntil(hasExited, { timeoutMs: 10_000 })) return;
   child.kill("SIGKILL");
-  await until(isOver, { deadlineMs: 10_000 });
+  await pollUntil(hasExited, { timeoutMs: 10_000 });
 }
 
-async function allAnswer(base: number): Promise<boolean> {
-  const answers = SERVERS.map(async (_, at) => {
-    const { ok } = await fetch(`http://127.0.0.1:${base + at}/healthcheck`);
+async function areAllServersHealthy(basePort: number): Promise<boolean> {
+  const checks = SERVERS.map(async (_, index) => {
+    const { ok } = await fetch(`http://127.0.0.1:${basePort + index}/healthcheck`);
     return ok;
   });
-  return (await Promise.allSettled(answers)).every((each) => each.status === "fulfilled" && each.value);
+  return (await Promise.allSettled(checks)).every((result) => result.status === "fulfilled" && result.value);
 }
 
-function withBuckets(endpoint: string, stop: () => Promise<void>): Swift {
+function createServerHandle(endpoint: string, stop: () => Promise<void>): SwiftServer {
   const [accessKey, secretKey] = ["vedette:tester", "vedette-secret"];
   // Not a word about the Node.js that versions of 2027 will need.
   process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
@@ -214,8 +214,8 @@ function withBuckets(endpoint: string, stop: () => Promise<void>): Swift {
         if (!(error instanceof NoSuchBucket)) throw error;
       }
     },
-    async uploads(bucket) {
-      return (await uploadsOf(client, bucket)).map(({ Key }) => Key ?? "");
+    async listIncompleteUploads(bucket) {
+      return (await listMultipartUploads(client, bucket)).map(({ Key }) => Key ?? "");
     },
     async stop() {
       client.destroy();
@@ -224,12 +224,12 @@ function withBuckets(endpoint: string, stop: () => Promise<void>): Swift {
   };
 }
 
-async function uploadsOf(client: S3Client, Bucket: string): Promise<MultipartUpload[]> {
+async function listMultipartUploads(client: S3Client, Bucket: string): Promise<MultipartUpload[]> {
   return (await client.send(new ListMultipartUploadsCommand({ Bucket }))).Uploads ?? [];
 }
 
 async function deleteBucket(client: S3Client, Bucket: string): Promise<void> {
-  for (const { Key, UploadId } of await uploadsOf(client, Bucket))
+  for (const { Key, UploadId } of await listMultipartUploads(client, Bucket))
     await client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId }));
   for (;;) {
     const { Contents = [] } = await client.send(new ListObjectsV2Command({ Bucket }));

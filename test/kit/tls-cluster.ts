@@ -3,15 +3,15 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { connect, type ConnectOptions } from "../../src/redis/client.ts";
-import { freePorts } from "./live-cluster.ts";
+import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-export const NAME = "tlsmaster";
-export const USER = { username: "app", password: "app-secret" };
-const NODES = 3;
-const SENTINELS = 3;
+export const TLS_MASTER_NAME = "tlsmaster";
+export const TLS_CLUSTER_USER = { username: "app", password: "app-secret" };
+const NODE_COUNT = 3;
+const SENTINEL_COUNT = 3;
 
 /** Certificates need a tool that issues them: Node.js has none. */
 export function hasOpenssl(): boolean {
@@ -27,7 +27,7 @@ export function hasOpenssl(): boolean {
  * A master, two replicas and three Sentinels that speak TLS only, with the default user off: as servers that somebody
  * else runs. Started from plain configuration files.
  */
-export class TlsCluster {
+export class ExternalTlsCluster {
   private readonly children = new Map<number, ChildProcess>();
 
   private constructor(
@@ -36,16 +36,16 @@ export class TlsCluster {
     readonly sentinelPorts: number[],
   ) {}
 
-  static async start(): Promise<TlsCluster> {
+  static async start(): Promise<ExternalTlsCluster> {
     const dir = mkdtempSync(join(tmpdir(), "vedette-tls-"));
-    const base = await freePorts(NODES + SENTINELS);
-    const ports = Array.from({ length: NODES }, (_, i) => base + i);
-    const sentinels = Array.from({ length: SENTINELS }, (_, i) => base + NODES + i);
-    const cluster = new TlsCluster(dir, ports, sentinels);
-    cluster.issue();
-    for (const port of ports) cluster.spawn(port, cluster.nodeConf(port), []);
-    for (const port of sentinels) cluster.spawn(port, cluster.sentinelConf(port), ["--sentinel"]);
-    await cluster.whole();
+    const base = await reserveTestPorts(NODE_COUNT + SENTINEL_COUNT);
+    const ports = Array.from({ length: NODE_COUNT }, (_, i) => base + i);
+    const sentinels = Array.from({ length: SENTINEL_COUNT }, (_, i) => base + NODE_COUNT + i);
+    const cluster = new ExternalTlsCluster(dir, ports, sentinels);
+    cluster.issueCertificates();
+    for (const port of ports) cluster.spawn(port, cluster.renderNodeConfig(port), []);
+    for (const port of sentinels) cluster.spawn(port, cluster.renderSentinelConfig(port), ["--sentinel"]);
+    await cluster.waitForDiscovery();
     return cluster;
   }
 
@@ -66,7 +66,13 @@ export class TlsCluster {
   }
 
   async call(port: number, command: string, ...args: string[]): Promise<unknown> {
-    const options: ConnectOptions = { host: "127.0.0.1", port, tls: this.tls, ...USER, deadlineMs: 1_000 };
+    const options: ConnectOptions = {
+      host: "127.0.0.1",
+      port,
+      tls: this.tls,
+      ...TLS_CLUSTER_USER,
+      timeoutMs: 1_000,
+    };
     const redis = await connect(options);
     try {
       return await redis.call(command, ...args);
@@ -76,22 +82,24 @@ export class TlsCluster {
   }
 
   /** Waits until every Sentinel knows both replicas and both other Sentinels. */
-  private async whole(): Promise<void> {
-    const known = async (port: number) => {
-      const reply = await this.call(port, "SENTINEL", "MASTER", NAME).catch(() => []);
+  private async waitForDiscovery(): Promise<void> {
+    const hasDiscoveredAll = async (port: number) => {
+      const reply = await this.call(port, "SENTINEL", "MASTER", TLS_MASTER_NAME).catch(() => []);
       const text = (reply as string[]).join(" ");
       return (
-        text.includes(`num-slaves ${NODES - 1}`) && text.includes(`num-other-sentinels ${SENTINELS - 1}`)
+        text.includes(`num-slaves ${NODE_COUNT - 1}`) &&
+        text.includes(`num-other-sentinels ${SENTINEL_COUNT - 1}`)
       );
     };
-    const all = async () => (await Promise.all(this.sentinelPorts.map(known))).every(Boolean);
-    if ((await until(all, { deadlineMs: 30_000, everyMs: 100 })) === null)
+    const isDiscoveryComplete = async () =>
+      (await Promise.all(this.sentinelPorts.map(hasDiscoveredAll))).every(Boolean);
+    if ((await pollUntil(isDiscoveryComplete, { timeoutMs: 30_000, intervalMs: 100 })) === null)
       throw new WaitTimeoutError("the TLS cluster is not whole");
   }
 
-  private issue(): void {
+  private issueCertificates(): void {
     const openssl = (...args: string[]) => execFileSync("openssl", args, { cwd: this.dir, stdio: "ignore" });
-    const fresh = [
+    const newCertArgs = [
       "req",
       "-x509",
       "-newkey",
@@ -102,12 +110,12 @@ export class TlsCluster {
       "-days",
       "1",
     ];
-    openssl(...fresh, "-subj", "/CN=test authority", "-keyout", "ca.key", "-out", "ca.crt");
-    const names = ["-addext", "subjectAltName=IP:127.0.0.1", "-CA", "ca.crt", "-CAkey", "ca.key"];
-    openssl(...fresh, "-subj", "/CN=redis", ...names, "-keyout", "node.key", "-out", "node.crt");
+    openssl(...newCertArgs, "-subj", "/CN=test authority", "-keyout", "ca.key", "-out", "ca.crt");
+    const nodeCertArgs = ["-addext", "subjectAltName=IP:127.0.0.1", "-CA", "ca.crt", "-CAkey", "ca.key"];
+    openssl(...newCertArgs, "-subj", "/CN=redis", ...nodeCertArgs, "-keyout", "node.key", "-out", "node.crt");
   }
 
-  private common(port: number): string[] {
+  private renderCommonConfig(port: number): string[] {
     return [
       "bind 127.0.0.1",
       "port 0",
@@ -120,32 +128,32 @@ export class TlsCluster {
       `dir ${this.dir}`,
       `logfile ${join(this.dir, `${port}.log`)}`,
       "user default off",
-      `user ${USER.username} on >${USER.password} ~* &* +@all`,
+      `user ${TLS_CLUSTER_USER.username} on >${TLS_CLUSTER_USER.password} ~* &* +@all`,
     ];
   }
 
-  private nodeConf(port: number): string[] {
+  private renderNodeConfig(port: number): string[] {
     const [master] = this.ports;
     return [
-      ...this.common(port),
+      ...this.renderCommonConfig(port),
       'save ""',
       `dbfilename ${port}.rdb`,
-      `masteruser ${USER.username}`,
-      `masterauth ${USER.password}`,
+      `masteruser ${TLS_CLUSTER_USER.username}`,
+      `masterauth ${TLS_CLUSTER_USER.password}`,
       ...(port === master ? [] : [`replicaof 127.0.0.1 ${master}`]),
     ];
   }
 
-  private sentinelConf(port: number): string[] {
+  private renderSentinelConfig(port: number): string[] {
     return [
-      ...this.common(port),
-      `sentinel sentinel-user ${USER.username}`,
-      `sentinel sentinel-pass ${USER.password}`,
-      `sentinel monitor ${NAME} 127.0.0.1 ${this.ports[0]} 2`,
-      `sentinel auth-user ${NAME} ${USER.username}`,
-      `sentinel auth-pass ${NAME} ${USER.password}`,
-      `sentinel down-after-milliseconds ${NAME} 1500`,
-      `sentinel failover-timeout ${NAME} 5000`,
+      ...this.renderCommonConfig(port),
+      `sentinel sentinel-user ${TLS_CLUSTER_USER.username}`,
+      `sentinel sentinel-pass ${TLS_CLUSTER_USER.password}`,
+      `sentinel monitor ${TLS_MASTER_NAME} 127.0.0.1 ${this.ports[0]} 2`,
+      `sentinel auth-user ${TLS_MASTER_NAME} ${TLS_CLUSTER_USER.username}`,
+      `sentinel auth-pass ${TLS_MASTER_NAME} ${TLS_CLUSTER_USER.password}`,
+      `sentinel down-after-milliseconds ${TLS_MASTER_NAME} 1500`,
+      `sentinel failover-timeout ${TLS_MASTER_NAME} 5000`,
     ];
   }
 

@@ -1,14 +1,15 @@
 import { parseTopology } from "../../src/topology/load.ts";
-import { formatProblem, TopologyError } from "../../src/topology/problems.ts";
+import { formatConfigProblem, TopologyError } from "../../src/topology/problems.ts";
 
-export const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
+export const parseTestTopology = (text: string) =>
+  parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
 
 /** Every problem of `text` as it is printed. */
-export function problemsOf(text: string): string[] {
+export function listTopologyProblems(text: string): string[] {
   try {
-    load(text);
+    parseTestTopology(text);
   } catch (error) {
-    if (error instanceof TopologyError) return error.problems.map(formatProblem);
+    if (error instanceof TopologyError) return error.problems.map(formatConfigProblem);
     throw error;
   }
   return [];

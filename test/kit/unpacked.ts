@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
 /** Unpacks an archive below a directory with the system's tar: what each file in its folder holds, as latin1, by name. */
-export function unpacked(archive: string, below: string): Map<string, string> {
-  const dir = mkdtempSync(join(below, "unpacked-"));
+export function unpackArchive(archive: string, parentDir: string): Map<string, string> {
+  const dir = mkdtempSync(join(parentDir, "unpacked-"));
   execFileSync("tar", ["-xzf", archive, "-C", dir]);
   const [folder = ""] = readdirSync(dir);
   const entries = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) =>

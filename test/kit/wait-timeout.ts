@@ -1,4 +1,4 @@
-import { until, type Until } from "../../src/clock.ts";
+import { pollUntil, type PollOptions } from "../../src/clock.ts";
 
 /**
  * A test waited in vain for something that a busy machine can delay, such as a server start or a failover.
@@ -12,12 +12,12 @@ export class WaitTimeoutError extends Error {
 
 /** Like `until`, but throws a `WaitTimeoutError` at the deadline. `what` completes "waiting for". */
 export async function waitFor<T>(
-  what: string,
+  description: string,
   condition: () => Promise<T | null | undefined | false>,
-  options: Until,
+  options: PollOptions,
 ): Promise<T> {
-  const value = await until(condition, options);
+  const value = await pollUntil(condition, options);
   if (value === null)
-    throw new WaitTimeoutError(`timed out after ${options.deadlineMs} ms waiting for ${what}`);
+    throw new WaitTimeoutError(`timed out after ${options.timeoutMs} ms waiting for ${description}`);
   return value;
 }

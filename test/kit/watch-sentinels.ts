@@ -1,21 +1,24 @@
 import type { Context } from "../../src/operations/context.ts";
-import { listen, type HeardEvent } from "../../src/operations/events/sentinel-events.ts";
-import { majority } from "../../src/topology/model.ts";
+import {
+  subscribeToSentinel,
+  type ReceivedSentinelEvent,
+} from "../../src/operations/events/sentinel-events.ts";
+import { getSentinelMajority } from "../../src/topology/model.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** Listens to everything that every Sentinel says, until the returned function is called. One may be away. */
 export async function watchSentinels(
   ctx: Context,
-  onEvent: (heard: HeardEvent) => void,
+  onEvent: (event: ReceivedSentinelEvent) => void,
 ): Promise<() => void> {
   const opened = await Promise.allSettled(
-    ctx.topology.sentinel.nodes.map((node) => listen(ctx, node, onEvent)),
+    ctx.topology.sentinel.nodes.map((node) => subscribeToSentinel(ctx, node, onEvent)),
   );
-  const listening = opened.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
+  const connections = opened.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
   const stop = () => {
-    for (const redis of listening) redis.close();
+    for (const redis of connections) redis.close();
   };
-  if (listening.length >= majority(ctx.topology)) return stop;
+  if (connections.length >= getSentinelMajority(ctx.topology)) return stop;
   stop();
-  throw new WaitTimeoutError(`only ${listening.length} of ${opened.length} Sentinels can be heard`);
+  throw new WaitTimeoutError(`only ${connections.length} of ${opened.length} Sentinels can be heard`);
 }

@@ -1,53 +1,63 @@
 import { expect } from "vitest";
-import { until } from "../../src/clock.ts";
-import { clusterAlerts } from "../../src/operations/monitoring/prometheus.ts";
-import { findProgram } from "../../src/runtimes/local/companion-programs.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { fetchClusterAlerts } from "../../src/operations/monitoring/prometheus.ts";
+import { findAuxServiceBinary } from "../../src/runtimes/local/companion-programs.ts";
 import type { AlertName } from "../../src/topology/alerts.ts";
-import type { Contained } from "../../src/topology/companions.ts";
-import { freePorts, LiveCluster } from "./live-cluster.ts";
+import type { ContainerAuxService } from "../../src/topology/companions.ts";
+import { reserveTestPorts, LiveCluster } from "./live-cluster.ts";
 
-const DEADLINE = { deadlineMs: 60_000, everyMs: 200 };
+const POLL_OPTIONS = { timeoutMs: 60_000, intervalMs: 200 };
 
 /** Whether a program is missing; not in CI, where a test that is skipped is one that nobody has run. */
-export function lacks(...kinds: Contained["kind"][]): boolean {
-  const missing = kinds.some((kind) => "missing" in findProgram(kind, process.env));
+export function shouldSkipForMissingBinary(...kinds: ContainerAuxService["kind"][]): boolean {
+  const missing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));
   return missing && process.env["CI"] === undefined;
 }
 
 /** A cluster that exporters and Prometheus watch at a fast pace. `settings` are further keys of `monitoring`, `keys` of the file. */
-export async function watchedCluster(pace: number, settings = "", keys = ""): Promise<LiveCluster> {
-  const port = await freePorts(12);
-  const beside = `exporters: { port: ${port} }, steward: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }`;
-  const more = settings === "" ? "" : `, ${settings.replaceAll("PORT", String(port + 10))}`;
-  return LiveCluster.create(`monitoring: { ${beside}, grafana: off, pace: ${pace}${more} }\n${keys}`);
+export async function createMonitoredCluster(
+  pace: number,
+  monitoringYaml = "",
+  extraYaml = "",
+): Promise<LiveCluster> {
+  const port = await reserveTestPorts(12);
+  const services = `exporters: { port: ${port} }, steward: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }`;
+  const extraSettings =
+    monitoringYaml === "" ? "" : `, ${monitoringYaml.replaceAll("PORT", String(port + 10))}`;
+  return LiveCluster.create(
+    `monitoring: { ${services}, grafana: off, pace: ${pace}${extraSettings} }\n${extraYaml}`,
+  );
 }
 
-export async function firing(cluster: LiveCluster): Promise<string[]> {
-  const alerts = await clusterAlerts(cluster.ctx);
+export async function listFiringAlerts(cluster: LiveCluster): Promise<string[]> {
+  const alerts = await fetchClusterAlerts(cluster.ctx);
   return alerts.filter(({ state }) => state === "firing").map(({ name }) => name);
 }
 
 /** Waits until all of them fire; `meanwhile` keeps their condition up. */
-export async function fires(
+export async function waitForAlertsToFire(
   cluster: LiveCluster,
   names: readonly AlertName[],
-  meanwhile: () => Promise<unknown> = async () => {},
+  sustainCondition: () => Promise<unknown> = async () => {},
 ): Promise<void> {
   let last: string[] = [];
-  const met = await until(async () => {
-    await meanwhile();
-    last = await firing(cluster);
+  const met = await pollUntil(async () => {
+    await sustainCondition();
+    last = await listFiringAlerts(cluster);
     return names.every((name) => last.includes(name));
-  }, DEADLINE);
+  }, POLL_OPTIONS);
   expect([names, met, last]).toEqual([names, true, last]);
 }
 
 /** Waits until none of them fires any more. */
-export async function quiet(cluster: LiveCluster, names: readonly AlertName[]): Promise<void> {
+export async function waitForAlertsToResolve(
+  cluster: LiveCluster,
+  names: readonly AlertName[],
+): Promise<void> {
   let last: string[] = [];
-  const met = await until(async () => {
-    last = (await firing(cluster)).filter((name) => names.some((each) => each === name));
+  const met = await pollUntil(async () => {
+    last = (await listFiringAlerts(cluster)).filter((name) => names.some((each) => each === name));
     return last.length === 0;
-  }, DEADLINE);
-  expect([met, last], met ? "" : cluster.logs()).toEqual([true, []]);
+  }, POLL_OPTIONS);
+  expect([met, last], met ? "" : cluster.collectLogs()).toEqual([true, []]);
 }

@@ -1,25 +1,25 @@
-import type { Access } from "../../src/redis/access.ts";
+import type { ConnectionCredentials } from "../../src/redis/access.ts";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-const NO_SENTINEL = new Error("no Sentinel answers");
+const NO_SENTINEL_ERROR = new Error("no Sentinel answers");
 
 /**
  * A client that follows Sentinel and writes unique numbers, remembering outside Redis what was acknowledged.
  *
  * A write is *confirmed* when WAIT said that every replica of a whole cluster has it: such a write may never be lost.
  */
-export class Writer {
+export class TrackingWriter {
   readonly acknowledged: number[] = [];
   readonly confirmed: number[] = [];
   /** How often a write or a connection failed, but for those that a busy machine was too slow for, and the search for a master after that. */
-  failed = 0;
+  failureCount = 0;
   /** When each acknowledged write was: monotonic ms. */
-  private readonly times: number[] = [];
-  private next = 0;
+  private readonly acknowledgedAt: number[] = [];
+  private nextNumber = 0;
   private stopping = false;
   private loop: Promise<void> | null = null;
 
@@ -39,48 +39,50 @@ export class Writer {
   }
 
   /** Resolves once a write that began after this call was acknowledged. */
-  async wroteAgain(deadlineMs = 30_000): Promise<void> {
-    const from = this.acknowledged.length;
-    const end = Date.now() + deadlineMs;
-    while (this.acknowledged.length <= from + 1) {
-      if (Date.now() > end)
-        throw new WaitTimeoutError(`no write was acknowledged for ${deadlineMs} ms\n${this.cluster.logs()}`);
+  async waitForWrite(timeoutMs = 30_000): Promise<void> {
+    const initialCount = this.acknowledged.length;
+    const deadline = Date.now() + timeoutMs;
+    while (this.acknowledged.length <= initialCount + 1) {
+      if (Date.now() > deadline)
+        throw new WaitTimeoutError(
+          `no write was acknowledged for ${timeoutMs} ms\n${this.cluster.collectLogs()}`,
+        );
       await delay(10);
     }
   }
 
   /** The longest time without an acknowledged write since `from` (monotonic ms): ms. */
-  longestGap(from: number): number {
-    const times = [from, ...this.times.filter((at) => at >= from)];
+  getLongestGapMs(from: number): number {
+    const times = [from, ...this.acknowledgedAt.filter((at) => at >= from)];
     return Math.round(Math.max(0, ...times.slice(1).map((at, i) => at - (times[i] ?? at))));
   }
 
   /** Numbers that were confirmed (or, with `all`, acknowledged) and are not on the node that is master now. */
-  async lost(all = false, cluster = this.cluster): Promise<number[]> {
-    const expected = all ? this.acknowledged : this.confirmed;
-    const master = await cluster.master();
+  async findLostWrites(includeUnconfirmed = false, cluster = this.cluster): Promise<number[]> {
+    const expected = includeUnconfirmed ? this.acknowledged : this.confirmed;
+    const master = await cluster.getMaster();
     const missing: number[] = [];
     for (let i = 0; i < expected.length; i += 500) {
-      const part = expected.slice(i, i + 500);
-      const values = (await cluster.call(master, "MGET", ...part.map((n) => this.prefix + n))) as unknown[];
-      part.forEach((n, j) => values[j] === String(n) || missing.push(n));
+      const batch = expected.slice(i, i + 500);
+      const values = (await cluster.call(master, "MGET", ...batch.map((n) => this.prefix + n))) as unknown[];
+      batch.forEach((n, j) => values[j] === String(n) || missing.push(n));
     }
     return missing;
   }
 
   private async run(): Promise<void> {
     let redis: RedisConnection | null = null;
-    let hasGivenUp = false;
+    let hasTimedOut = false;
     while (!this.stopping) {
       try {
         redis ??= await this.connectToMaster();
-        hasGivenUp = false;
+        hasTimedOut = false;
         await this.write(redis);
         await delay(8);
       } catch (error) {
-        const isLate = error instanceof RedisError && error.kind === "timeout";
-        hasGivenUp ||= isLate;
-        if (!isLate && !(hasGivenUp && error === NO_SENTINEL)) this.failed++;
+        const isTimeout = error instanceof RedisError && error.kind === "timeout";
+        hasTimedOut ||= isTimeout;
+        if (!isTimeout && !(hasTimedOut && error === NO_SENTINEL_ERROR)) this.failureCount++;
         // A client that has lost its master asks for another at once, and then as often as client libraries do: three Sentinels a time.
         await delay(redis === null ? 50 : 10);
         redis?.close();
@@ -91,34 +93,37 @@ export class Writer {
   }
 
   private async write(redis: RedisConnection): Promise<void> {
-    const number = this.next++;
+    const number = this.nextNumber++;
     const replicas = this.cluster.topology.redis.nodes.length - 1;
-    const [set, wait] = await redis.callAll([
+    const [set, wait] = await redis.callPipelined([
       ["SET", `${this.prefix}${number}`, number],
       ["WAIT", replicas, 50],
     ]);
     if (set !== "OK") throw set;
     this.acknowledged.push(number);
-    this.times.push(performance.now());
+    this.acknowledgedAt.push(performance.now());
     if (wait === replicas) this.confirmed.push(number);
   }
 
   /** As applications do. */
-  protected get access(): Access {
-    return this.cluster.ctx.accessOf("application");
+  protected get access(): ConnectionCredentials {
+    return this.cluster.ctx.getAccess("application");
   }
 
   protected async connectToMaster(): Promise<RedisConnection> {
     for (const sentinel of this.cluster.topology.sentinel.nodes) {
-      const address = await this.askSentinel(sentinel.host, sentinel.port);
-      if (address !== null) return connect({ ...address, ...this.access, deadlineMs: 300 });
+      const address = await this.queryMasterAddress(sentinel.host, sentinel.port);
+      if (address !== null) return connect({ ...address, ...this.access, timeoutMs: 300 });
     }
-    throw NO_SENTINEL;
+    throw NO_SENTINEL_ERROR;
   }
 
-  private async askSentinel(host: string, port: number): Promise<{ host: string; port: number } | null> {
+  private async queryMasterAddress(
+    host: string,
+    port: number,
+  ): Promise<{ host: string; port: number } | null> {
     try {
-      const sentinel = await connect({ host, port, ...this.access, deadlineMs: 300 });
+      const sentinel = await connect({ host, port, ...this.access, timeoutMs: 300 });
       try {
         const reply = await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", this.cluster.topology.name);
         if (!Array.isArray(reply)) return null;
@@ -133,7 +138,7 @@ export class Writer {
 }
 
 /** A writer that knows the proxy's address alone. */
-export class ProxiedWriter extends Writer {
+export class ProxiedWriter extends TrackingWriter {
   constructor(
     cluster: LiveCluster,
     prefix: string,
@@ -143,6 +148,6 @@ export class ProxiedWriter extends Writer {
   }
 
   protected override async connectToMaster(): Promise<RedisConnection> {
-    return connect({ host: "127.0.0.1", port: this.port, ...this.access, deadlineMs: 300 });
+    return connect({ host: "127.0.0.1", port: this.port, ...this.access, timeoutMs: 300 });
   }
 }

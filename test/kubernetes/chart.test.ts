@@ -2,44 +2,44 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { vedette, vedetteWith } from "../kit/cli.ts";
-import { inTheEnd, KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
-import { makeClientPods, RESTRICTED, writingBeside } from "../kit/pod-writer.ts";
+import { runVedetteSync, runVedetteWithEnv } from "../kit/cli.ts";
+import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
+import { createClientPods, POD_SECURITY_CONTEXT, measureWritesDuring } from "../kit/pod-writer.ts";
 
 /** The chart on the Kubernetes that kubectl reaches, by the `helm` on PATH. */
 
 const cluster = new KubernetesCluster();
 const { dir } = cluster;
-const VALUES = ["--set", "replica.replicas=2,replica.persistence.size=1Gi", "--wait", "--timeout=8m"];
+const HELM_ARGS = ["--set", "replica.replicas=2,replica.persistence.size=1Gi", "--wait", "--timeout=8m"];
 
 beforeAll(() => cluster.create("redis: { replicas: 2 }\n"));
 afterAll(() => cluster.destroy());
 
 it("a release of the version before is upgraded while clients write", async () => {
-  const before = await versionBefore();
+  const previousVersionDir = await buildPreviousVersion();
   await cluster.apply(
-    await output(process.execPath, [
-      join(before, "dist/vedette.js"),
+    await execForOutput(process.execPath, [
+      join(previousVersionDir, "dist/vedette.js"),
       "-f",
       cluster.file,
       "render",
       "--program",
     ]),
   );
-  await cluster.helm("install", "cache", join(before, "chart"), ...VALUES);
-  await cluster.whole();
-  await makeClientPods(cluster);
-  const { lost, longestGapMs } = await writingBeside(cluster, async () => {
+  await cluster.helm("install", "cache", join(previousVersionDir, "chart"), ...HELM_ARGS);
+  await cluster.waitUntilHealthy();
+  await createClientPods(cluster);
+  const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
     await cluster.apply(await cluster.vedette("render", "--program"));
     await cluster.helm(
       "upgrade",
       "cache",
       "./chart",
-      ...VALUES,
+      ...HELM_ARGS,
       "--set",
       "config.redis.config.maxmemory-policy=noeviction",
     );
-    await cluster.rolledOut();
+    await cluster.waitForRollout();
   });
   expect(lost).toBe(0);
   expect(longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
@@ -49,30 +49,39 @@ it("a release of the version before is upgraded while clients write", async () =
 });
 
 it("a release that is installed anew has the data of the one before, whose master had moved, and other users", async () => {
-  if ((await cluster.master()) === "redis-0")
-    await inTheEnd(() => cluster.vedette("switchover", "--yes"), 60_000);
+  if ((await cluster.getMaster()) === "redis-0")
+    await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
   await cluster.vedette("connect-master", "--", "SET", "outlives", "its release");
   for (const auth of [false, true]) {
     await cluster.helm("uninstall", "cache");
-    const ours = ["get", "pods", "-o", "name", "-l", "app.kubernetes.io/name=vedette"];
-    await inTheEnd(async () => expect(await cluster.kubectl(...ours)).toBe(""));
-    const fewer = cluster.helm("install", "cache", "./chart", "--set", "replica.replicas=1");
-    await expect(fewer).rejects.toThrow("with 2 first");
-    await cluster.helm("install", "cache", "./chart", ...VALUES, "--set", `auth.enabled=${auth}`);
-    await cluster.whole();
+    const listPodsArgs = ["get", "pods", "-o", "name", "-l", "app.kubernetes.io/name=vedette"];
+    await retryUntilResolved(async () => expect(await cluster.kubectl(...listPodsArgs)).toBe(""));
+    const installWithFewerReplicas = cluster.helm(
+      "install",
+      "cache",
+      "./chart",
+      "--set",
+      "replica.replicas=1",
+    );
+    await expect(installWithFewerReplicas).rejects.toThrow("with 2 first");
+    await cluster.helm("install", "cache", "./chart", ...HELM_ARGS, "--set", `auth.enabled=${auth}`);
+    await cluster.waitUntilHealthy();
     expect(await cluster.vedette("connect-master", "--", "GET", "outlives")).toBe("its release");
   }
 });
 
 it("a release of the chart is a cluster like any other, but for who changes its objects", async () => {
-  await inTheEnd(() => cluster.vedette("switchover", "--yes"), 60_000);
-  expect(vedette(dir, "up")).toMatchObject({
+  await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
+  expect(runVedetteSync(dir, "up")).toMatchObject({
     code: 1,
     err: expect.stringMatching(/release of Helm[^]*helm upgrade/),
   });
-  expect(vedette(dir, "down")).toMatchObject({ code: 1, err: expect.stringContaining("helm uninstall") });
+  expect(runVedetteSync(dir, "down")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("helm uninstall"),
+  });
   await cluster.vedette("flush-all", "--yes");
-  await takeOver();
+  await adoptStandalonePod();
   await cluster.helm("uninstall", "cache");
   const { deleted } = JSON.parse(await cluster.vedette("clean", "--yes", "--json")) as {
     deleted: { kind: string }[];
@@ -82,32 +91,37 @@ it("a release of the chart is a cluster like any other, but for who changes its 
 });
 
 /** Vedette as it was before the chart's last change, built: its directory. */
-async function versionBefore(): Promise<string> {
+async function buildPreviousVersion(): Promise<string> {
   const root = join(dir, "before");
   mkdirSync(root);
-  await output("sh", ["-c", 'git archive "$(git rev-list -1 HEAD -- chart)~" | tar -x -C "$0"', root]);
+  await execForOutput("sh", ["-c", 'git archive "$(git rev-list -1 HEAD -- chart)~" | tar -x -C "$0"', root]);
   symlinkSync(resolve("node_modules"), join(root, "node_modules"));
-  await output(process.execPath, [join(root, "scripts/build.mjs")]);
+  await execForOutput(process.execPath, [join(root, "scripts/build.mjs")]);
   return root;
 }
 
 /** The Redis that somebody has in a pod of his own, and only kubectl to reach Kubernetes with. */
-async function takeOver(): Promise<void> {
-  const old = {
+async function adoptStandalonePod(): Promise<void> {
+  const container = {
     name: "old",
     image: cluster.topology.docker.images.redis,
     command: ["redis-server", "--requirepass", "ancient", "--dir", "/tmp"],
-    securityContext: { ...RESTRICTED, readOnlyRootFilesystem: false },
+    securityContext: { ...POD_SECURITY_CONTEXT, readOnlyRootFilesystem: false },
   };
   await cluster.apply(
-    JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "old" }, spec: { containers: [old] } }),
+    JSON.stringify({
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name: "old" },
+      spec: { containers: [container] },
+    }),
   );
   await cluster.kubectl("wait", "--for=condition=Ready", "pod/old", "--timeout=2m");
-  const atOld = (...command: string[]) =>
+  const runOnOldPod = (...command: string[]) =>
     cluster.kubectl("exec", "old", "--", "redis-cli", "--no-auth-warning", "-a", "ancient", ...command);
-  await expect.poll(() => atOld("SET", "from", "before").catch(String), { timeout: 20_000 }).toBe("OK");
+  await expect.poll(() => runOnOldPod("SET", "from", "before").catch(String), { timeout: 20_000 }).toBe("OK");
   const address = await cluster.kubectl("get", "pod", "old", "-o", "jsonpath={.status.podIP}");
-  const adopted = vedetteWith(
+  const adopted = runVedetteWithEnv(
     { REDISCLI_AUTH: "ancient" },
     dir,
     "adopt",
@@ -121,13 +135,13 @@ async function takeOver(): Promise<void> {
     out: expect.stringContaining("1 key there, 1 here"),
   });
 
-  const asPlugin = spawnSync(
+  const pluginResult = spawnSync(
     process.execPath,
     [resolve("dist/kubectl-vedette.js"), "-n", cluster.namespace, "switchover", "--yes"],
     {
       encoding: "utf8",
     },
   );
-  expect(asPlugin.status, asPlugin.stderr).toBe(0);
-  expect(vedette(dir, "connect-master", "--", "GET", "from").out).toBe("before\n");
+  expect(pluginResult.status, pluginResult.stderr).toBe(0);
+  expect(runVedetteSync(dir, "connect-master", "--", "GET", "from").out).toBe("before\n");
 }

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { Address } from "../../src/cluster/snapshot.ts";
-import { vedette, vedetteRunning } from "../kit/cli.ts";
-import { inTheEnd, KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
-import { freePorts } from "../kit/live-cluster.ts";
-import { makeClientPods, writingBeside } from "../kit/pod-writer.ts";
+import { runVedetteSync, spawnVedette } from "../kit/cli.ts";
+import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
+import { reserveTestPorts } from "../kit/live-cluster.ts";
+import { createClientPods, measureWritesDuring } from "../kit/pod-writer.ts";
 
 /** A cluster with users and TLS on the Kubernetes that kubectl reaches: `make test-kubernetes`. Nothing outside its namespace is touched. */
 
@@ -16,44 +16,50 @@ const NEXT_IMAGE = "redis:8.8.0";
 beforeAll(async () => {
   await cluster.create("security: on\n");
   await cluster.vedette("up");
-  await makeClientPods(cluster);
+  await createClientPods(cluster);
 });
-beforeEach(() => cluster.whole());
+beforeEach(() => cluster.waitUntilHealthy());
 afterAll(() => cluster.destroy());
 
 /** Nothing is lost, and nobody has waited for the Sentinels to find out. */
-async function expectHandedOver(work: () => Promise<unknown>): Promise<void> {
-  const before = cluster.dropped.length;
-  const { lost, longestGapMs } = await writingBeside(cluster, work);
-  expect(cluster.dropped.slice(before)).toEqual([]);
+async function expectGracefulSwitchover(work: () => Promise<unknown>): Promise<void> {
+  const before = cluster.lostWriteCounts.length;
+  const { lost, longestGapMs } = await measureWritesDuring(cluster, work);
+  expect(cluster.lostWriteCounts.slice(before)).toEqual([]);
   expect(lost).toBe(0);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
 }
 
 describe("on Kubernetes", () => {
   it("a pod that is deleted, as when its machine is drained, takes no write with it", async () => {
-    const old = await cluster.master();
-    const announced = async () => {
+    const oldMaster = await cluster.getMaster();
+    const listAnnouncedHosts = async () => {
       const { nodes } = JSON.parse(await cluster.vedette("status", "--json")) as { nodes: Address[] };
       return nodes.map(({ host }) => host);
     };
-    const [before, pod] = [await announced(), await cluster.addressOf(old)];
-    await expectHandedOver(() => cluster.kubectl("delete", "pod", `cache-${old}`));
-    const next = await cluster.master();
-    expect(next).not.toBe(old);
-    await inTheEnd(async () => expect(await cluster.led()).toBe(await cluster.addressOf(next)), 30_000);
+    const [before, pod] = [await listAnnouncedHosts(), await cluster.getPodIp(oldMaster)];
+    await expectGracefulSwitchover(() => cluster.kubectl("delete", "pod", `cache-${oldMaster}`));
+    const next = await cluster.getMaster();
+    expect(next).not.toBe(oldMaster);
+    await retryUntilResolved(
+      async () => expect(await cluster.getMasterEndpoint()).toBe(await cluster.getPodIp(next)),
+      30_000,
+    );
     // Its pod has another address, the node the same.
-    expect(await cluster.addressOf(old)).not.toBe(pod);
-    expect(await announced()).toEqual(before);
-    expect(before).toContain(await cluster.field(`service/cache-${old}`, ".spec.clusterIP"));
+    expect(await cluster.getPodIp(oldMaster)).not.toBe(pod);
+    expect(await listAnnouncedHosts()).toEqual(before);
+    expect(before).toContain(await cluster.getField(`service/cache-${oldMaster}`, ".spec.clusterIP"));
   });
 
   it("a Service leads to the replicas, and to them alone", async () => {
-    const master = await cluster.master();
+    const master = await cluster.getMaster();
     const replicas = cluster.topology.redis.nodes.filter(({ id }) => id !== master);
-    const pods = await Promise.all(replicas.map(({ id }) => cluster.addressOf(id)));
-    const led = () => cluster.field("endpoints/cache-replicas", ".subsets[*].addresses[*].ip");
-    await inTheEnd(async () => expect((await led()).split(" ").sort()).toEqual(pods.toSorted()), 30_000);
+    const pods = await Promise.all(replicas.map(({ id }) => cluster.getPodIp(id)));
+    const getEndpointIps = () => cluster.getField("endpoints/cache-replicas", ".subsets[*].addresses[*].ip");
+    await retryUntilResolved(
+      async () => expect((await getEndpointIps()).split(" ").sort()).toEqual(pods.toSorted()),
+      30_000,
+    );
   });
 
   it("a second data node is not evicted before the first is back", async () => {
@@ -61,25 +67,25 @@ describe("on Kubernetes", () => {
       const name = `cache-${node}`;
       const path = `/api/v1/namespaces/${cluster.namespace}/pods/${name}/eviction`;
       const eviction = { apiVersion: "policy/v1beta1", kind: "Eviction", metadata: { name } };
-      return output("kubectl", ["create", "--raw", path, "-f", "-"], JSON.stringify(eviction));
+      return execForOutput("kubectl", ["create", "--raw", path, "-f", "-"], JSON.stringify(eviction));
     };
-    const master = await cluster.master();
+    const master = await cluster.getMaster();
     const [first, second] = cluster.topology.redis.nodes.filter(({ id }) => id !== master);
-    await inTheEnd(() => evict(first!.id), 30_000);
+    await retryUntilResolved(() => evict(first!.id), 30_000);
     await expect(evict(second!.id)).rejects.toThrow("disruption budget");
-    await inTheEnd(() => evict(second!.id));
+    await retryUntilResolved(() => evict(second!.id));
   });
 
   it("a master whose disk comes back empty is a replica, and empties nobody", async () => {
-    const old = await cluster.master();
-    const { confirmedLost, longestGapMs } = await writingBeside(cluster, async (writer) => {
-      await cluster.signal(old, "STOP"); // so that it hands nothing over
-      await cluster.loseDisk("data", old);
-      await writer.writesAgain(true);
+    const oldMaster = await cluster.getMaster();
+    const { confirmedLost, longestGapMs } = await measureWritesDuring(cluster, async (writer) => {
+      await cluster.signalServer(oldMaster, "STOP"); // so that it hands nothing over
+      await cluster.loseDisk("data", oldMaster);
+      await writer.waitForWrites(true);
     });
     expect(confirmedLost).toBe(0);
     expect(longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
-    expect(await cluster.master()).not.toBe(old);
+    expect(await cluster.getMaster()).not.toBe(oldMaster);
   });
 
   it("a steward that loses its Lease ends, and all commands beside it", async () => {
@@ -87,7 +93,7 @@ describe("on Kubernetes", () => {
       () => "went on",
       () => "ended",
     );
-    const holder = (holderIdentity: string) =>
+    const setLeaseHolder = (holderIdentity: string) =>
       cluster.kubectl(
         "patch",
         "lease/cache-steward",
@@ -96,48 +102,53 @@ describe("on Kubernetes", () => {
         JSON.stringify({ spec: { holderIdentity } }),
       );
     // Not afterwards by --previous: the kubelet may have cleared the container away by then.
-    const lastWords = cluster.kubectl("logs", "--follow", "cache-steward-0", "-c", "steward");
+    const supervisorLog = cluster.kubectl("logs", "--follow", "cache-steward-0", "-c", "steward");
     await cluster.vedette("ps");
-    await holder("another pod");
+    await setLeaseHolder("another pod");
     expect(await waiting).toBe("ended");
-    await holder("");
-    await cluster.whole();
-    expect(await lastWords).toContain("no longer this pod's");
+    await setLeaseHolder("");
+    await cluster.waitUntilHealthy();
+    expect(await supervisorLog).toContain("no longer this pod's");
   });
 
   it("a Service leads to the next master also while there is no steward, whose machine may be lost with the master's", async () => {
     await cluster.kubectl("scale", "statefulset/cache-steward", "--replicas=0");
     await cluster.kubectl("wait", "--for=delete", "pod/cache-steward-0", "--timeout=60s");
-    const before = await cluster.led();
+    const before = await cluster.getMasterEndpoint();
     await cluster.kubectl("delete", "pod", "-l", "vedette.io/role=master");
-    const isElsewhere = async () => !["", before].includes(await cluster.led());
-    expect(await until(isElsewhere, { deadlineMs: 60_000, everyMs: 500 })).toBe(true);
-    const next = await cluster.led();
+    const hasMasterMoved = async () => !["", before].includes(await cluster.getMasterEndpoint());
+    expect(await pollUntil(hasMasterMoved, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+    const next = await cluster.getMasterEndpoint();
     await cluster.kubectl("scale", "statefulset/cache-steward", "--replicas=1");
     await cluster.kubectl("rollout", "status", "statefulset/cache-steward", "--timeout=3m");
-    await cluster.whole();
-    expect(await cluster.addressOf(await cluster.master())).toBe(next);
+    await cluster.waitUntilHealthy();
+    expect(await cluster.getPodIp(await cluster.getMaster())).toBe(next);
   });
 
   it("a changed setting comes into force pod by pod, and clients go on", async () => {
     cluster.configure("security: on\nredis: { config: { maxmemory: 300mb } }\nmonitoring: on\n");
-    await expectHandedOver(() => cluster.vedette("up"));
+    await expectGracefulSwitchover(() => cluster.vedette("up"));
     expect(await cluster.vedette("info", "redis-2")).toMatch(/300/);
   });
 
   it("a Prometheus that is there finds what it asks for, and is let in", async () => {
-    const figuresOf = async (pod: string, port: number) => {
-      const program = `fetch("http://${await cluster.addressOf(pod)}:${port}/metrics").then(async (said) => console.log(await said.text()))`;
-      return cluster.kubectl("exec", "daemonset/writer", "--", "node", "-e", program);
+    const fetchMetrics = async (pod: string, port: number) => {
+      const script = `fetch("http://${await cluster.getPodIp(pod)}:${port}/metrics").then(async (said) => console.log(await said.text()))`;
+      return cluster.kubectl("exec", "daemonset/writer", "--", "node", "-e", script);
     };
-    expect(await figuresOf("redis-1", 9121)).toMatch(/^redis_up 1$/m);
-    expect(await figuresOf("sentinel-0", 9121)).toMatch(/^redis_sentinel_masters 1$/m);
-    expect(await figuresOf("steward-0", 9120)).toMatch(/^vedette_/m);
+    expect(await fetchMetrics("redis-1", 9121)).toMatch(/^redis_up 1$/m);
+    expect(await fetchMetrics("sentinel-0", 9121)).toMatch(/^redis_sentinel_masters 1$/m);
+    expect(await fetchMetrics("steward-0", 9120)).toMatch(/^vedette_/m);
     await cluster.vedette("rotate", "password", "--yes");
     // Kubernetes brings the new Secret to its pod, and begins it anew.
-    const isLetIn = async () => /^redis_up 1$/m.test(await figuresOf("redis-1", 9121));
-    expect(await until(async () => !(await isLetIn()), { deadlineMs: 60_000, everyMs: 1_000 })).toBe(true);
-    expect(await until(isLetIn, { deadlineMs: 240_000, everyMs: 2_000 })).toBe(true);
+    const isExporterAuthenticated = async () => /^redis_up 1$/m.test(await fetchMetrics("redis-1", 9121));
+    expect(
+      await pollUntil(async () => !(await isExporterAuthenticated()), {
+        timeoutMs: 60_000,
+        intervalMs: 1_000,
+      }),
+    ).toBe(true);
+    expect(await pollUntil(isExporterAuthenticated, { timeoutMs: 240_000, intervalMs: 2_000 })).toBe(true);
     if (!(await cluster.kubectl("api-versions")).includes("monitoring.coreos.com/v1")) return;
     expect(await cluster.kubectl("get", "podmonitor,prometheusrule", "-o", "name")).toMatch(
       /podmonitor[^]*cache-pods[^]*prometheusrule[^]*cache-rules/,
@@ -148,12 +159,12 @@ describe("on Kubernetes", () => {
     await cluster.vedette("drill", "kill", "--yes");
     // The steward has the passwords that were rotated meanwhile.
     expect(await cluster.vedette("history")).toContain("failover started immediately");
-    await cluster.whole();
+    await cluster.waitUntilHealthy();
   });
 
   it("all pods at once come back with one master, and all data", async () => {
-    const begun = Date.now();
-    const { confirmedLost, longestGapMs } = await writingBeside(cluster, () =>
+    const startedAt = Date.now();
+    const { confirmedLost, longestGapMs } = await measureWritesDuring(cluster, () =>
       cluster.kubectl(
         "delete",
         "pods",
@@ -164,31 +175,33 @@ describe("on Kubernetes", () => {
       ),
     );
     expect(confirmedLost).toBe(0);
-    expect(longestGapMs).toBeLessThan((await cluster.lastStart()) - begun + cluster.topology.slo.writeGapMs);
+    expect(longestGapMs).toBeLessThan(
+      (await cluster.getLastContainerStart()) - startedAt + cluster.topology.slo.writeGapMs,
+    );
     expect(await cluster.vedette("test-replication")).toContain("redis-3");
   });
 
   it("the console is led to this machine, and ends with the command", async () => {
-    const port = await freePorts(1);
-    const serving = vedetteRunning(cluster.dir, "console", "--port", String(port));
-    const isThere = () =>
+    const port = await reserveTestPorts(1);
+    const consoleProcess = spawnVedette(cluster.dir, "console", "--port", String(port));
+    const isConsoleReachable = () =>
       fetch(`http://127.0.0.1:${port}/`).then(
         ({ ok }) => ok,
         () => false,
       );
     try {
-      expect(await until(isThere, { deadlineMs: 60_000, everyMs: 500 })).toBe(true);
+      expect(await pollUntil(isConsoleReachable, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
     } finally {
-      serving.kill("SIGTERM");
+      consoleProcess.kill("SIGTERM");
     }
-    expect(await once(serving, "exit")).toEqual([0, null]);
-    expect(await isThere()).toBe(false);
+    expect(await once(consoleProcess, "exit")).toEqual([0, null]);
+    expect(await isConsoleReachable()).toBe(false);
   });
 
   it("TLS is not switched while pods run, which would not hear one another", async () => {
     const before = readFileSync(cluster.file);
     cluster.configure("security: { auth: acl }\n");
-    const refused = vedette(cluster.dir, "up");
+    const refused = runVedetteSync(cluster.dir, "up");
     writeFileSync(cluster.file, before);
     expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(/with TLS[^]*vedette down/) });
     expect(await cluster.vedette("certs", "show")).toContain("the Secret cache-tls");
@@ -201,19 +214,19 @@ describe("on Kubernetes", () => {
 
   it("an upgrade takes the master last, and knows the way back", async () => {
     const before = cluster.topology.docker.images.redis;
-    if ((await cluster.master()) === "redis-0") await cluster.vedette("switchover", "--yes");
-    expect(vedette(cluster.dir, "upgrade", "--to", NEXT_IMAGE).code).toBe(2); // it asks
+    if ((await cluster.getMaster()) === "redis-0") await cluster.vedette("switchover", "--yes");
+    expect(runVedetteSync(cluster.dir, "upgrade", "--to", NEXT_IMAGE).code).toBe(2); // it asks
     expect(cluster.topology.docker.images.redis).toBe(before);
-    const first = await cluster.master();
-    await expectHandedOver(() => cluster.vedette("upgrade", "--to", NEXT_IMAGE, "--yes"));
+    const first = await cluster.getMaster();
+    await expectGracefulSwitchover(() => cluster.vedette("upgrade", "--to", NEXT_IMAGE, "--yes"));
     const moves = (await cluster.vedette("history")).match(
       /(?<=(?:switchover|failover) +)redis-\d → redis-\d/g,
     );
-    expect(moves?.slice(-2)).toEqual([`${first} → redis-0`, `redis-0 → ${await cluster.master()}`]);
+    expect(moves?.slice(-2)).toEqual([`${first} → redis-0`, `redis-0 → ${await cluster.getMaster()}`]);
     expect(await cluster.vedette("connect-master", "--", "INFO", "server")).toContain("redis_version:8.8.0");
-    const back = vedette(cluster.dir, "upgrade", "--back", "--dry-run", "--json");
-    expect(back.code).toBe(1);
-    expect(JSON.parse(back.out).preflight).toMatchObject({
+    const rollback = runVedetteSync(cluster.dir, "upgrade", "--back", "--dry-run", "--json");
+    expect(rollback.code).toBe(1);
+    expect(JSON.parse(rollback.out).preflight).toMatchObject({
       source: { version: "8.8.0" },
       rdbCompatible: false,
     });
@@ -223,9 +236,9 @@ describe("on Kubernetes", () => {
     // An address for documentation (RFC 5737), at which nobody answers.
     const spec = { dnsPolicy: "None", dnsConfig: { nameservers: ["192.0.2.1"] } };
     const sets = ["sentinel", "redis", "steward"].map((set) => `statefulset/cache-${set}`);
-    await expectHandedOver(async () => {
+    await expectGracefulSwitchover(async () => {
       await cluster.kubectl("patch", ...sets, "-p", JSON.stringify({ spec: { template: { spec } } }));
-      await cluster.rolledOut();
+      await cluster.waitForRollout();
     });
     expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
   });

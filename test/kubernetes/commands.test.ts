@@ -1,67 +1,85 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from "vitest";
-import { vedette, vedetteBeside } from "../kit/cli.ts";
-import { inTheEnd, KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
-import { OldServer } from "../kit/old-server.ts";
-import { makeClientPods, writingBeside } from "../kit/pod-writer.ts";
+import { runVedetteSync, runVedetteAsync } from "../kit/cli.ts";
+import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
+import { StandaloneServer } from "../kit/old-server.ts";
+import { createClientPods, measureWritesDuring } from "../kit/pod-writer.ts";
 
 /** The commands that an operator types from a laptop, for a cluster on the Kubernetes that kubectl reaches. */
 
 const cluster = new KubernetesCluster();
-const atMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);
+const runOnMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);
 
 beforeAll(async () => {
   await cluster.create();
   await cluster.vedette("up");
-  await makeClientPods(cluster);
+  await createClientPods(cluster);
 });
-beforeEach(() => cluster.whole());
+beforeEach(() => cluster.waitUntilHealthy());
 afterAll(() => cluster.destroy());
 
 it("logs and the doctor answer, and what cannot be done there says so", async () => {
   expect(await cluster.vedette("logs", "redis-1")).toContain("MASTER <-> REPLICA sync");
-  expect(JSON.parse(vedette(cluster.dir, "doctor", "--json").out)).toMatchObject({ cluster: "cache" });
-  const drill = vedette(cluster.dir, "drill", "steward-loss", "--yes");
+  expect(JSON.parse(runVedetteSync(cluster.dir, "doctor", "--json").out)).toMatchObject({ cluster: "cache" });
+  const drill = runVedetteSync(cluster.dir, "drill", "steward-loss", "--yes");
   expect(drill.out + drill.err).toContain("would end with it");
-  for (const typed of [
+  for (const commandLine of [
     "up --force-master redis-1",
     "down --force",
     "restart --all-at-once",
     "console --port 0",
   ])
-    expect(vedette(cluster.dir, ...typed.split(" ")), typed).toMatchObject({
+    expect(runVedetteSync(cluster.dir, ...commandLine.split(" ")), commandLine).toMatchObject({
       code: 2,
       err: expect.stringContaining("on Kubernetes; nothing was touched"),
     });
 });
 
 it("files that commands write are here afterwards, and none stays in the pod", async () => {
-  const here = (name: string) => join(cluster.dir, name);
-  const bundle = vedette(cluster.dir, "support-bundle", "--json");
-  const made = readdirSync(cluster.dir).find((name) => name.startsWith("vedette-support-")) ?? bundle.err;
-  expect(bundle.out).toContain(JSON.stringify(here(made)));
-  expect(await output("tar", ["-tzf", here(made)])).toContain("MANIFEST.json");
-  expect(statSync(here(made)).mode & 0o077).toBe(0);
-  await cluster.vedette("drill", "switchover", "--yes", "--report", here("a.html"), "--json", here("a.json"));
-  expect(readFileSync(here("a.html"), "utf8")).toContain("</html>");
-  expect(JSON.parse(readFileSync(here("a.json"), "utf8"))).toMatchObject({ schema: 1 });
+  const toLocalPath = (name: string) => join(cluster.dir, name);
+  const bundle = runVedetteSync(cluster.dir, "support-bundle", "--json");
+  const bundleName =
+    readdirSync(cluster.dir).find((name) => name.startsWith("vedette-support-")) ?? bundle.err;
+  expect(bundle.out).toContain(JSON.stringify(toLocalPath(bundleName)));
+  expect(await execForOutput("tar", ["-tzf", toLocalPath(bundleName)])).toContain("MANIFEST.json");
+  expect(statSync(toLocalPath(bundleName)).mode & 0o077).toBe(0);
+  await cluster.vedette(
+    "drill",
+    "switchover",
+    "--yes",
+    "--report",
+    toLocalPath("a.html"),
+    "--json",
+    toLocalPath("a.json"),
+  );
+  expect(readFileSync(toLocalPath("a.html"), "utf8")).toContain("</html>");
+  expect(JSON.parse(readFileSync(toLocalPath("a.json"), "utf8"))).toMatchObject({ schema: 1 });
   expect(await cluster.kubectl("exec", "cache-steward-0", "--", "ls", "visitors")).toBe("");
 });
 
 it("files that commands read are those of here: a password, and a dump", async () => {
   const password = "one-that-was-chosen-on-a-laptop";
   writeFileSync(join(cluster.dir, "password"), `${password}\n`, { mode: 0o600 });
-  const rotated = vedette(cluster.dir, "rotate", "password", "--user", "app", "--from", "password", "--yes");
+  const rotated = runVedetteSync(
+    cluster.dir,
+    "rotate",
+    "password",
+    "--user",
+    "app",
+    "--from",
+    "password",
+    "--yes",
+  );
   expect(rotated.code, rotated.err).toBe(0);
-  expect(atob(await cluster.field("secret/cache-users", ".data.app"))).toBe(password);
+  expect(atob(await cluster.getField("secret/cache-users", ".data.app"))).toBe(password);
   await cluster.vedette("rotate", "finish", "--yes");
-  const server = await OldServer.start();
+  const server = await StandaloneServer.start();
   onTestFinished(() => server.stop());
   await server.call("SET", "from", "a laptop");
-  await output("redis-cli", ["-p", String(server.port), "--rdb", join(cluster.dir, "dump.rdb")]);
-  const looked = vedette(cluster.dir, "restore", "dump.rdb", "--look", "--", "GET", "from");
-  expect(looked, looked.err).toMatchObject({ code: 0, out: expect.stringContaining("a laptop") });
+  await execForOutput("redis-cli", ["-p", String(server.port), "--rdb", join(cluster.dir, "dump.rdb")]);
+  const inspection = runVedetteSync(cluster.dir, "restore", "dump.rdb", "--look", "--", "GET", "from");
+  expect(inspection, inspection.err).toMatchObject({ code: 0, out: expect.stringContaining("a laptop") });
   expect(
     await cluster.kubectl(
       "exec",
@@ -77,68 +95,72 @@ it("files that commands read are those of here: a password, and a dump", async (
 });
 
 it("a replica is rebuilt", async () => {
-  await atMaster("SET", "copied", "anew");
-  const replica = (await cluster.master()) === "redis-1" ? "redis-2" : "redis-1";
+  await runOnMaster("SET", "copied", "anew");
+  const replica = (await cluster.getMaster()) === "redis-1" ? "redis-2" : "redis-1";
   await cluster.vedette("reinit", replica, "--yes");
-  await cluster.whole();
+  await cluster.waitUntilHealthy();
   expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("anew");
 });
 
 it("a steward that is frozen is begun anew", async () => {
-  const restarts = () => cluster.field("pod/cache-steward-0", ".status.containerStatuses[0].restartCount");
-  const before = await restarts();
+  const getRestartCount = () =>
+    cluster.getField("pod/cache-steward-0", ".status.containerStatuses[0].restartCount");
+  const before = await getRestartCount();
   expect(before).toBe("0"); // while it has lived
   const freeze = 'kill -STOP $(grep -l "dist/[s]teward.js" /proc/[0-9]*/cmdline | cut -d/ -f3)';
   await cluster.kubectl("exec", "cache-steward-0", "--", "sh", "-c", freeze);
-  await inTheEnd(async () => expect(await restarts()).toBe("1"));
-  await cluster.whole();
+  await retryUntilResolved(async () => expect(await getRestartCount()).toBe("1"));
+  await cluster.waitUntilHealthy();
 });
 
 it("no node is restarted beside one that was stopped; the master is, without a lost write", async () => {
-  const master = await cluster.master();
+  const master = await cluster.getMaster();
   expect(await cluster.vedette("restart", "--dry-run")).toContain(`before the turn of ${master}`);
   const replica = master === "redis-1" ? "redis-2" : "redis-1";
   await cluster.vedette("stop", replica);
-  const refused = vedette(cluster.dir, "restart", "--yes");
+  const refused = runVedetteSync(cluster.dir, "restart", "--yes");
   expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(`${replica}.*nothing was touched`) });
   await cluster.vedette("start", replica);
-  await cluster.whole();
-  let said = "";
-  const { lost, longestGapMs } = await writingBeside(cluster, async () => {
-    said = await cluster.vedette("restart", master, "--json");
+  await cluster.waitUntilHealthy();
+  let stdout = "";
+  const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
+    stdout = await cluster.vedette("restart", master, "--json");
   });
-  expect(JSON.parse(said)).toMatchObject({
+  expect(JSON.parse(stdout)).toMatchObject({
     restarted: [master],
-    master: await cluster.master(),
+    master: await cluster.getMaster(),
     healthy: true,
   });
   expect(lost).toBe(0);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
-  expect(await cluster.master()).not.toBe(master);
+  expect(await cluster.getMaster()).not.toBe(master);
 });
 
 it("with fewer nodes the master moves to one that stays, and the Sentinels forget the others", async () => {
-  if ((await cluster.master()) !== "redis-3")
-    await inTheEnd(() => cluster.vedette("switchover", "--to", "redis-3", "--yes"), 60_000);
+  if ((await cluster.getMaster()) !== "redis-3")
+    await retryUntilResolved(() => cluster.vedette("switchover", "--to", "redis-3", "--yes"), 60_000);
   cluster.configure("redis: { replicas: 1 }\n");
-  let said = "";
-  const { lost, longestGapMs } = await writingBeside(cluster, async () => {
-    const up = await vedetteBeside(cluster.dir, "up");
-    expect(up.code, (said = up.err)).toBe(0);
+  let stderr = "";
+  const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
+    const up = await runVedetteAsync(cluster.dir, "up");
+    expect(up.code, (stderr = up.err)).toBe(0);
   });
-  expect([lost, said]).toEqual([0, expect.stringMatching(/makes redis-[01] master, which stays/)]);
+  expect([lost, stderr]).toEqual([0, expect.stringMatching(/makes redis-[01] master, which stays/)]);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   expect(await cluster.vedette("status")).not.toContain("redis-3");
 });
 
 it("a backup takes the place of all data, which outlives down and up, by which users are switched off", async () => {
-  await atMaster("SET", "kept", "before");
+  await runOnMaster("SET", "kept", "before");
   await cluster.vedette("backup");
-  await atMaster("SET", "kept", "after");
+  await runOnMaster("SET", "kept", "after");
   await cluster.vedette("restore", "latest", "--yes");
   await cluster.vedette("restore", "--commit", "--yes");
   cluster.configure("redis: { replicas: 1 }\nsecurity: { auth: off }\n");
-  expect(vedette(cluster.dir, "up")).toMatchObject({ code: 1, err: expect.stringContaining("vedette down") });
+  expect(runVedetteSync(cluster.dir, "up")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("vedette down"),
+  });
   expect(JSON.parse(await cluster.vedette("down", "--json"))).toMatchObject({ state: "down" });
   await cluster.vedette("up");
   expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "GET", "kept")).toBe("before");

@@ -1,79 +1,80 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { vedette } from "../kit/cli.ts";
-import { inTheEnd, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
+import { runVedetteSync } from "../kit/cli.ts";
+import { retryUntilResolved, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
 
 /** The commands with which docs/kubernetes.md begins, none of them typed twice, and what people change next. */
 
 const cluster = new KubernetesCluster();
-const OPEN = "redis: { replicas: 2 }\nsecurity: { auth: off }\n";
+const NO_AUTH_CONFIG = "redis: { replicas: 2 }\nsecurity: { auth: off }\n";
 
 beforeAll(async () => {
   await cluster.create();
-  cluster.configure(OPEN, ", networkPolicy: on");
+  cluster.configure(NO_AUTH_CONFIG, ", networkPolicy: on");
   await cluster.kubectl("create", "quota", "shared", "--hard=requests.cpu=8,requests.memory=16Gi");
 });
 afterAll(() => cluster.destroy());
 
-const changes = async () =>
+const listPendingChanges = async () =>
   (JSON.parse(await cluster.vedette("up", "--dry-run", "--json")) as { changes: string[] }).changes;
 
-const refused = (words: string) => ({ code: 1, err: expect.stringContaining(words) });
+const matchRefusal = (message: string) => ({ code: 1, err: expect.stringContaining(message) });
 
-const isNewborn = async () => (await cluster.field("configmap/cache-topology", ".data.newborn")) !== "";
+const isBootstrapping = async () =>
+  (await cluster.getField("configmap/cache-topology", ".data.newborn")) !== "";
 
 it("five commands lead from nothing to a drill that passes", async () => {
-  const plain = new KubernetesCluster();
-  onTestFinished(() => plain.destroy());
-  await plain.create();
-  await plain.vedette("up");
-  expect(await plain.vedette("status")).toContain("writes OK");
-  await plain.vedette("switchover", "--yes");
-  expect(await plain.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
+  const defaultCluster = new KubernetesCluster();
+  onTestFinished(() => defaultCluster.destroy());
+  await defaultCluster.create();
+  await defaultCluster.vedette("up");
+  expect(await defaultCluster.vedette("status")).toContain("writes OK");
+  await defaultCluster.vedette("switchover", "--yes");
+  expect(await defaultCluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
 });
 
 it("comes up in a namespace with a quota, where its first master waits for no one", async () => {
-  expect(await changes()).toContain("statefulset/cache-redis created");
+  expect(await listPendingChanges()).toContain("statefulset/cache-redis created");
   await cluster.vedette("up");
   expect(await cluster.vedette("status")).toContain("writes OK");
-  expect(await isNewborn()).toBe(true);
+  expect(await isBootstrapping()).toBe(true);
 });
 
 it("what is down gets users and loses its network policy, but neither nodes nor other disks", async () => {
-  await cluster.whole();
+  await cluster.waitUntilHealthy();
   await cluster.vedette("connect-master", "--", "SET", "kept", "1");
   await cluster.vedette("down");
   cluster.configure("redis: { replicas: 1 }\n");
-  expect(vedette(cluster.dir, "up")).toMatchObject(refused("redis.replicas: 2 first"));
-  cluster.configure(OPEN, ", stewardStorage: 2Gi");
-  expect(vedette(cluster.dir, "up")).toMatchObject(refused("--cascade=orphan"));
+  expect(runVedetteSync(cluster.dir, "up")).toMatchObject(matchRefusal("redis.replicas: 2 first"));
+  cluster.configure(NO_AUTH_CONFIG, ", stewardStorage: 2Gi");
+  expect(runVedetteSync(cluster.dir, "up")).toMatchObject(matchRefusal("--cascade=orphan"));
 
   cluster.configure("redis: { replicas: 2 }\n");
-  expect(await changes()).toEqual(
+  expect(await listPendingChanges()).toEqual(
     expect.arrayContaining([
       "statefulset/cache-redis changed",
       expect.stringMatching(/^networkpolicy.* deleted$/),
     ]),
   );
   await cluster.vedette("up");
-  expect(await changes()).toEqual([]);
-  expect(await isNewborn()).toBe(false);
+  expect(await listPendingChanges()).toEqual([]);
+  expect(await isBootstrapping()).toBe(false);
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
   expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "PING")).toContain("NOAUTH");
 });
 
 it("disks find one another behind Services that were made anew, under the master that they had", async () => {
-  const master = (await cluster.master()) === "redis-1" ? "redis-2" : "redis-1";
-  await inTheEnd(() => cluster.vedette("switchover", "--to", master, "--yes"), 60_000);
-  const address = () => cluster.field(`service/cache-${master}`, ".spec.clusterIP");
-  const before = await address();
+  const master = (await cluster.getMaster()) === "redis-1" ? "redis-2" : "redis-1";
+  await retryUntilResolved(() => cluster.vedette("switchover", "--to", master, "--yes"), 60_000);
+  const getServiceAddress = () => cluster.getField(`service/cache-${master}`, ".spec.clusterIP");
+  const before = await getServiceAddress();
   await cluster.kubectl("delete", "services", "--all");
   await cluster.vedette("down");
   await cluster.vedette("up");
-  await cluster.whole();
-  expect(await address()).not.toBe(before);
-  expect(await cluster.master()).toBe(master);
+  await cluster.waitUntilHealthy();
+  expect(await getServiceAddress()).not.toBe(before);
+  expect(await cluster.getMaster()).toBe(master);
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
-  expect(cluster.dropped).toEqual([]);
+  expect(cluster.lostWriteCounts).toEqual([]);
 });
 
 it("disks to come are others once the StatefulSets are made anew, as that refusal says", async () => {
@@ -86,7 +87,7 @@ it("disks to come are others once the StatefulSets are made anew, as that refusa
     "app.kubernetes.io/instance=cache",
   );
   await cluster.vedette("up");
-  expect(await cluster.field("statefulset/cache-steward", ".spec.volumeClaimTemplates[0]..storage")).toBe(
+  expect(await cluster.getField("statefulset/cache-steward", ".spec.volumeClaimTemplates[0]..storage")).toBe(
     "2Gi",
   );
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { passwordKeys } from "../../src/render/kubernetes/objects.ts";
-import { KubernetesCluster, output } from "../kit/kubernetes-cluster.ts";
+import { listPasswordSecretKeys } from "../../src/render/kubernetes/objects.ts";
+import { KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
 
 /** As Argo CD and Flux have a cluster: objects that nobody but they change, and Secrets that were there before. With Valkey, for a change. */
 
@@ -10,10 +10,10 @@ const cluster = new KubernetesCluster();
 /** `https://HOST/BUCKET` that pods reach and tests may write to, with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. */
 const BUCKET = URL.parse(process.env["TEST_KUBERNETES_BUCKET"] ?? "");
 
-const APP = randomBytes(16).toString("hex");
+const APP_PASSWORD = randomBytes(16).toString("hex");
 let manifest = "";
 
-function secret(name: string, stringData: Record<string, string | undefined>): Promise<void> {
+function applySecret(name: string, stringData: Record<string, string | undefined>): Promise<void> {
   return cluster.apply(JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name }, stringData }));
 }
 
@@ -24,25 +24,38 @@ beforeAll(async () => {
     `docker: { engine: valkey }\nredis: { replicas: 2 }\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
     ", usersSecret: ours, environmentSecret: bucket",
   );
-  const passwords = passwordKeys(cluster.topology).map((key) => [key, randomBytes(16).toString("hex")]);
-  await secret("ours", { ...Object.fromEntries(passwords), app: APP });
+  const passwords = listPasswordSecretKeys(cluster.topology).map((key) => [
+    key,
+    randomBytes(16).toString("hex"),
+  ]);
+  await applySecret("ours", { ...Object.fromEntries(passwords), app: APP_PASSWORD });
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = BUCKET === null ? {} : process.env;
-  await secret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
+  await applySecret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
   const { serverVersion } = JSON.parse(await cluster.kubectl("version", "-o", "json"));
   manifest = await cluster.vedette("render", "--kube-version", `1.${serverVersion.minor}`);
   await cluster.apply(manifest);
-  await cluster.whole();
+  await cluster.waitUntilHealthy();
 });
 afterAll(() => cluster.destroy());
 
 it("what `render` prints is a cluster with the passwords that were there, and no failover makes it drift", async () => {
-  const asApp = ["valkey-cli", "--no-auth-warning", "--user", "app", "--pass", APP, "-h", "cache-master"];
-  const atMaster = () => cluster.kubectl("exec", "cache-redis-1", "--", ...asApp, "SET", "from", "git");
-  await expect.poll(() => atMaster().catch(String), { timeout: 30_000 }).toBe("OK");
+  const appCliArgs = [
+    "valkey-cli",
+    "--no-auth-warning",
+    "--user",
+    "app",
+    "--pass",
+    APP_PASSWORD,
+    "-h",
+    "cache-master",
+  ];
+  const writeToMaster = () =>
+    cluster.kubectl("exec", "cache-redis-1", "--", ...appCliArgs, "SET", "from", "git");
+  await expect.poll(() => writeToMaster().catch(String), { timeout: 30_000 }).toBe("OK");
   expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
-  await cluster.whole();
+  await cluster.waitUntilHealthy();
   const diff = ["--namespace", cluster.namespace, "diff", "--server-side", "-f", "-"];
-  expect(await output("kubectl", diff, manifest)).toBe("");
+  expect(await execForOutput("kubectl", diff, manifest)).toBe("");
   expect(await cluster.kubectl("get", "secrets", "-o", "name")).not.toContain("cache-users");
 });
 
@@ -51,7 +64,7 @@ it.runIf(BUCKET !== null)("a backup in a bucket outlives the steward's disk, and
   expect(await cluster.vedette("backup")).toContain("s3://");
   await cluster.vedette("connect-master", "--", "SET", "kept", "after");
   await cluster.loseDisk("state", "steward-0");
-  await cluster.whole();
+  await cluster.waitUntilHealthy();
   await cluster.vedette("restore", "latest", "--yes");
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("before");
 });

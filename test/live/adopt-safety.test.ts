@@ -1,81 +1,83 @@
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { adoptVerb, type AdoptRequest } from "../../src/operations/adopt/adopt.ts";
+import { adoptOperation, type AdoptRequest } from "../../src/operations/adopt/adopt.ts";
 import { connect } from "../../src/redis/client.ts";
-import { GUEST } from "../../src/runtimes/notes.ts";
-import { dial } from "../../src/topology/model.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../src/runtimes/notes.ts";
+import { getConnectTarget } from "../../src/topology/model.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { CURRENT_SERVERS, REDIS_8 } from "../kit/current-servers.ts";
-import { powersOf } from "../kit/intruder.ts";
-import { LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
-import { isAlone, Neighbour } from "../kit/neighbour.ts";
+import { probeAccess } from "../kit/intruder.ts";
+import { LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
+import { isNonRoot, ForeignListener } from "../kit/neighbour.ts";
 import {
   ExternalServer,
-  forgeSentinel,
-  listAddresses,
-  runWithLogin,
+  startFakeSentinel,
+  formatAddressList,
+  runCliWithPassword,
   waitForText,
 } from "../kit/old-deployment.ts";
-import { EXTENDED, seldom } from "../kit/seldom.ts";
+import { EXTENDED, itExtended } from "../kit/seldom.ts";
 
 const ACL = "security: { auth: acl }\n";
 const PASSWORD = "old-admin";
 
 async function setUp(yaml: string, password: string | null, ...config: string[]) {
-  const cluster = await LiveCluster.started(yaml, { steward: true });
+  const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
   onTestFinished(() => cluster.destroy());
-  await cluster.settled();
-  const old = await ExternalServer.startNode(password, ...config);
-  const attempt = (...args: string[]) => runWithLogin(cluster.dir, password, ...args);
-  const succeed = async (...args: string[]) => {
-    const result = await attempt(...args);
+  await cluster.waitForConvergence();
+  const external = await ExternalServer.startNode(password, ...config);
+  const tryCommand = (...args: string[]) => runCliWithPassword(cluster.dir, password, ...args);
+  const runCommand = async (...args: string[]) => {
+    const result = await tryCommand(...args);
     expect(result.code, result.out + result.err).toBe(0);
     return result.out;
   };
   /** Returns once the Sentinels have polled the demoted server, which a rollback requires. */
   const switchOver = async () => {
-    await succeed("switchover");
-    await cluster.eventually("no foreign replica can be promoted", ({ sentinels }) =>
+    await runCommand("switchover");
+    await cluster.waitFor("no foreign replica can be promoted", ({ sentinels }) =>
       sentinels.every(({ replicas }) => {
         const foreign = replicas.filter(
           ({ port }) => !cluster.topology.redis.nodes.some((node) => node.port === port),
         );
         return (
-          foreign.some(({ port }) => port === old.port) && foreign.every(({ priority }) => priority === 0)
+          foreign.some(({ port }) => port === external.port) &&
+          foreign.every(({ priority }) => priority === 0)
         );
       }),
     );
-    await cluster.settled();
+    await cluster.waitForConvergence();
   };
   const write = async (command: string, ...args: string[]) =>
-    cluster.call(await cluster.master(), command, ...args);
-  return { cluster, old, attempt, succeed, switchOver, write };
+    cluster.call(await cluster.getMaster(), command, ...args);
+  return { cluster, old: external, attempt: tryCommand, succeed: runCommand, switchOver, write };
 }
 
 it("sends no password to a forged Sentinel, and revokes the old server's access when the adoption ends", async () => {
   const { cluster, old, attempt, succeed } = await setUp(ACL, PASSWORD);
   const infiltrated = await ExternalServer.startNode(PASSWORD);
-  const forged = await forgeSentinel(infiltrated, cluster.topology.name);
+  const forged = await startFakeSentinel(infiltrated, cluster.topology.name);
   const refused = await attempt("adopt", infiltrated.name);
   expect(forged.received()).toBe("");
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining(listAddresses([forged])) });
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining(formatAddressList([forged])) });
   expect(await infiltrated.call("ACL", "USERS")).toEqual(["default"]);
 
-  for (const node of cluster.redis())
+  for (const node of cluster.listDataNodeIds())
     await cluster.call(node, "ACL", "SETUSER", "own", "on", ">mine", "+info");
   await succeed("adopt", old.name);
   const planted = ["operator", "own", "thief"].map((username) => ({ username, password: "planted" }));
   for (const { username } of planted)
     await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", username, "on", ">planted", "+@all");
-  for (const node of cluster.redis()) await waitForText(() => cluster.call(node, "ACL", "USERS"), "thief");
-  const { out: diagnosis } = await vedetteInline(cluster.dir, "doctor", "--json");
+  for (const node of cluster.listDataNodeIds())
+    await waitForText(() => cluster.call(node, "ACL", "USERS"), "thief");
+  const { out: diagnosis } = await runVedetteInProcess(cluster.dir, "doctor", "--json");
   expect(diagnosis).toContain("grants operator more than vedette.yaml does (1 password)");
   expect(diagnosis).toContain("own and thief may run administrative commands");
   const session = await connect({
-    ...dial(cluster.topology.redis.nodes[0]),
+    ...getConnectTarget(cluster.topology.redis.nodes[0]),
     ...planted[0],
-    deadlineMs: 3_000,
+    timeoutMs: 3_000,
   });
   onTestFinished(() => session.close());
 
@@ -85,32 +87,35 @@ it("sends no password to a forged Sentinel, and revokes the old server's access 
   expect(await succeed("adopt", "--back", "--dry-run")).toContain("adopt --back");
   expect(await succeed("adopt", "--back")).toContain("removed the user thief");
   const internal = (["operator", "replication", "sentinel", "exporter", "backup"] as const).map(
-    cluster.ctx.accessOf,
+    cluster.ctx.getAccess,
   );
-  expect(await powersOf(cluster, [...planted, ...internal])).toEqual([]);
+  expect(await probeAccess(cluster, [...planted, ...internal])).toEqual([]);
   await expect(session.call("PING")).rejects.toThrow("closed");
-  expect(await powersOf(cluster, [{ username: "own", password: "mine" }])).toEqual(["see figures"]);
-  expect(await powersOf(cluster, [cluster.ctx.accessOf("application")])).toContain("use shop:*");
-  expect((await vedetteInline(cluster.dir, "doctor", "--json")).out).not.toContain("USERS_DIFFER");
+  expect(await probeAccess(cluster, [{ username: "own", password: "mine" }])).toEqual(["see figures"]);
+  expect(await probeAccess(cluster, [cluster.ctx.getAccess("application")])).toContain("use shop:*");
+  expect((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out).not.toContain("USERS_DIFFER");
 });
 
-seldom("--finish removes planted logins and a forged Sentinel before it rotates the passwords", async () => {
-  const { cluster, old, succeed, switchOver } = await setUp(ACL, PASSWORD);
-  await succeed("adopt", old.name);
-  await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", "operator", ">planted");
-  await switchOver();
-  const forged = await forgeSentinel(old, cluster.topology.name);
-  await waitForText(forged.received, "AUTH");
-  await old.stop();
-  await succeed("adopt", "--finish");
-  expect(
-    await powersOf(cluster, [{ username: "operator", password: "planted" }, cluster.ctx.access]),
-  ).toEqual([]);
-  expect(forged.received()).not.toContain(LiveCluster.open(cluster.dir).ctx.secrets.passwords?.sentinel);
-  expect(await succeed("status")).not.toContain("rotation");
-});
+itExtended(
+  "--finish removes planted logins and a forged Sentinel before it rotates the passwords",
+  async () => {
+    const { cluster, old, succeed, switchOver } = await setUp(ACL, PASSWORD);
+    await succeed("adopt", old.name);
+    await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", "operator", ">planted");
+    await switchOver();
+    const forged = await startFakeSentinel(old, cluster.topology.name);
+    await waitForText(forged.received, "AUTH");
+    await old.stop();
+    await succeed("adopt", "--finish");
+    expect(
+      await probeAccess(cluster, [{ username: "operator", password: "planted" }, cluster.ctx.access]),
+    ).toEqual([]);
+    expect(forged.received()).not.toContain(LiveCluster.open(cluster.dir).ctx.secrets.passwords?.sentinel);
+    expect(await succeed("status")).not.toContain("rotation");
+  },
+);
 
-seldom(
+itExtended(
   "rotate finish revokes the old server's access if the end of the adoption was interrupted",
   async () => {
     const { cluster, old, succeed } = await setUp(ACL, PASSWORD);
@@ -125,52 +130,56 @@ seldom(
         throw new Error("interrupted");
       },
     };
-    const { plan } = await adoptVerb.propose(cluster.ctx, request, false);
-    const rollback = adoptVerb.run(cluster.ctx, request, plan, new AbortController().signal);
+    const { plan } = await adoptOperation.propose(cluster.ctx, request, false);
+    const rollback = adoptOperation.run(cluster.ctx, request, plan, new AbortController().signal);
     await expect(rollback).rejects.toThrow("interrupted");
     const session = await connect({
       ...cluster.ctx.access,
-      ...dial(cluster.topology.redis.nodes[0]),
-      deadlineMs: 3_000,
+      ...getConnectTarget(cluster.topology.redis.nodes[0]),
+      timeoutMs: 3_000,
     });
     onTestFinished(() => session.close());
     await session.call("ACL", "SETUSER", "thief", "on", ">planted", "+@all");
 
-    expect((await vedetteInline(cluster.dir, "rotate", "finish")).err).toMatch(/thief[^]*--yes/);
+    expect((await runVedetteInProcess(cluster.dir, "rotate", "finish")).err).toMatch(/thief[^]*--yes/);
     const output = await succeed("rotate", "finish");
     await expect(session.call("PING")).rejects.toThrow("closed");
-    expect(await powersOf(cluster, [{ username: "thief", password: "planted" }, cluster.ctx.access])).toEqual(
-      [],
-    );
+    expect(
+      await probeAccess(cluster, [{ username: "thief", password: "planted" }, cluster.ctx.access]),
+    ).toEqual([]);
     expect(output).toContain("removed the user thief");
   },
 );
 
-seldom("rotates the internal passwords if the old server refuses the command that carries one", async () => {
-  const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
-  await old.call("ACL", "SETUSER", "default", "-config|set");
-  expect(await attempt("adopt", old.name)).toMatchObject({
-    code: 1,
-    err: expect.stringContaining("CONFIG SET"),
-  });
-  expect(await cluster.runtime.store.read(GUEST)).toBeNull();
-  const { passwords } = LiveCluster.open(cluster.dir).ctx.secrets;
-  expect(passwords?.replication).not.toBe(cluster.ctx.secrets.passwords?.replication);
-});
+itExtended(
+  "rotates the internal passwords if the old server refuses the command that carries one",
+  async () => {
+    const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
+    await old.call("ACL", "SETUSER", "default", "-config|set");
+    expect(await attempt("adopt", old.name)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("CONFIG SET"),
+    });
+    expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+    const { passwords } = LiveCluster.open(cluster.dir).ctx.secrets;
+    expect(passwords?.replication).not.toBe(cluster.ctx.secrets.passwords?.replication);
+  },
+);
 
 for (const server of CURRENT_SERVERS)
   it.skipIf(server.isSkipped)(`doctor reports only a planted password on ${server.name}`, async () => {
     const user = `own on #${"a".repeat(64)} allkeys +@read`;
     const redis = `redis: { port: BASE, replicas: 1, config: { user: "${user}" } }\n`;
-    const cluster = await LiveCluster.started(server.yaml + redis + ACL);
+    const cluster = await LiveCluster.createAndStart(server.yaml + redis + ACL);
     onTestFinished(() => cluster.destroy());
-    const diagnose = async () => (await vedetteInline(cluster.dir, "doctor", "--json")).out;
+    const diagnose = async () => (await runVedetteInProcess(cluster.dir, "doctor", "--json")).out;
     expect(await diagnose()).not.toMatch(/USERS_DIFFER|USER_UNMANAGED/);
-    for (const node of cluster.redis()) await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
+    for (const node of cluster.listDataNodeIds())
+      await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
     expect(await diagnose()).toContain("grants own more than vedette.yaml does (1 password)");
   });
 
-seldom(
+itExtended(
   "refuses replicas that are not named, including one that only the old Sentinels remember",
   async () => {
     const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
@@ -185,11 +194,11 @@ seldom(
     await replica.stop();
     await waitForText(() => old.call("INFO", "replication"), "connected_slaves:0");
     expect(await attempt("adopt", old.name, "--sentinels", sentinel.name)).toMatchObject(refusal);
-    expect(await cluster.runtime.store.read(GUEST)).toBeNull();
+    expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
   },
 );
 
-it.skipIf(isAlone)(
+it.skipIf(isNonRoot)(
   "sends no password to another user who takes the port of an old Sentinel or replica",
   EXTENDED,
   async () => {
@@ -198,10 +207,13 @@ it.skipIf(isAlone)(
     const sentinel = await old.startSentinel(cluster.topology.name);
     await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);
     await Promise.all([replica.stop(), sentinel.stop()]);
-    const neighbors = await Promise.all([Neighbour.at(replica.port), Neighbour.at(sentinel.port)]);
+    const neighbors = await Promise.all([
+      ForeignListener.listen(replica.port),
+      ForeignListener.listen(sentinel.port),
+    ]);
     onTestFinished(async () => void (await Promise.all(neighbors.map((each) => each.stop()))));
     const { code, out } = await attempt("adopt", "--back");
-    expect(neighbors.flatMap((each) => each.heard()).join()).not.toContain(PASSWORD);
+    expect(neighbors.flatMap((each) => each.getReceivedText()).join()).not.toContain(PASSWORD);
     expect(code).toBe(1);
     expect(out).toContain(`the replica ${replica.name} was not restored`);
     expect(out).toContain(`the Sentinel ${sentinel.name} was not restored`);
@@ -211,7 +223,7 @@ it.skipIf(isAlone)(
 it("rolls back in the old server's file too, but refuses once that server has rejected a write", async () => {
   // The old server cannot run SADD, as an older version cannot run a new command.
   const { old, attempt, succeed, switchOver, write } = await setUp(
-    OPEN_DOORS,
+    NO_AUTH_YAML,
     null,
     'rename-command SADD ""',
   );
@@ -242,7 +254,7 @@ it("rolls back in the old server's file too, but refuses once that server has re
 });
 
 it.skipIf(REDIS_8.isSkipped)("refuses to roll back from Redis 8.8 to 7.0 after HINCRBYFLOAT", async () => {
-  const { old, attempt, succeed, switchOver, write } = await setUp(REDIS_8.yaml + OPEN_DOORS, null);
+  const { old, attempt, succeed, switchOver, write } = await setUp(REDIS_8.yaml + NO_AUTH_YAML, null);
   await old.call("HSET", "account", "balance", "100");
   await succeed("adopt", old.name);
   await switchOver();
@@ -254,44 +266,47 @@ it.skipIf(REDIS_8.isSkipped)("refuses to roll back from Redis 8.8 to 7.0 after H
   expect(await write("HGET", "account", "balance")).toBe("125.5");
 });
 
-seldom("a rollback after two switchovers restores the old server's file, replica and Sentinels", async () => {
-  const { cluster, old, succeed, switchOver, write } = await setUp(OPEN_DOORS, null);
-  const { name } = cluster.topology;
-  const replica = await old.startReplica("replica-priority 42");
-  const sentinels = [await old.startSentinel(name), await old.startSentinel(name)];
-  await succeed("adopt", old.name, "--sentinels", listAddresses(sentinels), "--replicas", replica.name);
-  await replica.call("CONFIG", "SET", "replica-priority", "0"); // as FOREIGN_REPLICA advises
-  await cluster.eventually("the replica cannot be promoted", (now) =>
-    now.sentinels.every(({ replicas }) =>
-      replicas.some(({ port, priority }) => port === replica.port && priority === 0),
-    ),
-  );
-  await switchOver();
-  await switchOver();
-  await write("SET", "during", "adoption");
-  await waitForText(() => old.readConfig(), "\nreplicaof ");
+itExtended(
+  "a rollback after two switchovers restores the old server's file, replica and Sentinels",
+  async () => {
+    const { cluster, old, succeed, switchOver, write } = await setUp(NO_AUTH_YAML, null);
+    const { name } = cluster.topology;
+    const replica = await old.startReplica("replica-priority 42");
+    const sentinels = [await old.startSentinel(name), await old.startSentinel(name)];
+    await succeed("adopt", old.name, "--sentinels", formatAddressList(sentinels), "--replicas", replica.name);
+    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as FOREIGN_REPLICA advises
+    await cluster.waitFor("the replica cannot be promoted", (snapshot) =>
+      snapshot.sentinels.every(({ replicas }) =>
+        replicas.some(({ port, priority }) => port === replica.port && priority === 0),
+      ),
+    );
+    await switchOver();
+    await switchOver();
+    await write("SET", "during", "adoption");
+    await waitForText(() => old.readConfig(), "\nreplicaof ");
 
-  await succeed("adopt", "--back");
-  expect(old.readConfig()).not.toMatch(/^replicaof /m);
-  await succeed("adopt", "--back");
-  await old.call("SET", "after", "rollback");
-  for (const server of [old, replica, ...sentinels]) await server.restart();
-  expect(await old.call("INFO", "replication")).toContain("role:master");
-  expect(await old.call("MGET", "during", "after")).toEqual(["adoption", "rollback"]);
-  expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
-  expect(await replica.call("INFO", "replication")).toContain(`master_port:${old.port}\r\n`);
-  expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
-  for (const sentinel of sentinels) {
-    expect(await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)).toEqual([
-      old.host,
-      `${old.port}`,
-    ]);
-    for (const { port } of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes])
-      expect(sentinel.readConfig()).not.toContain(` ${port}`);
-  }
-});
+    await succeed("adopt", "--back");
+    expect(old.readConfig()).not.toMatch(/^replicaof /m);
+    await succeed("adopt", "--back");
+    await old.call("SET", "after", "rollback");
+    for (const server of [old, replica, ...sentinels]) await server.restart();
+    expect(await old.call("INFO", "replication")).toContain("role:master");
+    expect(await old.call("MGET", "during", "after")).toEqual(["adoption", "rollback"]);
+    expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
+    expect(await replica.call("INFO", "replication")).toContain(`master_port:${old.port}\r\n`);
+    expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
+    for (const sentinel of sentinels) {
+      expect(await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)).toEqual([
+        old.host,
+        `${old.port}`,
+      ]);
+      for (const { port } of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes])
+        expect(sentinel.readConfig()).not.toContain(` ${port}`);
+    }
+  },
+);
 
-seldom(
+itExtended(
   "a rollback removes the cluster's logins from the old server's file, or reports that it cannot",
   async () => {
     const { cluster, old, attempt, succeed, switchOver } = await setUp(ACL, PASSWORD);
@@ -312,13 +327,16 @@ seldom(
   },
 );
 
-seldom(
+itExtended(
   "a rollback restores a replica and a Sentinel that were first named when the adoption resumed",
   async () => {
-    const { cluster, old, succeed } = await setUp(OPEN_DOORS, null);
+    const { cluster, old, succeed } = await setUp(NO_AUTH_YAML, null);
     const { store } = cluster.runtime;
     await succeed("adopt", old.name);
-    await store.write(GUEST, { ...(await store.read(GUEST))!, copied: false }); // as after a crash before the last step
+    await store.write(EXTERNAL_MASTER_RECORD, {
+      ...(await store.read(EXTERNAL_MASTER_RECORD))!,
+      copied: false,
+    }); // as after a crash before the last step
     const replica = await old.startReplica("replica-priority 42");
     const sentinel = await old.startSentinel(cluster.topology.name);
     await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);

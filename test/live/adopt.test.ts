@@ -2,329 +2,360 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, it, onTestFinished } from "vitest";
-import { until } from "../../src/clock.ts";
-import { OPEN } from "../../src/redis/access.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { connect } from "../../src/redis/client.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import { findings } from "../../src/cluster/findings.ts";
-import { GUEST } from "../../src/runtimes/notes.ts";
-import { adoptVerb } from "../../src/operations/adopt/adopt.ts";
-import { goBack } from "../../src/operations/adopt/go-back.ts";
-import { underLease } from "../../src/operations/context.ts";
-import { dismissSentinels } from "../../src/operations/adopt/old-sentinels.ts";
-import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { freePorts, LiveCluster, OPEN_DOORS, ONE_SENTINEL } from "../kit/live-cluster.ts";
-import { isAlone, Neighbour } from "../kit/neighbour.ts";
-import { listAddresses } from "../kit/old-deployment.ts";
-import { OldServer } from "../kit/old-server.ts";
-import { answerTo } from "../kit/secured.ts";
-import { seldom } from "../kit/seldom.ts";
-import { Writer } from "../kit/writer.ts";
+import { evaluateFindings } from "../../src/cluster/findings.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../src/runtimes/notes.ts";
+import { adoptOperation } from "../../src/operations/adopt/adopt.ts";
+import { rollBackAdoption } from "../../src/operations/adopt/go-back.ts";
+import { withLease } from "../../src/operations/context.ts";
+import { retireOldSentinels } from "../../src/operations/adopt/old-sentinels.ts";
+import { runVedetteInProcess, spawnVedette } from "../kit/cli.ts";
+import { reserveTestPorts, LiveCluster, NO_AUTH_YAML, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
+import { isNonRoot, ForeignListener } from "../kit/neighbour.ts";
+import { formatAddressList } from "../kit/old-deployment.ts";
+import { StandaloneServer } from "../kit/old-server.ts";
+import { tryNodeCommand } from "../kit/secured.ts";
+import { itExtended } from "../kit/seldom.ts";
+import { TrackingWriter } from "../kit/writer.ts";
 import { waitFor } from "../kit/wait-timeout.ts";
 
 let cluster: LiveCluster | null = null;
-let old: OldServer | null = null;
+let external: StandaloneServer | null = null;
 
 afterEach(async () => {
   await cluster?.destroy();
-  await old?.stop();
-  cluster = old = null;
+  await external?.stop();
+  cluster = external = null;
 });
 
 /** The Sentinels learn the priority of a master that was replaced when they next poll it, and until then there is no way back. */
-const knownAsWayBack = (running: LiveCluster) =>
-  running.eventually("the Sentinels would not promote the old server", ({ sentinels }) =>
+const waitUntilRollbackReady = (running: LiveCluster) =>
+  running.waitFor("the Sentinels would not promote the old server", ({ sentinels }) =>
     sentinels.every(({ replicas }) =>
-      replicas.some(({ port, priority }) => port === old?.port && priority === 0),
+      replicas.some(({ port, priority }) => port === external?.port && priority === 0),
     ),
   );
 
-type Case = [how: string, security: string, password: string | null];
+type AdoptionCase = [how: string, security: string, password: string | null];
 
-it.each<Case>([
-  ["without a password", OPEN_DOORS, null],
+it.each<AdoptionCase>([
+  ["without a password", NO_AUTH_YAML, null],
   ["with a password of its own", "security: { auth: acl }\n", "ancient"],
 ])("a server %s is taken over live, and back, and left", async (_, security, password) => {
-  old = await OldServer.start(password);
-  const port = await freePorts(2);
+  external = await StandaloneServer.start(password);
+  const port = await reserveTestPorts(2);
   const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1} }\n`;
-  const running = (cluster = await LiveCluster.started(proxy + security, { steward: true }));
+  const running = (cluster = await LiveCluster.createAndStart(proxy + security, { supervisor: true }));
   const { dir } = running;
-  await running.settled();
-  await old.call("SET", "from", "before");
-  const type = async (...args: string[]) => {
-    const before = process.env["REDISCLI_AUTH"];
+  await running.waitForConvergence();
+  await external.call("SET", "from", "before");
+  const runCommand = async (...args: string[]) => {
+    const previousAuth = process.env["REDISCLI_AUTH"];
     process.env["REDISCLI_AUTH"] = password ?? "";
-    const done = await vedetteInline(dir, ...args, "--yes");
-    process.env["REDISCLI_AUTH"] = before ?? "";
-    expect(done, done.err).toMatchObject({ code: 0 });
-    return done.out;
+    const result = await runVedetteInProcess(dir, ...args, "--yes");
+    process.env["REDISCLI_AUTH"] = previousAuth ?? "";
+    expect(result, result.err).toMatchObject({ code: 0 });
+    return result.out;
   };
-  const told = async (current = running) =>
-    findings(current.topology, await current.look()).filter(
+  const listRelevantFindings = async (current = running) =>
+    evaluateFindings(current.topology, await current.observe()).filter(
       ({ severity, code }) => severity !== "info" || code === "ADOPTING",
     );
 
-  expect(await type("adopt", old.name)).toContain(`${old.name} is the master, and all nodes copy it`);
-  await cluster.eventually("the old server is master", ({ master }) => master?.port === old?.port);
-  expect(await told()).toMatchObject([
+  expect(await runCommand("adopt", external.name)).toContain(
+    `${external.name} is the master, and all nodes copy it`,
+  );
+  await cluster.waitFor("the old server is master", ({ master }) => master?.port === external?.port);
+  expect(await listRelevantFindings()).toMatchObject([
     { code: "ADOPTING", message: expect.stringContaining("the master is") },
   ]);
   const proxied = { host: "127.0.0.1", port };
-  const application = running.ctx.accessOf("application");
-  expect(await answerTo({ ...proxied, reach: proxied }, application, ["GET", "from"])).toBe("before");
+  const application = running.ctx.getAccess("application");
+  expect(await tryNodeCommand({ ...proxied, reach: proxied }, application, ["GET", "from"])).toBe("before");
   // After a night without power, too.
-  await type("down");
-  await type("up");
-  await cluster.eventually("the old server is master still", ({ master }) => master?.port === old?.port);
-  await cluster.settled();
+  await runCommand("down");
+  await runCommand("up");
+  await cluster.waitFor("the old server is master still", ({ master }) => master?.port === external?.port);
+  await cluster.waitForConvergence();
 
   // Clients may come by the Sentinels before anything else changes.
-  const writer = new Writer(cluster).start();
-  await writer.wroteAgain();
+  const writer = new TrackingWriter(cluster).start();
+  await writer.waitForWrite();
 
   const peers = { sentinels: [], replicas: [] };
   const reopen = () => LiveCluster.open(dir).ctx;
-  const back = { do: "back", server: null, login: OPEN, peers, reopen } as const;
-  const { plan: toLeave } = await adoptVerb.propose(running.ctx, back, true);
-  await type("switchover");
-  await writer.wroteAgain();
-  expect(await writer.lost(true)).toEqual([]);
-  expect(await cluster.call(await cluster.master(), "GET", "from")).toBe("before");
-  expect(await told()).toMatchObject([
+  const rollbackRequest = { do: "back", server: null, login: NO_CREDENTIALS, peers, reopen } as const;
+  const { plan: detachPlan } = await adoptOperation.propose(running.ctx, rollbackRequest, true);
+  await runCommand("switchover");
+  await writer.waitForWrite();
+  expect(await writer.findLostWrites(true)).toEqual([]);
+  expect(await cluster.call(await cluster.getMaster(), "GET", "from")).toBe("before");
+  expect(await listRelevantFindings()).toMatchObject([
     { code: "ADOPTING", message: expect.stringContaining("the way back") },
   ]);
 
-  await knownAsWayBack(running);
-  await expect(adoptVerb.run(running.ctx, back, toLeave, new AbortController().signal)).rejects.toThrow(
-    "it has become a replica meanwhile",
-  );
-  await type("adopt", "--back");
-  await cluster.eventually("the old server is master again", ({ master }) => master?.port === old?.port);
-  await writer.wroteAgain();
+  await waitUntilRollbackReady(running);
+  await expect(
+    adoptOperation.run(running.ctx, rollbackRequest, detachPlan, new AbortController().signal),
+  ).rejects.toThrow("it has become a replica meanwhile");
+  await runCommand("adopt", "--back");
+  await cluster.waitFor("the old server is master again", ({ master }) => master?.port === external?.port);
+  await writer.waitForWrite();
   await writer.stop();
   expect(writer.acknowledged.length).toBeGreaterThan(0);
-  const there = await old.connect();
-  const kept = await there.call("EXISTS", ...writer.acknowledged.map((number) => `w:${number}`));
-  there.close();
-  expect(kept).toBe(writer.acknowledged.length);
+  const connection = await external.connect();
+  const existingCount = await connection.call(
+    "EXISTS",
+    ...writer.acknowledged.map((number) => `w:${number}`),
+  );
+  connection.close();
+  expect(existingCount).toBe(writer.acknowledged.length);
 
   // Cut short once that server has forgotten us, and a node is master.
   const report = (line: string) => {
     if (line.includes("redis-sentinel-3 started")) throw new Error("cut short");
   };
   const ctx = { ...running.ctx, report };
-  await expect(underLease(ctx, "adopt", "change", (lease) => goBack(ctx, lease, OPEN))).rejects.toThrow(
-    "could not",
-  );
-  await cluster.eventually("a node is master", ({ master }) => master?.node === "redis-master");
-  await type("adopt", "--back");
-  expect(await old.call("ROLE")).toEqual(["master", expect.anything(), []]);
-  expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
+  await expect(
+    withLease(ctx, "adopt", "change", (lease) => rollBackAdoption(ctx, lease, NO_CREDENTIALS)),
+  ).rejects.toThrow("could not");
+  await cluster.waitFor("a node is master", ({ master }) => master?.node === "redis-master");
+  await runCommand("adopt", "--back");
+  expect(await external.call("ROLE")).toEqual(["master", expect.anything(), []]);
+  expect(await external.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
   running.disconnect();
   cluster = LiveCluster.open(dir); // the internal passwords were rotated
-  expect(await cluster.settled().then(({ master }) => master?.node)).toBe("redis-master");
-  expect(await told(cluster)).toEqual([]);
+  expect(await cluster.waitForConvergence().then(({ master }) => master?.node)).toBe("redis-master");
+  expect(await listRelevantFindings(cluster)).toEqual([]);
 });
 
 it("one that Sentinels watch is taken over with them, each with passwords of its own: who asks them is led on, and they are left as they were", async () => {
   const password = "ancient";
-  old = await OldServer.start(password);
-  const running = (cluster = await LiveCluster.started("security: { auth: acl }\n", { steward: true }));
-  await running.settled();
+  external = await StandaloneServer.start(password);
+  const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n", {
+    supervisor: true,
+  }));
+  await running.waitForConvergence();
   const { name } = running.topology;
-  const watching = await old.watch(name);
-  const ask = async (at: { host: string; port: number }, ...words: [string, ...string[]]) => {
-    const asked = await connect({ ...OPEN, password, ...at, deadlineMs: 3_000 });
-    return asked.call(...words).finally(() => asked.close());
+  const externalSentinels = await external.startSentinels(name);
+  const query = async (address: { host: string; port: number }, ...command: [string, ...string[]]) => {
+    const connection = await connect({ ...NO_CREDENTIALS, password, ...address, timeoutMs: 3_000 });
+    return connection.call(...command).finally(() => connection.close());
   };
-  const told = () =>
+  const listReportedMasterPorts = () =>
     Promise.all(
-      watching.map(async (at) =>
-        Number(((await ask(at, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)) as string[])[1]),
+      externalSentinels.map(async (address) =>
+        Number(((await query(address, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)) as string[])[1]),
       ),
     );
-  const type = async (...args: string[]) => {
-    if (args[1] === old?.name) process.env["REDISCLI_AUTH"] = password; // it is known from then on
-    const done = await vedetteInline(running.dir, ...args, "--yes");
+  const runCommand = async (...args: string[]) => {
+    if (args[1] === external?.name) process.env["REDISCLI_AUTH"] = password; // it is known from then on
+    const result = await runVedetteInProcess(running.dir, ...args, "--yes");
     delete process.env["REDISCLI_AUTH"];
-    expect(done, done.err).toMatchObject({ code: 0 });
+    expect(result, result.err).toMatchObject({ code: 0 });
   };
-  await type("adopt", old.name, "--sentinels", listAddresses(watching));
-  expect(await told()).toEqual([old.port, old.port]);
+  await runCommand("adopt", external.name, "--sentinels", formatAddressList(externalSentinels));
+  expect(await listReportedMasterPorts()).toEqual([external.port, external.port]);
   // Those that could not ask one another would have no majority for a failover.
-  for (const at of watching)
-    expect(await answerTo({ ...at, reach: at }, running.ctx.accessOf("sentinel"))).toBe("PONG");
-  await type("switchover");
-  const { master } = await running.settled();
-  const led = async () => (await told()).every((port) => port === master?.port);
-  expect(await until(led, { deadlineMs: 20_000, everyMs: 100 })).toBe(true);
-  const worse = (now: Snapshot) =>
-    findings(running.topology, now).filter(
+  for (const address of externalSentinels)
+    expect(await tryNodeCommand({ ...address, reach: address }, running.ctx.getAccess("sentinel"))).toBe(
+      "PONG",
+    );
+  await runCommand("switchover");
+  const { master } = await running.waitForConvergence();
+  const reportsNewMaster = async () =>
+    (await listReportedMasterPorts()).every((port) => port === master?.port);
+  expect(await pollUntil(reportsNewMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+  const listProblems = (snapshot: Snapshot) =>
+    evaluateFindings(running.topology, snapshot).filter(
       ({ severity, code }) => severity !== "info" && code !== "ADOPTING",
     );
-  await running.eventually("nothing else is told", (now) => worse(now).length === 0);
+  await running.waitFor("nothing else is told", (now) => listProblems(now).length === 0);
 
-  await knownAsWayBack(running);
-  await type("adopt", "--back");
-  await type("adopt", "--back");
-  const back = async () => (await told()).every((port) => port === old?.port);
-  expect(await until(back, { deadlineMs: 20_000, everyMs: 100 })).toBe(true);
-  for (const at of watching) {
-    const others = (await ask(at, "SENTINEL", "SENTINELS", name)) as unknown[];
-    expect(others).toHaveLength(watching.length - 1);
-    expect(await ask(at, "SENTINEL", "CKQUORUM", name)).toMatch(/^OK 2 usable/);
-    expect(await ask(at, "ACL", "USERS")).toEqual(["default"]);
+  await waitUntilRollbackReady(running);
+  await runCommand("adopt", "--back");
+  await runCommand("adopt", "--back");
+  const reportsExternalMaster = async () =>
+    (await listReportedMasterPorts()).every((port) => port === external?.port);
+  expect(await pollUntil(reportsExternalMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+  for (const address of externalSentinels) {
+    const others = (await query(address, "SENTINEL", "SENTINELS", name)) as unknown[];
+    expect(others).toHaveLength(externalSentinels.length - 1);
+    expect(await query(address, "SENTINEL", "CKQUORUM", name)).toMatch(/^OK 2 usable/);
+    expect(await query(address, "ACL", "USERS")).toEqual(["default"]);
   }
-  expect(await old.call("CONFIG", "GET", "masterauth")).toEqual(["masterauth", password]);
+  expect(await external.call("CONFIG", "GET", "masterauth")).toEqual(["masterauth", password]);
 
-  const said: string[] = [];
-  const ctx = { ...running.ctx, report: (line: string) => void said.push(line) };
-  const noted = watching.map((at) => ({ ...at, users: [], shared: [] }));
-  const forget = () => dismissSentinels(ctx, { sentinels: noted }, { username: null, password });
-  await forget();
-  for (const at of watching) await expect(ask(at, "SENTINEL", "MASTER", name)).rejects.toThrow("No such");
-  await forget();
-  expect(said).toEqual([]);
-  await old.stop();
-  await forget();
-  expect(said).toEqual(watching.map(() => expect.stringContaining("may still watch")));
+  const messages: string[] = [];
+  const ctx = { ...running.ctx, report: (line: string) => void messages.push(line) };
+  const recordedSentinels = externalSentinels.map((address) => ({ ...address, users: [], shared: [] }));
+  const stopMonitoring = () =>
+    retireOldSentinels(ctx, { sentinels: recordedSentinels }, { username: null, password });
+  await stopMonitoring();
+  for (const address of externalSentinels)
+    await expect(query(address, "SENTINEL", "MASTER", name)).rejects.toThrow("No such");
+  await stopMonitoring();
+  expect(messages).toEqual([]);
+  await external.stop();
+  await stopMonitoring();
+  expect(messages).toEqual(externalSentinels.map(() => expect.stringContaining("may still watch")));
 });
 
 it("an adoption that was killed goes on with the same command, and ends with the old server", async () => {
-  old = await OldServer.start();
-  const running = (cluster = await LiveCluster.started(OPEN_DOORS, { steward: true }));
-  await running.settled();
-  await old.call("SET", "from", "before");
+  external = await StandaloneServer.start();
+  const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
+  await running.waitForConvergence();
+  await external.call("SET", "from", "before");
   const { dir, runtime } = running;
-  const first = vedetteRunning(dir, "adopt", old.name, "--yes");
-  const ended = once(first, "exit");
+  const firstAttempt = spawnVedette(dir, "adopt", external.name, "--yes");
+  const exited = once(firstAttempt, "exit");
   // It has told the old server, and the Sentinels are about to name that.
-  const begun = async () =>
+  const isSentinelStopped = async () =>
     (await runtime.inspect()).some(({ node, pid }) => node === "redis-sentinel-3" && pid === null);
-  await waitFor("adopt to stop a Sentinel", begun, { deadlineMs: 60_000, everyMs: 2 }).finally(() =>
-    first.kill("SIGKILL"),
+  await waitFor("adopt to stop a Sentinel", isSentinelStopped, { timeoutMs: 60_000, intervalMs: 2 }).finally(
+    () => firstAttempt.kill("SIGKILL"),
   );
-  await ended;
-  const type = (...args: string[]) => vedetteInline(dir, ...args, "--yes");
-  const again = await type("adopt", old.name);
-  expect(again, again.err).toMatchObject({ code: 0 });
-  expect((await type("switchover")).code).toBe(0);
-  expect(await running.call(await running.master(), "GET", "from")).toBe("before");
+  await exited;
+  const runCommand = (...args: string[]) => runVedetteInProcess(dir, ...args, "--yes");
+  const retry = await runCommand("adopt", external.name);
+  expect(retry, retry.err).toMatchObject({ code: 0 });
+  expect((await runCommand("switchover")).code).toBe(0);
+  expect(await running.call(await running.getMaster(), "GET", "from")).toBe("before");
 
-  const refused = await type("adopt", "--finish");
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("it runs; nothing was touched") });
+  const refusal = await runCommand("adopt", "--finish");
+  expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("it runs; nothing was touched") });
 });
 
 it("a server that lets nobody set anything is left as it was", async () => {
-  old = await OldServer.start(null, ["--rename-command", "CONFIG", "hidden"]);
-  const running = (cluster = await LiveCluster.started(`${ONE_SENTINEL}security: { auth: acl }\n`));
-  await running.settled();
-  const refused = await vedetteInline(running.dir, "adopt", old.name, "--yes");
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("CONFIG") });
-  expect(await old.call("ACL", "USERS")).toEqual(["default"]);
-  expect(await running.runtime.store.read(GUEST)).toBeNull();
-  expect(await running.master()).toBe("redis-master");
+  external = await StandaloneServer.start(null, ["--rename-command", "CONFIG", "hidden"]);
+  const running = (cluster = await LiveCluster.createAndStart(
+    `${ONE_SENTINEL_YAML}security: { auth: acl }\n`,
+  ));
+  await running.waitForConvergence();
+  const refusal = await runVedetteInProcess(running.dir, "adopt", external.name, "--yes");
+  expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("CONFIG") });
+  expect(await external.call("ACL", "USERS")).toEqual(["default"]);
+  expect(await running.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+  expect(await running.getMaster()).toBe("redis-master");
 });
 
 it("an old server that has died as master and comes back is no way back", async () => {
-  old = await OldServer.start();
-  const running = (cluster = await LiveCluster.started(OPEN_DOORS, { steward: true }));
-  await running.settled();
-  const type = (...args: string[]) => vedetteInline(running.dir, ...args, "--yes");
-  expect((await type("adopt", old.name)).code).toBe(0);
-  const again = await type("adopt", old.name);
-  expect(again).toMatchObject({
+  external = await StandaloneServer.start();
+  const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
+  await running.waitForConvergence();
+  const runCommand = (...args: string[]) => runVedetteInProcess(running.dir, ...args, "--yes");
+  expect((await runCommand("adopt", external.name)).code).toBe(0);
+  const retry = await runCommand("adopt", external.name);
+  expect(retry).toMatchObject({
     code: 1,
     err: expect.stringContaining("is the master, and all nodes copy it"),
   });
   // Else the Sentinels would soon have it copy its successor, for which all that it has taken since goes.
-  await old.call("ACL", "SETUSER", "default", "-slaveof", "-replicaof");
-  await old.pause(async () => {
-    await running.eventually("a node takes over", ({ master }) => (master?.node ?? null) !== null);
+  await external.call("ACL", "SETUSER", "default", "-slaveof", "-replicaof");
+  await external.freezeDuring(async () => {
+    await running.waitFor("a node takes over", ({ master }) => (master?.node ?? null) !== null);
   });
-  const refused = await type("adopt", "--back");
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
+  const refusal = await runCommand("adopt", "--back");
+  expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
 });
 
-it.skipIf(isAlone)(
+it.skipIf(isNonRoot)(
   "another user, who has the old server's port once it has ended, is told no password there",
   async () => {
-    old = await OldServer.start("ancient");
-    const running = (cluster = await LiveCluster.started("security: { auth: acl }\n"));
-    await running.settled();
+    external = await StandaloneServer.start("ancient");
+    const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n"));
+    await running.waitForConvergence();
     process.env["REDISCLI_AUTH"] = "ancient";
-    const adopted = await vedetteInline(running.dir, "adopt", old.name, "--yes");
+    const adopted = await runVedetteInProcess(running.dir, "adopt", external.name, "--yes");
     delete process.env["REDISCLI_AUTH"];
     expect(adopted, adopted.err).toMatchObject({ code: 0 });
-    expect((await vedetteInline(running.dir, "switchover", "--yes")).code).toBe(0);
-    await old.stop();
-    const neighbour = await Neighbour.at(old.port);
+    expect((await runVedetteInProcess(running.dir, "switchover", "--yes")).code).toBe(0);
+    await external.stop();
+    const foreignListener = await ForeignListener.listen(external.port);
     try {
-      for (const way of ["--back", "--finish"])
-        expect((await vedetteInline(running.dir, "adopt", way, "--yes")).code).toBe(1);
+      for (const flag of ["--back", "--finish"])
+        expect((await runVedetteInProcess(running.dir, "adopt", flag, "--yes")).code).toBe(1);
     } finally {
-      await neighbour.stop();
+      await foreignListener.stop();
     }
-    expect(neighbour.heard().join()).not.toContain(running.ctx.access.password);
+    expect(foreignListener.getReceivedText().join()).not.toContain(running.ctx.access.password);
   },
 );
 
 // Sentinels forget one after the other, with half a minute between two.
-seldom("an old server that was stopped is forgotten by all, and by the Sentinels that it had", async () => {
-  old = await OldServer.start();
-  const running = (cluster = await LiveCluster.started(OPEN_DOORS, { steward: true }));
-  await running.settled();
-  const watching = await old.watch(running.topology.name);
-  for (const args of [["adopt", old.name, "--sentinels", listAddresses(watching)], ["switchover"]])
-    expect((await vedetteInline(running.dir, ...args, "--yes")).code).toBe(0);
-  await old.end();
-  const done = await vedetteInline(running.dir, "adopt", "--finish", "--yes");
-  expect(done, done.err).toMatchObject({ code: 0, out: `${old.name} is forgotten\n` });
-  const { sentinels } = await running.settled();
-  expect(sentinels.flatMap(({ replicas }) => replicas.filter(({ port }) => port === old?.port))).toEqual([]);
-  expect(await running.runtime.store.read(GUEST)).toBeNull();
-  for (const at of watching) {
-    const sentinel = await connect({ ...OPEN, ...at, deadlineMs: 3_000 });
-    expect(await sentinel.call("SENTINEL", "MASTERS").finally(() => sentinel.close())).toEqual([]);
-  }
-});
+itExtended(
+  "an old server that was stopped is forgotten by all, and by the Sentinels that it had",
+  async () => {
+    external = await StandaloneServer.start();
+    const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
+    await running.waitForConvergence();
+    const externalSentinels = await external.startSentinels(running.topology.name);
+    for (const args of [
+      ["adopt", external.name, "--sentinels", formatAddressList(externalSentinels)],
+      ["switchover"],
+    ])
+      expect((await runVedetteInProcess(running.dir, ...args, "--yes")).code).toBe(0);
+    await external.killServer();
+    const result = await runVedetteInProcess(running.dir, "adopt", "--finish", "--yes");
+    expect(result, result.err).toMatchObject({ code: 0, out: `${external.name} is forgotten\n` });
+    const { sentinels } = await running.waitForConvergence();
+    expect(
+      sentinels.flatMap(({ replicas }) => replicas.filter(({ port }) => port === external?.port)),
+    ).toEqual([]);
+    expect(await running.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+    for (const address of externalSentinels) {
+      const sentinel = await connect({ ...NO_CREDENTIALS, ...address, timeoutMs: 3_000 });
+      expect(await sentinel.call("SENTINEL", "MASTERS").finally(() => sentinel.close())).toEqual([]);
+    }
+  },
+);
 
-seldom(
+itExtended(
   "a cluster of ours moves into another one while its clients write, and is needed no more",
   async () => {
-    const from = await LiveCluster.started(OPEN_DOORS, { steward: true });
-    onTestFinished(() => from.destroy());
-    const sameName = (dir: string) => {
+    const source = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true });
+    onTestFinished(() => source.destroy());
+    const useSourceName = (dir: string) => {
       const file = join(dir, "vedette.yaml");
-      writeFileSync(file, readFileSync(file, "utf8").replace(/^name: .*/, `name: ${from.topology.name}`));
+      writeFileSync(file, readFileSync(file, "utf8").replace(/^name: .*/, `name: ${source.topology.name}`));
     };
-    const to = (cluster = await LiveCluster.create(OPEN_DOORS, 10, "local", sameName));
-    await to.up({ steward: true });
-    const type = async (dir: string, ...args: string[]) => {
-      const done = await vedetteInline(dir, ...args, "--yes");
-      expect(done.code, done.err).toBe(0);
+    const target = (cluster = await LiveCluster.create(NO_AUTH_YAML, 10, "local", useSourceName));
+    await target.up({ supervisor: true });
+    const runCommand = async (dir: string, ...args: string[]) => {
+      const result = await runVedetteInProcess(dir, ...args, "--yes");
+      expect(result.code, result.err).toBe(0);
     };
-    const [{ host, port }] = from.topology.redis.nodes;
-    const writer = new Writer(from).start(); // it knows the old Sentinels alone
+    const [{ host, port }] = source.topology.redis.nodes;
+    const writer = new TrackingWriter(source).start(); // it knows the old Sentinels alone
     try {
-      await writer.wroteAgain();
+      await writer.waitForWrite();
       // As docs/runbooks/replace-a-machine.md has it.
-      const sentinels = listAddresses(from.topology.sentinel.nodes);
-      const replicas = listAddresses(from.topology.redis.nodes.slice(1));
-      await type(to.dir, "adopt", `${host}:${port}`, "--sentinels", sentinels, "--replicas", replicas);
-      for (const replica of from.redis().slice(1)) await type(from.dir, "stop", replica);
-      await type(to.dir, "switchover");
-      await writer.wroteAgain();
+      const sentinels = formatAddressList(source.topology.sentinel.nodes);
+      const replicas = formatAddressList(source.topology.redis.nodes.slice(1));
+      await runCommand(
+        target.dir,
+        "adopt",
+        `${host}:${port}`,
+        "--sentinels",
+        sentinels,
+        "--replicas",
+        replicas,
+      );
+      for (const replica of source.listDataNodeIds().slice(1)) await runCommand(source.dir, "stop", replica);
+      await runCommand(target.dir, "switchover");
+      await writer.waitForWrite();
     } finally {
       await writer.stop();
     }
-    await type(from.dir, "down");
-    await to.eventually("three of six are no majority", ({ sentinels }) =>
+    await runCommand(source.dir, "down");
+    await target.waitFor("three of six are no majority", ({ sentinels }) =>
       sentinels.every(({ quorumOk }) => quorumOk === false),
     );
-    await type(to.dir, "adopt", "--finish");
-    await to.settled();
-    expect(await writer.lost(true, to)).toEqual([]);
+    await runCommand(target.dir, "adopt", "--finish");
+    await target.waitForConvergence();
+    expect(await writer.findLostWrites(true, target)).toEqual([]);
   },
 );

@@ -3,65 +3,73 @@ import { appendFileSync, readdirSync, readFileSync, truncateSync, writeFileSync 
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { Finding, FindingCode } from "../../src/cluster/finding.ts";
-import { findings } from "../../src/cluster/findings.ts";
+import { evaluateFindings } from "../../src/cluster/findings.ts";
 import { requireNode } from "../../src/operations/context.ts";
-import { look } from "../../src/operations/look.ts";
-import { SETTLE_DEADLINE_MS } from "../../src/operations/plans/plan-up.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { observeCluster } from "../../src/operations/look.ts";
+import { SETTLE_TIMEOUT_MS } from "../../src/operations/plans/plan-up.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { seldom } from "../kit/seldom.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { itExtended } from "../kit/seldom.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-const SLOW =
+const SLOW_FAILOVER_CONFIG =
   "sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, periods: { info: 500ms } }\n";
 
 /** Sentinels correct a wrong role by themselves after four of their publish periods: no test waits for so long. */
-async function leaveRoles(cluster: LiveCluster): Promise<void> {
-  for (const id of cluster.sentinels())
+async function delayRoleCorrection(cluster: LiveCluster): Promise<void> {
+  for (const id of cluster.listSentinelIds())
     await cluster.call(id, "SENTINEL", "DEBUG", "publish-period", "60000");
 }
 
 /** As a command looks, with connections of its own: a node that is full turns away none that is there already. */
-async function judged(cluster: LiveCluster): Promise<Finding[]> {
-  return findings(cluster.topology, await look(cluster.ctx));
+async function collectFindings(cluster: LiveCluster): Promise<Finding[]> {
+  return evaluateFindings(cluster.topology, await observeCluster(cluster.ctx));
 }
 
-async function found(cluster: LiveCluster, code: FindingCode, node: string | null): Promise<Finding> {
-  const seen = async () =>
-    (await judged(cluster)).find((each) => each.code === code && each.node === node) ?? null;
-  const finding = await until(seen, { deadlineMs: 40_000, everyMs: 100 });
-  if (finding === null) throw new Error(`no ${code}: ${JSON.stringify(await judged(cluster), null, 1)}`);
+async function waitForFinding(
+  cluster: LiveCluster,
+  code: FindingCode,
+  node: string | null,
+): Promise<Finding> {
+  const findMatch = async () =>
+    (await collectFindings(cluster)).find((each) => each.code === code && each.node === node) ?? null;
+  const finding = await pollUntil(findMatch, { timeoutMs: 40_000, intervalMs: 100 });
+  if (finding === null)
+    throw new Error(`no ${code}: ${JSON.stringify(await collectFindings(cluster), null, 1)}`);
   return finding;
 }
 
 /** Types every command that the advice names, in its order and as it stands. */
-async function follow(cluster: LiveCluster, { action }: Finding): Promise<void> {
+async function runRecommendedAction(cluster: LiveCluster, { action }: Finding): Promise<void> {
   const commands =
     action.match(
       /cp -a \S+ \S+ && redis-check-aof \S+ [^\s,]+|vedette [a-z-]+(?: (?:latest|--fix|[a-z]+-[a-z0-9-]+))*/g,
     ) ?? [];
   expect(commands.length, action).toBeGreaterThan(0);
   for (const command of commands) {
-    const [program = "", ...args] = command.split(" ");
+    const [binary = "", ...args] = command.split(" ");
     if (command === "vedette status") continue; // `--watch`: the waiting is ours
-    if (program === "vedette") {
-      const { code, err } = await vedetteInline(cluster.dir, ...args, "--yes");
+    if (binary === "vedette") {
+      const { code, err } = await runVedetteInProcess(cluster.dir, ...args, "--yes");
       if (args[0] !== "doctor") expect(code, `${command}: ${err}`).toBe(0); // it also tells of the machine
     } else execFileSync("sh", ["-c", command], { input: "y\n" });
   }
 }
 
-async function expectCured(cluster: LiveCluster, code: FindingCode | null = null): Promise<void> {
-  const left = async () =>
-    (await judged(cluster)).filter((each) => (code === null ? each.severity !== "info" : each.code === code));
-  const cured = async () => (await left()).length === 0;
-  if (!(await until(cured, { deadlineMs: 40_000, everyMs: 200 }))) expect(await left()).toEqual([]);
+async function expectResolved(cluster: LiveCluster, code: FindingCode | null = null): Promise<void> {
+  const listRemaining = async () =>
+    (await collectFindings(cluster)).filter((each) =>
+      code === null ? each.severity !== "info" : each.code === code,
+    );
+  const isResolved = async () => (await listRemaining()).length === 0;
+  if (!(await pollUntil(isResolved, { timeoutMs: 40_000, intervalMs: 200 })))
+    expect(await listRemaining()).toEqual([]);
 }
 
 /** Stops a node that is meant to be up, and changes a file of its append-only directory before it is started again. */
-async function spoil(
+async function modifyAofFile(
   cluster: LiveCluster,
   id: string,
   kind: ".base.rdb" | ".incr.aof",
@@ -69,25 +77,25 @@ async function spoil(
 ): Promise<void> {
   const node = requireNode(cluster.topology, id);
   if (node.kind !== "redis") throw new Error(`${id} has no data`);
-  await cluster.runtime.stopSteward(10_000);
+  await cluster.runtime.stopSupervisor(10_000);
   await cluster.runtime.stop(id, "graceful", 10_000);
   const dir = join(node.dataDir, "appendonlydir");
   change(join(dir, readdirSync(dir).find((name) => name.endsWith(kind)) ?? ""));
-  await cluster.runtime.startSteward();
+  await cluster.runtime.startSupervisor();
 }
 
-const damage = (cluster: LiveCluster, id: string) =>
-  spoil(cluster, id, ".incr.aof", (file) => appendFileSync(file, "\0\0\0\0"));
+const corruptIncrementalAof = (cluster: LiveCluster, id: string) =>
+  modifyAofFile(cluster, id, ".incr.aof", (file) => appendFileSync(file, "\0\0\0\0"));
 
 /** Has an RDB be of another version. */
-function reversion(file: string, version: string): void {
+function setRdbVersion(file: string, version: string): void {
   const bytes = readFileSync(file);
   bytes.write(`REDIS${version}`, "latin1");
   writeFileSync(file, bytes);
 }
 
 /** Linked, and silent: a master that counted links would see no lack. */
-async function hangNeeded(cluster: LiveCluster): Promise<void> {
+async function suspendRequiredReplica(cluster: LiveCluster): Promise<void> {
   await cluster.call(
     "redis-master",
     "CONFIG",
@@ -97,154 +105,161 @@ async function hangNeeded(cluster: LiveCluster): Promise<void> {
     "min-replicas-max-lag",
     "2",
   );
-  await cluster.runtime.fault("redis-slave-1", "hang");
+  await cluster.runtime.injectFault("redis-slave-1", "hang");
 }
 
 describe("the advice of a finding cures it", () => {
-  const shared = sharedCluster(() => LiveCluster.started(SLOW));
+  const shared = useSharedCluster(() => LiveCluster.createAndStart(SLOW_FAILOVER_CONFIG));
   let cluster: LiveCluster;
   beforeEach(async () => {
     cluster = shared();
-    await cluster.settled();
-    await cluster.runtime.stopSteward(10_000); // it would mend most of this before anybody has seen it
+    await cluster.waitForConvergence();
+    await cluster.runtime.stopSupervisor(10_000); // it would mend most of this before anybody has seen it
   });
 
   it.each<[code: FindingCode, node: string | null, harm: (cluster: LiveCluster) => Promise<unknown>]>([
     ["STEWARD_DOWN", null, async () => {}],
-    ["ALL_DOWN", null, (it) => it.killAll()],
-    ["NO_QUORUM", null, (it) => it.kill("redis-sentinel-1", "redis-sentinel-2")],
-    ["SENTINEL_DOWN", "redis-sentinel-3", (it) => it.runtime.fault("redis-sentinel-3", "hang")],
-    ["NODE_DOWN", "redis-slave-1", (it) => it.kill("redis-slave-1")],
-    ["NODE_UNREACHABLE", "redis-slave-1", (it) => it.runtime.fault("redis-slave-1", "hang")],
-    ["TOO_FEW_REPLICAS", "redis-master", hangNeeded],
-    ["NODE_GAVE_UP", "redis-slave-1", (it) => damage(it, "redis-slave-1")],
-    ["MASTER_IS_REPLICA", "redis-master", (it) => it.call("redis-master", "REPLICAOF", "127.0.0.1", "1")],
-    ["TWO_MASTERS", "redis-slave-2", (it) => it.call("redis-slave-2", "REPLICAOF", "NO", "ONE")],
+    ["ALL_DOWN", null, (target) => target.killAll()],
+    ["NO_QUORUM", null, (target) => target.kill("redis-sentinel-1", "redis-sentinel-2")],
+    ["SENTINEL_DOWN", "redis-sentinel-3", (target) => target.runtime.injectFault("redis-sentinel-3", "hang")],
+    ["NODE_DOWN", "redis-slave-1", (target) => target.kill("redis-slave-1")],
+    ["NODE_UNREACHABLE", "redis-slave-1", (target) => target.runtime.injectFault("redis-slave-1", "hang")],
+    ["TOO_FEW_REPLICAS", "redis-master", suspendRequiredReplica],
+    ["NODE_GAVE_UP", "redis-slave-1", (target) => corruptIncrementalAof(target, "redis-slave-1")],
+    [
+      "MASTER_IS_REPLICA",
+      "redis-master",
+      (target) => target.call("redis-master", "REPLICAOF", "127.0.0.1", "1"),
+    ],
+    ["TWO_MASTERS", "redis-slave-2", (target) => target.call("redis-slave-2", "REPLICAOF", "NO", "ONE")],
     [
       "REPLICA_WRONG_MASTER",
       "redis-slave-2",
-      (it) => it.call("redis-slave-2", "REPLICAOF", "127.0.0.1", String(it.topology.redis.nodes[1]?.port)),
+      (target) =>
+        target.call("redis-slave-2", "REPLICAOF", "127.0.0.1", String(target.topology.redis.nodes[1]?.port)),
     ],
     [
       "REPLICA_NOT_PROMOTABLE",
       "redis-slave-1",
-      (it) => it.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0"),
+      (target) => target.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0"),
     ],
     [
       "SENTINEL_QUORUM",
       "redis-sentinel-2",
-      (it) => it.call("redis-sentinel-2", "SENTINEL", "SET", it.topology.name, "quorum", "3"),
+      (target) => target.call("redis-sentinel-2", "SENTINEL", "SET", target.topology.name, "quorum", "3"),
     ],
     [
       "SENTINEL_NOT_MONITORING",
       "redis-sentinel-2",
-      (it) => it.call("redis-sentinel-2", "SENTINEL", "REMOVE", it.topology.name),
+      (target) => target.call("redis-sentinel-2", "SENTINEL", "REMOVE", target.topology.name),
     ],
-  ])("%s (%s)", async (code, node, harm) => {
-    await leaveRoles(cluster);
-    await harm(cluster);
-    await follow(cluster, await found(cluster, code, node));
-    await expectCured(cluster, code); // by the advice alone: neither Sentinels nor steward have had a hand in it
-    await cluster.runtime.startSteward();
-    await expectCured(cluster);
+  ])("%s (%s)", async (code, node, injectFault) => {
+    await delayRoleCorrection(cluster);
+    await injectFault(cluster);
+    await runRecommendedAction(cluster, await waitForFinding(cluster, code, node));
+    await expectResolved(cluster, code); // by the advice alone: neither Sentinels nor steward have had a hand in it
+    await cluster.runtime.startSupervisor();
+    await expectResolved(cluster);
   });
 
   it("NODE_FULL, and NODE_CROWDED before", async () => {
     const node = requireNode(cluster.topology, "redis-master");
     await cluster.call(node.id, "CONFIG", "SET", "maxclients", "40");
     const clients: Socket[] = [];
-    const come = (count: number) => {
+    const openClients = (count: number) => {
       for (let i = 0; i < count; i++) clients.push(connect(node.port, node.host).on("error", () => {}));
     };
-    come(26); // the cluster itself has some
-    expect((await found(cluster, "NODE_CROWDED", node.id)).action).toContain("raise redis.config.maxclients");
-    come(20);
-    const finding = await found(cluster, "NODE_FULL", node.id);
+    openClients(26); // the cluster itself has some
+    expect((await waitForFinding(cluster, "NODE_CROWDED", node.id)).action).toContain(
+      "raise redis.config.maxclients",
+    );
+    openClients(20);
+    const finding = await waitForFinding(cluster, "NODE_FULL", node.id);
     expect(finding.action).toMatch(/^end clients that nobody needs; .* raise redis\.config\.maxclients/);
     for (const client of clients) client.destroy();
-    await until(async () => (await judged(cluster)).every(({ code }) => code !== "NODE_FULL"), {
-      deadlineMs: 10_000,
+    await pollUntil(async () => (await collectFindings(cluster)).every(({ code }) => code !== "NODE_FULL"), {
+      timeoutMs: 10_000,
     });
     const file = join(cluster.dir, "vedette.yaml");
     writeFileSync(
       file,
       readFileSync(file, "utf8").replace(/^redis: \{/m, "redis: { config: { maxclients: 500 },"),
     );
-    expect((await vedetteInline(cluster.dir, "up")).code).toBe(0);
+    expect((await runVedetteInProcess(cluster.dir, "up")).code).toBe(0);
     expect(await cluster.call(node.id, "CONFIG", "GET", "maxclients")).toEqual(["maxclients", "500"]);
   });
 
-  seldom("NODE_GAVE_UP, where somebody wrote nonsense into a node's own configuration", async () => {
+  itExtended("NODE_GAVE_UP, where somebody wrote nonsense into a node's own configuration", async () => {
     const file = join(cluster.topology.stateDir, "redis/redis-slave-1/redis.conf");
     await cluster.kill("redis-slave-1");
     appendFileSync(file, "maxmemory lots\n");
-    await cluster.runtime.startSteward();
-    const finding = await found(cluster, "NODE_GAVE_UP", "redis-slave-1");
+    await cluster.runtime.startSupervisor();
+    const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-slave-1");
     expect(finding.message).toContain("'maxmemory lots': argument must be a memory value");
     expect(finding.action).toContain(file);
     writeFileSync(file, readFileSync(file, "utf8").replace("maxmemory lots\n", ""));
-    await follow(cluster, finding);
-    await expectCured(cluster);
+    await runRecommendedAction(cluster, finding);
+    await expectResolved(cluster);
   });
 });
 
 describe("a node without another to copy from", () => {
   let cluster: LiveCluster;
   beforeAll(async () => {
-    cluster = await LiveCluster.started(
+    cluster = await LiveCluster.createAndStart(
       "redis: { port: BASE, replicas: 0 }\nsentinel: { port: SENTINELS, count: 1 }\n",
     );
-    await cluster.write("kept", "1");
+    await cluster.writeReplicated("kept", "1");
   });
   afterAll(() => cluster.destroy());
-  const kept = () => cluster.call("redis-master", "GET", "kept");
+  const readTestKey = () => cluster.call("redis-master", "GET", "kept");
 
   it("is mended with redis-check-aof, as its finding says", async () => {
-    await damage(cluster, "redis-master");
-    const finding = await found(cluster, "NODE_GAVE_UP", "redis-master");
+    await corruptIncrementalAof(cluster, "redis-master");
+    const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master");
     expect(finding.message).toMatch(
       /does not stay up: Bad file format reading the append only file \S+; the steward tries again in \S+( \S+)?$/,
     );
-    const up = await vedetteInline(cluster.dir, "up");
+    const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code).toBe(1);
     expect(up.err).toContain(finding.action);
-    expect(up.err).not.toContain(`after ${SETTLE_DEADLINE_MS / 1000} s`); // it does not wait for what cannot come
+    expect(up.err).not.toContain(`after ${SETTLE_TIMEOUT_MS / 1000} s`); // it does not wait for what cannot come
     // On a busy machine it may still wait for the Sentinels when `start` leaves it to them.
-    const refused = async () => {
-      const { code, err } = await vedetteInline(cluster.dir, "start", "redis-master");
+    const getStartError = async () => {
+      const { code, err } = await runVedetteInProcess(cluster.dir, "start", "redis-master");
       return code === 1 ? err : null;
     };
-    const start = await until(refused, { deadlineMs: 60_000, everyMs: 500 });
-    expect(start).toContain("it has ended again: Bad file format");
-    expect(start).toContain(finding.action);
-    await follow(cluster, finding);
-    await expectCured(cluster);
-    expect(await kept()).toBe("1");
+    const startError = await pollUntil(getStartError, { timeoutMs: 60_000, intervalMs: 500 });
+    expect(startError).toContain("it has ended again: Bad file format");
+    expect(startError).toContain(finding.action);
+    await runRecommendedAction(cluster, finding);
+    await expectResolved(cluster);
+    expect(await readTestKey()).toBe("1");
   });
 
   it("keeps data of a newer Redis until that one is back", async () => {
     let base = "";
-    await spoil(cluster, "redis-master", ".base.rdb", (file) => reversion((base = file), "0012"));
-    const finding = await found(cluster, "NODE_GAVE_UP", "redis-master");
+    await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => setRdbVersion((base = file), "0012"));
+    const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master");
     expect(finding.message).toContain("Can't handle RDB format version 12");
     expect(finding.action).toContain("install the newer Redis again");
     for (const command of [["up"], ["start", "redis-master"], ["restart"]]) {
-      const { code, err } = await vedetteInline(cluster.dir, ...command);
+      const { code, err } = await runVedetteInProcess(cluster.dir, ...command);
       expect(code, err).toBe(1);
       expect(err).toContain("its data has a format that the server");
       expect(err).toContain("nothing was touched");
     }
-    reversion(base, "0010"); // as if the newer one were there, for which this is nothing strange
-    await follow(cluster, finding);
-    await expectCured(cluster);
-    expect(await kept()).toBe("1");
+    setRdbVersion(base, "0010"); // as if the newer one were there, for which this is nothing strange
+    await runRecommendedAction(cluster, finding);
+    await expectResolved(cluster);
+    expect(await readTestKey()).toBe("1");
   });
 
   it("whose base is damaged gets a backup back, and what it held is kept", async () => {
-    expect((await vedetteInline(cluster.dir, "backup")).code).toBe(0);
-    await spoil(cluster, "redis-master", ".base.rdb", (file) => truncateSync(file, 60));
-    await follow(cluster, await found(cluster, "NODE_GAVE_UP", "redis-master"));
-    expect(await kept()).toBe("1");
-    expect((await cluster.runtime.data.room("redis-master")).aside).not.toEqual([]);
+    expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
+    await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => truncateSync(file, 60));
+    await runRecommendedAction(cluster, await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master"));
+    expect(await readTestKey()).toBe("1");
+    expect((await cluster.runtime.data.getDiskUsage("redis-master")).aside).not.toEqual([]);
   });
 });

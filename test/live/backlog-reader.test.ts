@@ -1,16 +1,16 @@
 import { beforeEach, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { copiers, staleEntries } from "../../src/cluster/stale.ts";
-import { AofScan } from "../../src/operations/backup/archive/aof-format.ts";
-import { readInto } from "../../src/operations/lost-writes/parting.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { listReplicationToolHosts, listStaleSentinelEntries } from "../../src/cluster/stale.ts";
+import { AofScanner } from "../../src/operations/backup/archive/aof-format.ts";
+import { scanBacklog } from "../../src/operations/lost-writes/parting.ts";
 import { switchover } from "../../src/operations/switchover.ts";
-import { readPartings } from "../../src/runtimes/lost-writes.ts";
-import { LostWritesKeeper } from "../../src/steward/lost-writes-keeper.ts";
-import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { readDivergencePoints } from "../../src/runtimes/lost-writes.ts";
+import { LostWritesRecorder } from "../../src/steward/lost-writes-keeper.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-const shared = sharedCluster(() =>
-  LiveCluster.started(`${ONE_SENTINEL}redis: { port: BASE, replicas: 1 }\n`),
+const shared = useSharedCluster(() =>
+  LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}redis: { port: BASE, replicas: 1 }\n`),
 );
 let cluster: LiveCluster;
 beforeEach(() => {
@@ -18,7 +18,9 @@ beforeEach(() => {
 });
 
 async function countPartialResyncs(): Promise<number> {
-  const infos = await Promise.all(cluster.redis().map((node) => cluster.call(node, "INFO", "stats")));
+  const infos = await Promise.all(
+    cluster.listDataNodeIds().map((node) => cluster.call(node, "INFO", "stats")),
+  );
   return infos.reduce(
     (sum: number, info) => sum + Number(/sync_partial_ok:(\d+)/.exec(String(info))?.[1]),
     0,
@@ -26,39 +28,39 @@ async function countPartialResyncs(): Promise<number> {
 }
 
 it("reading the master's backlog leaves no additional replica in the Sentinel's list", async () => {
-  const { master, nodes } = await cluster.settled();
+  const { master, nodes } = await cluster.waitForConvergence();
   const { node = "", replId, offset } = nodes.find((each) => each.node === master?.node) ?? {};
   const from = (offset ?? 0) + 1;
   // The reader stays connected until the large write below.
   const part = { replId: replId ?? "", from, until: from + 100_000 };
-  const reading = readInto(new AofScan(), cluster.ctx, { node, first: 0 }, part);
+  const reading = scanBacklog(new AofScanner(), cluster.ctx, { node, firstOffset: 0 }, part);
   const sentinelSawReader = async () => {
     const cache = await cluster.call(
-      cluster.sentinels()[0] ?? "",
+      cluster.listSentinelIds()[0] ?? "",
       "SENTINEL",
       "INFO-CACHE",
       cluster.topology.name,
     );
     return JSON.stringify(cache).includes("connected_slaves:2");
   };
-  expect(await until(sentinelSawReader, { deadlineMs: 20_000 })).toBe(true);
+  expect(await pollUntil(sentinelSawReader, { timeoutMs: 20_000 })).toBe(true);
   await cluster.call(node, "SET", "large", "x".repeat(100_000));
   await reading;
-  const { sentinels } = await cluster.look();
-  expect(sentinels.flatMap(copiers)).toEqual([]);
-  expect(sentinels.flatMap((each) => staleEntries(cluster.topology, 1, each))).toEqual([]);
+  const { sentinels } = await cluster.observe();
+  expect(sentinels.flatMap(listReplicationToolHosts)).toEqual([]);
+  expect(sentinels.flatMap((each) => listStaleSentinelEntries(cluster.topology, 1, each))).toEqual([]);
 });
 
 it("the backlog is not read after a lossless switchover", async () => {
-  const keeper = new LostWritesKeeper(cluster.ctx, null);
-  keeper.looked(await cluster.settled());
-  await cluster.write("before", "1");
+  const tracker = new LostWritesRecorder(cluster.ctx, null);
+  tracker.onSnapshot(await cluster.waitForConvergence());
+  await cluster.writeReplicated("before", "1");
   await switchover(cluster.ctx, { to: null, reason: null }, new AbortController().signal);
-  const snapshot = await cluster.settled();
+  const snapshot = await cluster.waitForConvergence();
   const before = await countPartialResyncs();
-  keeper.looked(snapshot);
-  const recorded = await until(async () => (await readPartings(cluster.runtime.store))[0], {
-    deadlineMs: 20_000,
+  tracker.onSnapshot(snapshot);
+  const recorded = await pollUntil(async () => (await readDivergencePoints(cluster.runtime.store))[0], {
+    timeoutMs: 20_000,
   });
   expect(await countPartialResyncs()).toBe(before);
   expect(recorded).toMatchObject({ to: snapshot.master?.node, copied: false });

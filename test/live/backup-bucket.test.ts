@@ -2,60 +2,60 @@ import { appendFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { BUCKET, stubCredentials } from "../kit/s3.ts";
-import { shared } from "../kit/shared-cluster.ts";
-import { lacksSwift, startSwift, type Swift } from "../kit/swift.ts";
+import { TEST_BUCKET, stubAwsCredentials } from "../kit/s3.ts";
+import { useSharedFixture } from "../kit/shared-cluster.ts";
+import { shouldSkipSwiftTests, startSwift, type SwiftServer } from "../kit/swift.ts";
 
-beforeEach(stubCredentials);
+beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
 
-async function start(): Promise<{ swift: Swift; cluster: LiveCluster }> {
+async function startClusterWithBucket(): Promise<{ swift: SwiftServer; cluster: LiveCluster }> {
   const swift = await startSwift();
-  await swift.createBucket(BUCKET);
+  await swift.createBucket(TEST_BUCKET);
   const cluster = await LiveCluster.create();
-  const s3 = `{ url: "s3://${BUCKET}/redis", endpoint: "${swift.endpoint}" }`;
+  const s3 = `{ url: "s3://${TEST_BUCKET}/redis", endpoint: "${swift.endpoint}" }`;
   appendFileSync(join(cluster.dir, "vedette.yaml"), `backup: { s3: ${s3} }\n`);
   await cluster.up();
   return { swift, cluster };
 }
 
-describe.skipIf(lacksSwift())("a cluster whose backups go to a bucket", () => {
-  const made = shared(start, async ({ swift, cluster }) => {
+describe.skipIf(shouldSkipSwiftTests())("a cluster whose backups go to a bucket", () => {
+  const getFixture = useSharedFixture(startClusterWithBucket, async ({ swift, cluster }) => {
     await cluster.destroy();
     await swift.stop();
   });
   let cluster: LiveCluster;
-  const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+  const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
   beforeEach(async () => {
-    cluster = made().cluster;
-    await cluster.settled();
-    await cluster.call(await cluster.master(), "SET", "kept", "value");
-    await cluster.eventually("every replica has it", ({ nodes }) =>
+    cluster = getFixture().cluster;
+    await cluster.waitForConvergence();
+    await cluster.call(await cluster.getMaster(), "SET", "kept", "value");
+    await cluster.waitFor("every replica has it", ({ nodes }) =>
       nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
     );
   });
 
   it("makes, lists, verifies, restores and deletes them there, and leaves nothing on this machine", async () => {
-    const made = await run("backup", "--json");
-    expect(made.code, made.err).toBe(0);
-    const { id } = JSON.parse(made.out) as BackupManifest;
+    const created = await run("backup", "--json");
+    expect(created.code, created.err).toBe(0);
+    const { id } = JSON.parse(created.out) as BackupManifest;
     const { backups } = JSON.parse((await run("backup", "list", "--json")).out) as {
       backups: { target: string }[];
     };
-    expect(backups).toMatchObject([{ id, verified: true, keys: 1, target: `s3://${BUCKET}/redis` }]);
+    expect(backups).toMatchObject([{ id, verified: true, keys: 1, target: `s3://${TEST_BUCKET}/redis` }]);
     expect(readdirSync(cluster.dir)).not.toContain("backups");
     expect((await run("backup", "verify", "--all")).code).toBe(0);
-    await cluster.call(await cluster.master(), "FLUSHALL");
+    await cluster.call(await cluster.getMaster(), "FLUSHALL");
     const restored = await run("restore", "latest", "--yes");
     expect(restored.code, restored.err).toBe(0);
-    await cluster.settled();
-    expect(await cluster.call(await cluster.master(), "GET", "kept")).toBe("value");
+    await cluster.waitForConvergence();
+    expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("value");
     expect((await run("restore", "--commit", "--yes")).code).toBe(0);
     expect((await run("backup", "delete", id, "--force", "--yes")).code).toBe(0);
-    expect((await run("backup", "list")).out).toContain(`no backups in s3://${BUCKET}/redis`);
+    expect((await run("backup", "list")).out).toContain(`no backups in s3://${TEST_BUCKET}/redis`);
   });
 
   it("says what is wrong, and keeps no secret in it", async () => {
@@ -66,7 +66,7 @@ describe.skipIf(lacksSwift())("a cluster whose backups go to a bucket", () => {
       expect.stringMatching(/s3:\/\/vedette-backups.*credentials/),
     ]);
     expect(refused.err).not.toContain("wrong-secret");
-    stubCredentials();
+    stubAwsCredentials();
     expect(await run("backup", "--to", "s3://no-such-bucket/x")).toMatchObject({
       code: 1,
       err: expect.stringContaining("no-such-bucket"),
@@ -76,6 +76,6 @@ describe.skipIf(lacksSwift())("a cluster whose backups go to a bucket", () => {
       code: 1,
       err: expect.stringContaining("no good one"),
     });
-    expect(await cluster.call(await cluster.master(), "GET", "kept")).toBe("value");
+    expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("value");
   });
 });

@@ -1,71 +1,74 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { until } from "../../src/clock.ts";
-import { spansOf } from "../../src/operations/backup/archive/chain.ts";
-import { chainsOf } from "../../src/operations/backup/archive/chain-store.ts";
-import { ownerOf } from "../../src/operations/backup/kept/owner.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { listRecoveryWindows } from "../../src/operations/backup/archive/chain.ts";
+import { readChainCatalog } from "../../src/operations/backup/archive/chain-store.ts";
+import { loadBackupOwner } from "../../src/operations/backup/kept/owner.ts";
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
 import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
-import { readAllTypes, writeAllTypes, type Client } from "../kit/all-types.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { readAllTypes, writeAllTypes, type CommandClient } from "../kit/all-types.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { CURRENT_SERVERS, REDIS_8 } from "../kit/current-servers.ts";
-import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-const TOPOLOGY = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL}security: { auth: acl }\n`;
+const TOPOLOGY = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}security: { auth: acl }\n`;
 /** Long enough for a backup to begin before it ends, also on a busy machine: ms. */
 const TTL_MS = 8_000;
 
 async function run(cluster: LiveCluster, ...args: string[]): Promise<string> {
-  const { code, out, err } = await vedetteInline(cluster.dir, ...args);
+  const { code, out, err } = await runVedetteInProcess(cluster.dir, ...args);
   expect(code, `${args.join(" ")}\n${out}${err}`).toBe(0);
   return out;
 }
 
 async function waitUntilAfter(time: number): Promise<void> {
-  expect(await until(async () => Date.now() > time, { deadlineMs: 30_000 })).toBe(true);
+  expect(await pollUntil(async () => Date.now() > time, { timeoutMs: 30_000 })).toBe(true);
 }
 
 for (const server of CURRENT_SERVERS)
   describe.skipIf(server.isSkipped)(`backups on ${server.name}`, () => {
-    const shared = sharedCluster(() =>
-      LiveCluster.started(`${TOPOLOGY}${server.yaml}backup: { pointInTime: true, archiveEvery: 1h }\n`),
+    const getCluster = useSharedCluster(() =>
+      LiveCluster.createAndStart(
+        `${TOPOLOGY}${server.yaml}backup: { pointInTime: true, archiveEvery: 1h }\n`,
+      ),
     );
     let cluster: LiveCluster;
-    let master: Client;
+    let master: CommandClient;
     let storeDir: string;
     let storeCount = 0;
 
-    const clientOf = (node: string): Client => ({
+    const createClient = (node: string): CommandClient => ({
       call: (command, ...args) => cluster.call(node, command, ...args.map(String)),
     });
     const runOnStore = (...args: string[]) => run(cluster, ...args, "--to", storeDir);
     /** The key that this writes is behind all earlier writes in the replication stream. */
-    const replicate = () => cluster.write("replicated", "1");
+    const waitForReplication = () => cluster.writeReplicated("replicated", "1");
 
     beforeEach(async () => {
-      cluster = shared();
-      await cluster.settled();
-      master = clientOf(await cluster.master());
+      cluster = getCluster();
+      await cluster.waitForConvergence();
+      master = createClient(await cluster.getMaster());
       await master.call("FLUSHALL");
       storeDir = join(cluster.dir, `store-${storeCount++}`);
     });
 
     async function backUp(...args: string[]): Promise<BackupManifest> {
-      await replicate();
+      await waitForReplication();
       return JSON.parse(await runOnStore("backup", "--json", ...args)) as BackupManifest;
     }
 
     async function restore(...args: string[]): Promise<void> {
       await runOnStore("restore", ...args, "--yes");
       await run(cluster, "restore", "--commit", "--yes");
-      await cluster.runtime.stopSteward(5_000);
-      await cluster.settled();
+      await cluster.runtime.stopSupervisor(5_000);
+      await cluster.waitForConvergence();
     }
 
     async function expectOnEveryNode(contents: Record<string, unknown>): Promise<void> {
-      for (const node of cluster.redis()) expect(await readAllTypes(clientOf(node)), node).toEqual(contents);
+      for (const node of cluster.listDataNodeIds())
+        expect(await readAllTypes(createClient(node)), node).toEqual(contents);
     }
 
     /** Writes hashes with a field that expires at `time`, in both encodings, and 30 hashes that expire entirely. */
@@ -99,22 +102,25 @@ for (const server of CURRENT_SERVERS)
 
     it("recovers every data type to a point in time", async () => {
       await writeAllTypes(master, "in the base");
-      await replicate();
+      await waitForReplication();
       await runOnStore("backup", "archive");
       await writeAllTypes(master, "in the increment");
       await writeExpiringFields(Date.now() + 2_500);
       const contents = await readAllTypes(master);
-      await replicate();
+      await waitForReplication();
       const time = Math.ceil(Date.now() / 1000) * 1000;
       await waitUntilAfter(time + 1_000);
       await writeAllTypes(master, "too late");
-      await replicate();
+      await waitForReplication();
       const isArchived = async () => {
         await runOnStore("backup", "archive");
-        const { own } = await chainsOf(new DirectoryStore(storeDir), await ownerOf(cluster.ctx));
-        return spansOf(own).some(({ until: end }) => end > time + 1_000);
+        const { own } = await readChainCatalog(
+          new DirectoryStore(storeDir),
+          await loadBackupOwner(cluster.ctx),
+        );
+        return listRecoveryWindows(own).some(({ until: end }) => end > time + 1_000);
       };
-      expect(await until(isArchived, { deadlineMs: 30_000, everyMs: 500 })).toBe(true);
+      expect(await pollUntil(isArchived, { timeoutMs: 30_000, intervalMs: 500 })).toBe(true);
       await restore("--to-time", new Date(time).toISOString());
       await expectOnEveryNode(contents);
       expect(await master.call("HKEYS", "small")).toEqual(["persistent"]);
@@ -130,7 +136,7 @@ for (const server of CURRENT_SERVERS)
       await runOnStore("restore", "latest", "--dry-run");
       await runOnStore("backup", "verify", "latest", "--full");
 
-      await until(async () => (await master.call("DBSIZE")) === 3, { deadlineMs: 30_000 });
+      await pollUntil(async () => (await master.call("DBSIZE")) === 3, { timeoutMs: 30_000 });
       await backUp();
       const shown = JSON.parse(await runOnStore("backup", "show", first.id, "--json")) as BackupManifest;
       expect(shown.fall, "expiry is not a drop in the key count").toBeNull();
@@ -149,7 +155,7 @@ for (const server of CURRENT_SERVERS)
           redis.call('HPEXPIRE', 'steady:' .. key, field * 200 + key * 20, 'FIELDS', 1, field)
         end end`;
       await master.call("EVAL", script, 0);
-      for (const node of cluster.redis())
+      for (const node of cluster.listDataNodeIds())
         expect((await backUp("--from", node)).verified).toMatchObject({ ok: true });
     });
 
@@ -158,7 +164,7 @@ for (const server of CURRENT_SERVERS)
       const manifest = await backUp();
       for (const { fieldTtls } of manifest.expected.samples) if (fieldTtls) fieldTtls.digest = "other";
       writeFileSync(join(storeDir, `${manifest.id}.json`), JSON.stringify(manifest));
-      const { code, out } = await vedetteInline(
+      const { code, out } = await runVedetteInProcess(
         cluster.dir,
         "backup",
         "verify",
@@ -171,12 +177,12 @@ for (const server of CURRENT_SERVERS)
     });
 
     it("restores a backup that the Redis on the PATH has created", async () => {
-      const old = await LiveCluster.started(TOPOLOGY);
+      const old = await LiveCluster.createAndStart(TOPOLOGY);
       onTestFinished(() => old.destroy());
-      const oldMaster = await old.master();
+      const oldMaster = await old.getMaster();
       // Redis 7.0 prints this score as 0.10000000000000001, and later versions print 0.1.
       await old.call(oldMaster, "ZADD", "scores", "0.1", "member");
-      await old.write("replicated", "1");
+      await old.writeReplicated("replicated", "1");
       const { id } = JSON.parse(await run(old, "backup", "--json", "--to", storeDir)) as BackupManifest;
       await restore(id);
       expect(await master.call("ZSCORE", "scores", "member")).toBe("0.1");

@@ -1,30 +1,32 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
-import { s3Store } from "../../src/operations/backup/store/open-store.ts";
-import { vedetteInline } from "../kit/cli.ts";
-import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
-import { BUCKET, settings, stubCredentials } from "../kit/s3.ts";
+import { openS3Store } from "../../src/operations/backup/store/open-store.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
+import { TEST_BUCKET, createS3Settings, stubAwsCredentials } from "../kit/s3.ts";
 import { EXTENDED } from "../kit/seldom.ts";
-import { shared } from "../kit/shared-cluster.ts";
-import { PAGE, startSwift, type Swift } from "../kit/swift.ts";
+import { useSharedFixture } from "../kit/shared-cluster.ts";
+import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../kit/swift.ts";
 
-beforeEach(stubCredentials);
+beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
 
-async function start(): Promise<{ swift: Swift; cluster: LiveCluster }> {
+async function startClusterWithBucket(): Promise<{ swift: SwiftServer; cluster: LiveCluster }> {
   const swift = await startSwift();
-  await swift.createBucket(BUCKET);
-  await swift.enableVersioning(BUCKET);
-  const s3 = `{ url: "s3://${BUCKET}/default", endpoint: "${swift.endpoint}" }`;
+  await swift.createBucket(TEST_BUCKET);
+  await swift.enableVersioning(TEST_BUCKET);
+  const s3 = `{ url: "s3://${TEST_BUCKET}/default", endpoint: "${swift.endpoint}" }`;
   const keep = "{ hourly: 0, daily: 1, weekly: 0, monthly: 0 }";
   const backup = `backup: { s3: ${s3}, keep: ${keep}, pointInTime: true, archiveEvery: 1h }\n`;
-  const cluster = await LiveCluster.started(`redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL}${backup}`);
+  const cluster = await LiveCluster.createAndStart(
+    `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}${backup}`,
+  );
   return { swift, cluster };
 }
 
 describe("backups in a bucket with versioning", EXTENDED, () => {
-  const made = shared(start, async ({ swift, cluster }) => {
+  const getFixture = useSharedFixture(startClusterWithBucket, async ({ swift, cluster }) => {
     await cluster.destroy();
     await swift.stop();
   });
@@ -33,23 +35,23 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
   let prefix: string;
 
   beforeEach(async () => {
-    cluster = made().cluster;
+    cluster = getFixture().cluster;
     prefix = `folder-${folderCount++}`;
-    await cluster.settled();
+    await cluster.waitForConvergence();
   });
 
-  const openStore = () => s3Store(settings({ endpoint: made().swift.endpoint, prefix }));
-  const attempt = (...args: string[]) =>
-    vedetteInline(cluster.dir, ...args, "--to", `s3://${BUCKET}/${prefix}`);
+  const openStore = () => openS3Store(createS3Settings({ endpoint: getFixture().swift.endpoint, prefix }));
+  const tryRun = (...args: string[]) =>
+    runVedetteInProcess(cluster.dir, ...args, "--to", `s3://${TEST_BUCKET}/${prefix}`);
 
   async function run(...args: string[]): Promise<string> {
-    const { code, out, err } = await attempt(...args);
+    const { code, out, err } = await tryRun(...args);
     expect(code, err).toBe(0);
     return out;
   }
 
   async function backUp(value: string): Promise<string> {
-    await cluster.write("key", value);
+    await cluster.writeReplicated("key", value);
     return (JSON.parse(await run("backup", "--json")) as BackupManifest).id;
   }
 
@@ -60,11 +62,11 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
   }
 
   async function restoreAndRead(...args: string[]): Promise<unknown> {
-    await cluster.write("key", "not restored");
+    await cluster.writeReplicated("key", "not restored");
     await run("restore", ...args, "--yes");
     await run("restore", "--commit", "--yes");
-    await cluster.runtime.stopSteward(5_000);
-    return cluster.call(await cluster.master(), "GET", "key");
+    await cluster.runtime.stopSupervisor(5_000);
+    return cluster.call(await cluster.getMaster(), "GET", "key");
   }
 
   it("lists and restores a backup after every object was deleted", async () => {
@@ -83,7 +85,7 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
   it("asks which backup is meant when the data of the newest one is hidden", async () => {
     const [older, newer] = [await backUp("older"), await backUp("newer")];
     await deleteObjects(new RegExp(`^${newer}\\.rdb`));
-    expect(await attempt("restore", "latest", "--yes")).toMatchObject({
+    expect(await tryRun("restore", "latest", "--yes")).toMatchObject({
       code: 2,
       err: expect.stringContaining(`vedette restore ${older}, or vedette restore ${newer}`),
     });
@@ -104,11 +106,11 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
 
   it("recovers to a point in time from a hidden archive", async () => {
     await run("backup", "archive");
-    await cluster.write("key", "archived");
+    await cluster.writeReplicated("key", "archived");
     const time = Math.ceil(Date.now() / 1000) * 1000;
     const isArchived = async () =>
       (JSON.parse(await run("backup", "archive", "--json")) as { until: number }).until > time;
-    expect(await until(isArchived, { deadlineMs: 30_000, everyMs: 500 })).toBe(true);
+    expect(await pollUntil(isArchived, { timeoutMs: 30_000, intervalMs: 500 })).toBe(true);
     const toTime = ["--to-time", new Date(time).toISOString()];
     await deleteObjects(/\.aof/);
     await run("restore", ...toTime, "--dry-run");
@@ -119,13 +121,14 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
 
   it("reads the newest hidden version when the versions fill more than one page", async () => {
     const store = await openStore();
-    for (let version = 1; version <= PAGE + 1; version += 1) await store.replace("a.json", String(version));
+    for (let version = 1; version <= SWIFT_PAGE_SIZE + 1; version += 1)
+      await store.replace("a.json", String(version));
     await store.replace("b.json", "b");
     await store.replace("c.json", "c");
     await deleteObjects();
-    for (let markers = 1; markers <= PAGE; markers += 1) await store.delete("b.json");
+    for (let markers = 1; markers <= SWIFT_PAGE_SIZE; markers += 1) await store.delete("b.json");
     const view = await store.includeHidden?.("");
     const texts = await Promise.all(["a.json", "b.json", "c.json"].map(async (name) => view?.read(name)));
-    expect(texts).toEqual([String(PAGE + 1), "b", "c"]);
+    expect(texts).toEqual([String(SWIFT_PAGE_SIZE + 1), "b", "c"]);
   });
 });

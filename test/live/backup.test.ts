@@ -17,90 +17,90 @@ import { Readable } from "node:stream";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { VedetteError } from "../../src/errors.ts";
-import { backup as backupWith } from "../../src/operations/backup/backup.ts";
-import { deleteVerb } from "../../src/operations/backup/kept/delete-backups.ts";
-import { ownerOf } from "../../src/operations/backup/kept/owner.ts";
-import { pruneVerb } from "../../src/operations/backup/kept/retention.ts";
+import { createBackup as backupWith } from "../../src/operations/backup/backup.ts";
+import { deleteBackupsOperation } from "../../src/operations/backup/kept/delete-backups.ts";
+import { loadBackupOwner } from "../../src/operations/backup/kept/owner.ts";
+import { pruneBackupsOperation } from "../../src/operations/backup/kept/retention.ts";
 import type { BackupRequest } from "../../src/operations/backup/take.ts";
-import { totalOf, type BackupManifest } from "../../src/operations/backup/manifest.ts";
-import { withScratch } from "../../src/operations/backup/proof/scratch-server.ts";
+import { sumKeyCounts, type BackupManifest } from "../../src/operations/backup/manifest.ts";
+import { withScratchServer } from "../../src/operations/backup/proof/scratch-server.ts";
 import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
 import { verifyBackups } from "../../src/operations/backup/verify-backups.ts";
 import type { Context } from "../../src/operations/context.ts";
-import { readHistory } from "../../src/runtimes/history.ts";
+import { readHistoryFile } from "../../src/runtimes/history.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
-import type { Program, RedisProgram, Runtime } from "../../src/runtimes/runtime.ts";
-import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { freePorts, LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
-import { Writer } from "../kit/writer.ts";
+import type { BinaryInvocation, RedisBinaryName, Runtime } from "../../src/runtimes/runtime.ts";
+import { runVedetteInProcess, spawnVedette } from "../kit/cli.ts";
+import { reserveTestPorts, LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { TrackingWriter } from "../kit/writer.ts";
 import { waitFor } from "../kit/wait-timeout.ts";
 
-const shared = sharedCluster(() => LiveCluster.started(ONE_SENTINEL));
+const getCluster = useSharedCluster(() => LiveCluster.createAndStart(ONE_SENTINEL_YAML));
 let cluster: LiveCluster;
 let dir: string;
 
 beforeEach(async () => {
-  cluster = shared();
+  cluster = getCluster();
   dir = cluster.topology.backupDir;
-  await cluster.settled();
+  await cluster.waitForConvergence();
 });
 
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-const store = () => new DirectoryStore(dir);
-const backup = (ctx: Context, signal: AbortSignal, wish: Partial<BackupRequest> = {}) =>
-  backupWith(ctx, { store: store(), from: null, full: false, ...wish }, signal);
-const never = new AbortController().signal;
-const listing = () => readdirSync(dir).toSorted();
+const createStore = () => new DirectoryStore(dir);
+const takeBackup = (ctx: Context, signal: AbortSignal, request: Partial<BackupRequest> = {}) =>
+  backupWith(ctx, { store: createStore(), from: null, full: false, ...request }, signal);
+const neverAborted = new AbortController().signal;
+const listBackupFiles = () => readdirSync(dir).toSorted();
 
 /** Every key with its serialized value and time to live, per database. */
-async function contents(redis: RedisConnection): Promise<Record<string, unknown>> {
-  const found: Record<string, unknown> = {};
+async function readKeyspace(redis: RedisConnection): Promise<Record<string, unknown>> {
+  const keyspace: Record<string, unknown> = {};
   for (const database of [0, 3]) {
     await redis.call("SELECT", database);
     for (const key of (await redis.call("KEYS", "*")) as string[]) {
       const dump = String(
         await redis.call("EVAL", "return redis.sha1hex(redis.call('DUMP', KEYS[1]))", 1, key),
       );
-      found[`${database}/${key}`] = [dump, await redis.call("PEXPIRETIME", key)];
+      keyspace[`${database}/${key}`] = [dump, await redis.call("PEXPIRETIME", key)];
     }
   }
-  return found;
+  return keyspace;
 }
 
 /** The data that a server of its own finds in the backup. */
-async function loaded(file: string): Promise<Record<string, unknown>> {
-  const home = mkdtempSync(join(tmpdir(), "vedette-load-"));
-  writeFileSync(join(home, "dump.rdb"), gunzipSync(readFileSync(file)));
-  const port = await freePorts(1);
+async function loadBackupKeyspace(file: string): Promise<Record<string, unknown>> {
+  const tempDir = mkdtempSync(join(tmpdir(), "vedette-load-"));
+  writeFileSync(join(tempDir, "dump.rdb"), gunzipSync(readFileSync(file)));
+  const port = await reserveTestPorts(1);
   const server = spawn(
     "redis-server",
-    ["--port", String(port), "--bind", "127.0.0.1", "--dir", home, "--save", ""],
+    ["--port", String(port), "--bind", "127.0.0.1", "--dir", tempDir, "--save", ""],
     {
       stdio: "ignore",
     },
   );
-  const ended = new Promise((resolve) => server.once("exit", resolve));
+  const exited = new Promise((resolve) => server.once("exit", resolve));
   try {
-    const open = () => connect({ host: "127.0.0.1", port, deadlineMs: 500 }).catch(() => null);
-    const redis = await until(open, { deadlineMs: 10_000 });
+    const tryConnect = () => connect({ host: "127.0.0.1", port, timeoutMs: 500 }).catch(() => null);
+    const redis = await pollUntil(tryConnect, { timeoutMs: 10_000 });
     if (redis === null) throw new Error("the scratch server did not start");
-    return await contents(redis).finally(() => redis.close());
+    return await readKeyspace(redis).finally(() => redis.close());
   } finally {
     server.kill("SIGKILL");
-    await ended;
-    rmSync(home, { recursive: true, force: true });
+    await exited;
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 
-async function onMaster<T>(use: (redis: RedisConnection) => Promise<T>): Promise<T> {
-  const { master } = await cluster.look();
+async function withMaster<T>(use: (redis: RedisConnection) => Promise<T>): Promise<T> {
+  const { master } = await cluster.observe();
   if (master === null) throw new Error("no master");
   const { host, port } = master;
-  const redis = await connect({ host, port, ...cluster.ctx.access, deadlineMs: 2_000 });
+  const redis = await connect({ host, port, ...cluster.ctx.access, timeoutMs: 2_000 });
   return use(redis).finally(() => redis.close());
 }
 
@@ -115,19 +115,19 @@ function withRuntime(changes: Partial<Runtime>): Context {
 
 describe("a backup", () => {
   it("of an empty cluster works", async () => {
-    const manifest = await backup(cluster.ctx, never);
+    const manifest = await takeBackup(cluster.ctx, neverAborted);
     expect(manifest).toMatchObject({ expected: { keys: {} }, verified: { ok: true, samples: 0 } });
-    expect(await loaded(join(dir, manifest.file))).toEqual({});
+    expect(await loadBackupKeyspace(join(dir, manifest.file))).toEqual({});
   });
 
   it("is not refused for answers that come late, as all do for one that gives way on a busy machine", async () => {
-    await onAll("CLIENT", "PAUSE", "1500", "ALL");
-    const { code, err } = await vedetteInline(cluster.dir, "backup");
+    await callAllNodes("CLIENT", "PAUSE", "1500", "ALL");
+    const { code, err } = await runVedetteInProcess(cluster.dir, "backup");
     expect(code, err).toBe(0);
   });
 
   it("holds every key of every type and database, and says so", async () => {
-    await onMaster(async (redis) => {
+    await withMaster(async (redis) => {
       for (let n = 0; n < 300; n += 1) await redis.call("SET", `text:${n}`, "x".repeat(n));
       await redis.call("SET", "going", "soon", "PXAT", Date.now() + 3_600_000);
       await redis.call("RPUSH", "list", "a", "b");
@@ -139,10 +139,10 @@ describe("a backup", () => {
       await redis.call("SET", "elsewhere", "value");
       await redis.call("WAIT", 2, 2_000);
     });
-    const snapshot = await cluster.look();
-    const manifest = await backup(cluster.ctx, never);
+    const snapshot = await cluster.observe();
+    const manifest = await takeBackup(cluster.ctx, neverAborted);
 
-    expect(listing()).toEqual([`${manifest.id}.json`, manifest.file]);
+    expect(listBackupFiles()).toEqual([`${manifest.id}.json`, manifest.file]);
     expect(manifest.id).toMatch(/^dump-\d{8}-\d{6}$/);
     expect(readManifest(manifest.id)).toEqual(manifest);
     expect(manifest).toMatchObject({
@@ -164,13 +164,13 @@ describe("a backup", () => {
     expect(types.has("string")).toBe(true);
 
     const rdb = readFileSync(join(dir, manifest.file));
-    const sum = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
-    expect([manifest.bytes, manifest.sha256]).toEqual([rdb.length, sum(rdb)]);
-    expect(manifest.rdb).toEqual({ bytes: gunzipSync(rdb).length, sha256: sum(gunzipSync(rdb)) });
+    const sha256Hex = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
+    expect([manifest.bytes, manifest.sha256]).toEqual([rdb.length, sha256Hex(rdb)]);
+    expect(manifest.rdb).toEqual({ bytes: gunzipSync(rdb).length, sha256: sha256Hex(gunzipSync(rdb)) });
     expect(statSync(dir).mode & 0o777).toBe(0o700);
-    for (const name of listing()) expect(statSync(join(dir, name)).mode & 0o777).toBe(0o600);
-    expect(await loaded(join(dir, manifest.file))).toEqual(await onMaster(contents));
-    expect(readHistory(cluster.runtime.paths.history).at(-1)).toMatchObject({
+    for (const name of listBackupFiles()) expect(statSync(join(dir, name)).mode & 0o777).toBe(0o600);
+    expect(await loadBackupKeyspace(join(dir, manifest.file))).toEqual(await withMaster(readKeyspace));
+    expect(readHistoryFile(cluster.runtime.paths.history).at(-1)).toMatchObject({
       kind: "backup",
       node: manifest.source.node,
       by: "vedette backup",
@@ -178,15 +178,15 @@ describe("a backup", () => {
   });
 
   it("under a writing client holds everything that was confirmed before it began", async () => {
-    const writer = new Writer(cluster, "busy:").start();
+    const writer = new TrackingWriter(cluster, "busy:").start();
     try {
-      await writer.wroteAgain();
+      await writer.waitForWrite();
       const before = [...writer.confirmed];
-      const manifest = await backup(cluster.ctx, never);
+      const manifest = await takeBackup(cluster.ctx, neverAborted);
       expect(writer.confirmed.length).toBeGreaterThan(before.length);
-      const found = await loaded(join(dir, manifest.file));
-      expect(before.filter((number) => found[`0/busy:${number}`] === undefined)).toEqual([]);
-      expect(Object.keys(found)).toHaveLength(totalOf(manifest.expected.keys));
+      const keyspace = await loadBackupKeyspace(join(dir, manifest.file));
+      expect(before.filter((number) => keyspace[`0/busy:${number}`] === undefined)).toEqual([]);
+      expect(Object.keys(keyspace)).toHaveLength(sumKeyCounts(manifest.expected.keys));
       // Exact, though writes went on: its source was counted in the instant of the snapshot.
       expect(manifest.verified).toMatchObject({ ok: true, keys: manifest.expected.keys });
       expect(manifest.expected.keys["db0"]).toBeLessThan(writer.confirmed.length + before.length + 400);
@@ -196,118 +196,120 @@ describe("a backup", () => {
   });
 
   it("goes on without comparing values where no script may run, and names what it cannot do without", async () => {
-    const user = cluster.ctx.accessOf("backup").username ?? "default";
-    const allow = (...rules: string[]) => onAll("ACL", "SETUSER", user, ...rules);
-    cluster.notes.length = 0;
-    await allow("-eval");
+    const user = cluster.ctx.getAccess("backup").username ?? "default";
+    const setAclRules = (...rules: string[]) => callAllNodes("ACL", "SETUSER", user, ...rules);
+    cluster.messages.length = 0;
+    await setAclRules("-eval");
     try {
-      const { verified } = await backup(cluster.ctx, never);
+      const { verified } = await takeBackup(cluster.ctx, neverAborted);
       expect(verified).toMatchObject({ ok: true, samples: 0 });
-      expect(cluster.notes.join("\n")).toContain("no values are compared, only keys are counted");
-      await allow("-time");
-      await expect(backup(cluster.ctx, never)).rejects.toMatchObject({
+      expect(cluster.messages.join("\n")).toContain("no values are compared, only keys are counted");
+      await setAclRules("-time");
+      await expect(takeBackup(cluster.ctx, neverAborted)).rejects.toMatchObject({
         cause: expect.objectContaining({ message: expect.stringContaining("'time'") }),
       });
     } finally {
-      await allow("+eval", "+time");
+      await setAclRules("+eval", "+time");
     }
   });
 
   it("comes from the master only when no replica has a link, and says so", async () => {
-    const master = await cluster.master();
-    const replicas = cluster.redis().filter((node) => node !== master);
+    const master = await cluster.getMaster();
+    const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
     await cluster.kill(...replicas);
-    cluster.notes.length = 0;
-    const manifest = await backup(cluster.ctx, never);
+    cluster.messages.length = 0;
+    const manifest = await takeBackup(cluster.ctx, neverAborted);
     await cluster.kill(master);
     await cluster.start(master); // without a replica since then, it counts no offset
-    await cluster.eventually("the master is back", ({ nodes }) =>
+    await cluster.waitFor("the master is back", ({ nodes }) =>
       nodes.some(({ node, state }) => node === master && state === "up"),
     );
-    const second = await backup(cluster.ctx, never);
+    const second = await takeBackup(cluster.ctx, neverAborted);
     await cluster.start(...replicas);
     expect(manifest.source).toMatchObject({ node: master, role: "master" });
     expect(second).toMatchObject({ expected: { offset: null }, verified: { ok: true } });
-    expect(cluster.notes).toContain(`taken from ${master}: the master, since no replica has a link to it`);
+    expect(cluster.messages).toContain(`taken from ${master}: the master, since no replica has a link to it`);
   });
 });
 
 /** A backup may be taken from any. */
-function onAll(...command: [string, ...string[]]): Promise<unknown[]> {
-  return Promise.all(cluster.redis().map((node) => cluster.call(node, ...command)));
+function callAllNodes(...command: [string, ...string[]]): Promise<unknown[]> {
+  return Promise.all(cluster.listDataNodeIds().map((node) => cluster.call(node, ...command)));
 }
 
 /** A save of some hundred keys is over in milliseconds; so slow a source is certainly in the middle of it. */
-const saveSlowly = (microsecondsPerKey: number) =>
-  onAll("CONFIG", "SET", "rdb-key-save-delay", String(microsecondsPerKey));
+const setKeySaveDelay = (microsecondsPerKey: number) =>
+  callAllNodes("CONFIG", "SET", "rdb-key-save-delay", String(microsecondsPerKey));
 
-async function saving(): Promise<boolean> {
-  const infos = await onAll("INFO", "persistence");
+async function isSaving(): Promise<boolean> {
+  const infos = await callAllNodes("INFO", "persistence");
   return infos.some((info) => String(info).includes("rdb_bgsave_in_progress:1"));
 }
 
-async function nothingSaves(): Promise<void> {
-  await saveSlowly(0);
-  expect(await until(async () => !(await saving()), { deadlineMs: 60_000, everyMs: 200 })).toBe(true);
+async function waitForSavesToFinish(): Promise<void> {
+  await setKeySaveDelay(0);
+  expect(await pollUntil(async () => !(await isSaving()), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
 }
 
-const left = () => readdirSync(cluster.topology.stateDir).filter((name) => name === "work");
+const listWorkDirs = () => readdirSync(cluster.topology.stateDir).filter((name) => name === "work");
 
 /** So many values of half a megabyte that nothing compresses; 0 deletes them. */
-async function fill(count: number): Promise<void> {
-  await onMaster(async (redis) => {
+async function writeLargeValues(count: number): Promise<void> {
+  await withMaster(async (redis) => {
     if (count === 0) await redis.call("DEL", ...Array.from({ length: 100 }, (_, i) => `fill:${i}`));
     for (let i = 0; i < count; i++) await redis.call("SET", `fill:${i}`, randomBytes(500_000));
   });
-  await cluster.settled();
+  await cluster.waitForConvergence();
 }
 
 describe("what fails leaves nothing behind", () => {
   // In a second try nobody has written anything yet.
   beforeEach(async () => {
-    const few = Array.from({ length: 100 }, (_, at) => [`text:${at}`, "x"]);
-    await cluster.call(await cluster.master(), "MSET", ...few.flat());
-    await cluster.write("text:0", "last");
+    const entries = Array.from({ length: 100 }, (_, index) => [`text:${index}`, "x"]);
+    await cluster.call(await cluster.getMaster(), "MSET", ...entries.flat());
+    await cluster.writeReplicated("text:0", "last");
   });
 
   it("when it is interrupted in the middle", async () => {
-    const end = new AbortController();
-    await saveSlowly(10_000);
-    const running = backup(cluster.ctx, end.signal);
-    const ended = expect(running).rejects.toThrow("enough");
-    expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
-    end.abort(new VedetteError("enough"));
-    await ended;
-    expect([listing(), left()]).toEqual([[], []]);
-    await nothingSaves();
-    expect((await backup(cluster.ctx, never)).verified?.ok).toBe(true); // the claim is free again
+    const controller = new AbortController();
+    await setKeySaveDelay(10_000);
+    const running = takeBackup(cluster.ctx, controller.signal);
+    const rejection = expect(running).rejects.toThrow("enough");
+    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
+    controller.abort(new VedetteError("enough"));
+    await rejection;
+    expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
+    await waitForSavesToFinish();
+    expect((await takeBackup(cluster.ctx, neverAborted)).verified?.ok).toBe(true); // the claim is free again
   });
 
   it("when what was stored is not the file that was checked", async () => {
     const { data } = cluster.runtime;
-    const other = Object.assign(Object.create(data) as typeof data, {
+    const tamperedData = Object.assign(Object.create(data) as typeof data, {
       read: async (_node: string, _path: string, start: number) =>
         Readable.from(start === 0 ? [Buffer.from("another file")] : []),
     });
-    await expect(backup(withRuntime({ data: other }), never)).rejects.toThrow(/another state in its file/);
-    expect([listing(), left()]).toEqual([[], []]);
+    await expect(takeBackup(withRuntime({ data: tamperedData }), neverAborted)).rejects.toThrow(
+      /another state in its file/,
+    );
+    expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
   });
 
   it("when the source goes away in the middle", async () => {
-    const master = await cluster.master();
-    const replicas = cluster.redis().filter((node) => node !== master);
-    await saveSlowly(10_000);
-    const running = backup(cluster.ctx, never);
-    const ended = expect(running).rejects.toThrow(/the connection was closed|ECONNREFUSED/);
-    expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
+    const master = await cluster.getMaster();
+    const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
+    await setKeySaveDelay(10_000);
+    const running = takeBackup(cluster.ctx, neverAborted);
+    const rejection = expect(running).rejects.toThrow(/the connection was closed|ECONNREFUSED/);
+    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
     await cluster.kill(...replicas);
-    await ended;
+    await rejection;
     await cluster.start(...replicas);
-    expect([listing(), left()]).toEqual([[], []]);
+    expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
   });
 
   it("when there is no more room", async () => {
-    await fill(4);
+    await writeLargeValues(4);
     // As a disk that is full after so much: a file may not grow further.
     const limited = `ulimit -f 512; exec ${process.execPath} ${resolve("dist/vedette.js")} backup`;
     const failed = spawnSync("bash", ["-c", limited], { cwd: cluster.dir, encoding: "utf8" });
@@ -315,136 +317,146 @@ describe("what fails leaves nothing behind", () => {
       1,
       expect.stringMatching(/writing dump-.* to .*\n.*no more/),
     ]);
-    expect([listing(), left()]).toEqual([[], []]);
-    expect((await backup(cluster.ctx, never)).verified?.ok).toBe(true);
-    await fill(0);
+    expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
+    expect((await takeBackup(cluster.ctx, neverAborted)).verified?.ok).toBe(true);
+    await writeLargeValues(0);
   });
 
-  const data = () => listing().filter((name) => name.startsWith("dump-") && !name.endsWith(".json"));
+  const listDataFiles = () =>
+    listBackupFiles().filter((name) => name.startsWith("dump-") && !name.endsWith(".json"));
   it.each([
     // Slow, and each look asks all nodes.
-    ["saving", saving, 20],
+    ["saving", isSaving, 20],
     ["storing", async () => readdirSync(dir).some((name) => name.startsWith(".tmp-")), 1],
-    ["verifying", async () => data().length > 0, 1],
-  ] as const)("when it is killed at %s", async (phase, reached, everyMs) => {
-    await (phase === "saving" ? saveSlowly(10_000) : fill(40));
+    ["verifying", async () => listDataFiles().length > 0, 1],
+  ] as const)("when it is killed at %s", async (phase, hasReachedPhase, intervalMs) => {
+    await (phase === "saving" ? setKeySaveDelay(10_000) : writeLargeValues(40));
     mkdirSync(dir, { recursive: true });
-    const running = vedetteRunning(cluster.dir, "backup");
-    const ended = once(running, "exit");
-    let said = "";
-    running.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
+    const running = spawnVedette(cluster.dir, "backup");
+    const exited = once(running, "exit");
+    let stderr = "";
+    running.stderr?.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
     // It lets everybody else on the machine go first.
-    const isThere = async () => (running.exitCode === null ? reached() : "it has ended");
-    const state = await waitFor<boolean | string>(`the phase ${phase}`, isThere, {
-      deadlineMs: 150_000,
-      everyMs,
+    const checkPhase = async () => (running.exitCode === null ? hasReachedPhase() : "it has ended");
+    const state = await waitFor<boolean | string>(`the phase ${phase}`, checkPhase, {
+      timeoutMs: 150_000,
+      intervalMs,
     }).finally(() => running.kill("SIGKILL"));
-    expect(state, said).toBe(true);
-    expect(await ended).toEqual([null, "SIGKILL"]);
-    await nothingSaves();
-    await fill(0);
-    const killed = data();
-    expect(listing().filter((name) => name.endsWith(".json"))).toEqual([]);
-    expect((await vedetteInline(cluster.dir, "backup", "list")).out).toContain("no backups");
-    const done = await vedetteInline(cluster.dir, "backup", "--json");
-    expect(done.code, done.err).toBe(0);
-    const made = JSON.parse(done.out) as BackupManifest;
-    expect(readdirSync(dir).toSorted()).toEqual([...killed, `${made.id}.json`, made.file].toSorted());
-    expect(left()).toEqual([]);
+    expect(state, stderr).toBe(true);
+    expect(await exited).toEqual([null, "SIGKILL"]);
+    await waitForSavesToFinish();
+    await writeLargeValues(0);
+    const leftoverFiles = listDataFiles();
+    expect(listBackupFiles().filter((name) => name.endsWith(".json"))).toEqual([]);
+    expect((await runVedetteInProcess(cluster.dir, "backup", "list")).out).toContain("no backups");
+    const result = await runVedetteInProcess(cluster.dir, "backup", "--json");
+    expect(result.code, result.err).toBe(0);
+    const manifest = JSON.parse(result.out) as BackupManifest;
+    expect(readdirSync(dir).toSorted()).toEqual(
+      [...leftoverFiles, `${manifest.id}.json`, manifest.file].toSorted(),
+    );
+    expect(listWorkDirs()).toEqual([]);
   });
 
   it("and a second backup is refused while one is under way", async () => {
-    await saveSlowly(10_000);
-    const first = backup(cluster.ctx, never);
-    expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
-    await saveSlowly(0);
-    await expect(backup(cluster.ctx, never)).rejects.toThrow(/another one .* is under way/);
+    await setKeySaveDelay(10_000);
+    const first = takeBackup(cluster.ctx, neverAborted);
+    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
+    await setKeySaveDelay(0);
+    await expect(takeBackup(cluster.ctx, neverAborted)).rejects.toThrow(/another one .* is under way/);
     const manifest = await first;
-    expect(listing()).toEqual([`${manifest.id}.json`, manifest.file]);
+    expect(listBackupFiles()).toEqual([`${manifest.id}.json`, manifest.file]);
   });
 
   it("and it waits for a save that is under way already", async () => {
-    await nothingSaves();
-    await saveSlowly(3_000);
-    await onAll("BGSAVE");
-    expect(await until(saving, { deadlineMs: 10_000 })).not.toBeNull();
-    await saveSlowly(0);
-    expect((await backup(cluster.ctx, never)).verified?.ok).toBe(true);
+    await waitForSavesToFinish();
+    await setKeySaveDelay(3_000);
+    await callAllNodes("BGSAVE");
+    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
+    await setKeySaveDelay(0);
+    expect((await takeBackup(cluster.ctx, neverAborted)).verified?.ok).toBe(true);
   });
 });
 
 describe("where no server can be had to load it", () => {
-  const withCheck = (path: string) => {
-    const program = async (name: RedisProgram) => {
+  const withRdbChecker = (path: string) => {
+    const findBinary = async (name: RedisBinaryName) => {
       if (name !== "redis-check-rdb") throw new VedetteError("looking for it: it is not here");
-      return { path, args: [], tls: [], address: ({ reach }: Parameters<Program["address"]>[0]) => reach };
+      return {
+        path,
+        args: [],
+        tlsArgs: [],
+        getAddress: ({ reach }: Parameters<BinaryInvocation["getAddress"]>[0]) => reach,
+      };
     };
-    return withRuntime({ program });
+    return withRuntime({ resolveBinary: findBinary });
   };
 
   it("redis-check-rdb reads it, and it counts as not verified", async () => {
-    const { path } = await cluster.runtime.program("redis-check-rdb");
-    expect((await backup(withCheck(path), never)).verified).toBeNull();
+    const { path } = await cluster.runtime.resolveBinary("redis-check-rdb");
+    expect((await takeBackup(withRdbChecker(path), neverAborted)).verified).toBeNull();
   });
 
   it("it is kept as what it is when that finds a fault, and when that is missing, too", async () => {
-    expect((await backup(withCheck("/bin/false"), never)).verified).toMatchObject({
+    expect((await takeBackup(withRdbChecker("/bin/false"), neverAborted)).verified).toMatchObject({
       ok: false,
       problems: [expect.stringContaining("false: exit code 1")],
     });
-    const none = withRuntime({
-      program: async () => {
+    const ctxWithoutBinaries = withRuntime({
+      resolveBinary: async () => {
         throw new VedetteError("looking for it: it is not here");
       },
     });
-    expect((await backup(none, never)).verified).toBeNull();
+    expect((await takeBackup(ctxWithoutBinaries, neverAborted)).verified).toBeNull();
   });
 });
 
 describe("a backup is good only when it holds what its source held", () => {
   /** A backup whose data lacks something that the source had: made of the same file, with keys taken out. */
-  async function without(...change: [command: string, ...args: string[]][]): Promise<BackupManifest> {
-    const manifest = await backup(cluster.ctx, never);
-    const home = mkdtempSync(join(tmpdir(), "vedette-forge-"));
+  async function createTamperedBackup(
+    ...commands: [command: string, ...args: string[]][]
+  ): Promise<BackupManifest> {
+    const manifest = await takeBackup(cluster.ctx, neverAborted);
+    const tempDir = mkdtempSync(join(tmpdir(), "vedette-forge-"));
     try {
-      const rdb = join(home, "dump.rdb");
+      const rdb = join(tempDir, "dump.rdb");
       writeFileSync(rdb, gunzipSync(readFileSync(join(dir, manifest.file))));
-      await forge(rdb, change);
+      await modifyRdb(rdb, commands);
       const bytes = readFileSync(rdb);
       const packed = gzipSync(bytes);
-      const sum = (of: Buffer) => createHash("sha256").update(of).digest("hex");
+      const sha256Hex = (buffer: Buffer) => createHash("sha256").update(buffer).digest("hex");
       writeFileSync(join(dir, manifest.file), packed);
       const forged = {
         ...manifest,
         bytes: packed.length,
-        sha256: sum(packed),
-        rdb: { bytes: bytes.length, sha256: sum(bytes) },
+        sha256: sha256Hex(packed),
+        rdb: { bytes: bytes.length, sha256: sha256Hex(bytes) },
       };
       writeFileSync(join(dir, `${manifest.id}.json`), JSON.stringify(forged));
       return forged;
     } finally {
-      rmSync(home, { recursive: true });
+      rmSync(tempDir, { recursive: true });
     }
   }
 
   /** Loads an RDB, changes something, and saves it in place. */
-  async function forge(rdb: string, change: [command: string, ...args: string[]][]): Promise<void> {
-    const use = { rdb, databases: 16, doing: "forging", signal: never };
-    await withScratch(cluster.ctx, use, async (redis) => {
+  async function modifyRdb(rdb: string, commands: [command: string, ...args: string[]][]): Promise<void> {
+    const scratchOptions = { rdb, databases: 16, action: "forging", signal: neverAborted };
+    await withScratchServer(cluster.ctx, scratchOptions, async (redis) => {
       await redis.call("REPLICAOF", "NO", "ONE");
-      for (const [command, ...args] of change) await redis.call(command, ...args);
+      for (const [command, ...args] of commands) await redis.call(command, ...args);
       await redis.call("SAVE");
     });
   }
 
-  async function verified(manifest: BackupManifest, full = false): Promise<BackupManifest> {
-    const wish = { store: store(), backups: [manifest], identities: [], full };
-    const [done] = await verifyBackups(cluster.ctx, wish, never);
-    return done ?? manifest;
+  async function verifyBackup(manifest: BackupManifest, full = false): Promise<BackupManifest> {
+    const request = { store: createStore(), backups: [manifest], identities: [], full };
+    const [result] = await verifyBackups(cluster.ctx, request, neverAborted);
+    return result ?? manifest;
   }
 
   beforeEach(async () => {
-    await onMaster(async (redis) => {
+    await withMaster(async (redis) => {
       await redis.call("SET", "going", "soon", "PXAT", Date.now() + 3_600_000);
       await redis.call("SADD", "set", ...Array.from({ length: 300 }, (_, i) => `member ${i}`));
       await redis.call("HSET", "hash", "field", "value");
@@ -453,82 +465,84 @@ describe("a backup is good only when it holds what its source held", () => {
   });
 
   it("and can be proved again at any time, every key if wished", async () => {
-    const manifest = await backup(cluster.ctx, never, { full: true });
+    const manifest = await takeBackup(cluster.ctx, neverAborted, { full: true });
     expect(manifest.verified?.digest).toMatch(/^v2:[0-9a-f]{32}$/);
-    const again = await verified(manifest, true);
-    expect(again.verified).toMatchObject({ ok: true, problems: [], digest: manifest.verified?.digest });
-    expect(readManifest(manifest.id).verified).toEqual(again.verified);
+    const reverified = await verifyBackup(manifest, true);
+    expect(reverified.verified).toMatchObject({ ok: true, problems: [], digest: manifest.verified?.digest });
+    expect(readManifest(manifest.id).verified).toEqual(reverified.verified);
   });
 
   it("fails every --full verification after a digest mismatch, not only the first", async () => {
-    const made = await backup(cluster.ctx, never);
-    const verified = made.verified && { ...made.verified, digest: "v2:other" };
-    writeFileSync(join(dir, `${made.id}.json`), JSON.stringify({ ...made, verified }));
+    const manifest = await takeBackup(cluster.ctx, neverAborted);
+    const verified = manifest.verified && { ...manifest.verified, digest: "v2:other" };
+    writeFileSync(join(dir, `${manifest.id}.json`), JSON.stringify({ ...manifest, verified }));
     const verify = async (...flags: string[]) =>
-      (await vedetteInline(cluster.dir, "backup", "verify", made.id, ...flags)).code;
+      (await runVedetteInProcess(cluster.dir, "backup", "verify", manifest.id, ...flags)).code;
     expect([await verify("--full"), await verify("--full")]).toEqual([1, 1]);
   });
 
   it("not when a single key is missing", async () => {
-    const forged = await without(["DEL", "hash"]);
-    expect((await verified(forged)).verified).toMatchObject({
+    const forged = await createTamperedBackup(["DEL", "hash"]);
+    expect((await verifyBackup(forged)).verified).toMatchObject({
       ok: false,
       problems: expect.arrayContaining([expect.stringMatching(/^db0: \d+ keys, and the source had \d+$/)]),
     });
   });
 
   it("not when a lifetime is gone, or a value of those that were read is another", async () => {
-    const lived = await verified(await without(["PERSIST", "going"]));
-    expect(lived.verified?.problems.join()).toMatch(/db0: 0 keys with a lifetime, and the source had 1/);
-    const manifest = await backup(cluster.ctx, never);
+    const withoutTtl = await verifyBackup(await createTamperedBackup(["PERSIST", "going"]));
+    expect(withoutTtl.verified?.problems.join()).toMatch(/db0: 0 keys with a lifetime, and the source had 1/);
+    const manifest = await takeBackup(cluster.ctx, neverAborted);
     const [sample] = manifest.expected.samples.filter(({ db, type }) => db === 0 && type === "string");
-    const changed = await verified(await without(["SET", sample?.key ?? "", "other", "KEEPTTL"]));
-    const known = changed.expected.samples.some(({ db, key }) => db === 0 && key === sample?.key);
-    if (known) expect(changed.verified?.problems.join()).toContain("has another value");
+    const changed = await verifyBackup(
+      await createTamperedBackup(["SET", sample?.key ?? "", "other", "KEEPTTL"]),
+    );
+    const isSampled = changed.expected.samples.some(({ db, key }) => db === 0 && key === sample?.key);
+    if (isSampled) expect(changed.verified?.problems.join()).toContain("has another value");
   });
 
   it("not when the file is truncated, or a bit of it flipped", async () => {
-    const manifest = await backup(cluster.ctx, never);
+    const manifest = await takeBackup(cluster.ctx, neverAborted);
     const file = join(dir, manifest.file);
     const bytes = readFileSync(file);
     writeFileSync(file, bytes.subarray(0, bytes.length - 100));
-    expect((await verified(manifest)).verified).toMatchObject({ ok: false });
+    expect((await verifyBackup(manifest)).verified).toMatchObject({ ok: false });
     const flipped = Buffer.from(bytes);
-    const at = Math.floor(bytes.length / 2);
-    flipped[at] = (flipped[at] ?? 0) ^ 1;
+    const offset = Math.floor(bytes.length / 2);
+    flipped[offset] = (flipped[offset] ?? 0) ^ 1;
     writeFileSync(file, flipped);
-    expect((await verified(manifest)).verified).toMatchObject({ ok: false });
+    expect((await verifyBackup(manifest)).verified).toMatchObject({ ok: false });
     expect(readManifest(manifest.id).verified?.problems.length).toBe(1);
     writeFileSync(file, bytes);
-    expect((await verified(manifest)).verified).toMatchObject({ ok: true });
+    expect((await verifyBackup(manifest)).verified).toMatchObject({ ok: true });
   });
 });
 
 describe("the commands", () => {
-  const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+  const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
   /** The newer of two backups is lost after the deletion of the `older` one was shown. */
-  async function keepsLastGoodSince(older: string): Promise<void> {
+  async function expectLastGoodIsKept(older: string): Promise<void> {
     const { ctx } = cluster;
-    const shelf = { store: store(), owner: await ownerOf(ctx) };
-    const request = { ...shelf, ids: [older], force: false, judged: [] };
-    const { plan } = await deleteVerb.propose(ctx, request, true);
+    const repository = { store: createStore(), owner: await loadBackupOwner(ctx) };
+    const request = { ...repository, ids: [older], force: false, decisions: [] };
+    const { plan } = await deleteBackupsOperation.propose(ctx, request, true);
     const newer = join(
       dir,
-      listing().find((name) => name.endsWith(".json") && name !== `${older}.json`) ?? "",
+      listBackupFiles().find((name) => name.endsWith(".json") && name !== `${older}.json`) ?? "",
     );
     renameSync(newer, join(cluster.dir, "away"));
     const signal = new AbortController().signal;
-    await expect(deleteVerb.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
-    await expect(pruneVerb.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
+    await expect(deleteBackupsOperation.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
+    await expect(pruneBackupsOperation.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
     renameSync(join(cluster.dir, "away"), newer);
   }
 
   it("make, list, show, verify, prune and delete", async () => {
-    const made = await run("backup", "--json");
-    expect(made.code, made.err).toBe(0);
-    const { id } = JSON.parse(made.out) as BackupManifest;
-    const second = await run("backup", "--from", await cluster.master());
+    const created = await run("backup", "--json");
+    expect(created.code, created.err).toBe(0);
+    const { id } = JSON.parse(created.out) as BackupManifest;
+    const second = await run("backup", "--from", await cluster.getMaster());
     expect(second.code, second.err).toBe(0);
     expect(second.out).toMatch(/good: loaded in/);
     const list = await run("backup", "list", "--json");
@@ -550,33 +564,33 @@ describe("the commands", () => {
     const prune = await run("backup", "prune");
     expect([prune.code, prune.out]).toEqual([0, expect.stringMatching(/hourly 1.*the last good one/)]);
     expect(prune.err).toContain("--apply");
-    expect(listing()).toHaveLength(4);
-    await keepsLastGoodSince(id);
+    expect(listBackupFiles()).toHaveLength(4);
+    await expectLastGoodIsKept(id);
     expect((await run("backup", "prune", "--apply", "--yes")).code).toBe(0);
-    expect(listing()).toHaveLength(2);
-    const [last = ""] = listing().map((name) => name.split(".")[0] ?? "");
+    expect(listBackupFiles()).toHaveLength(2);
+    const [last = ""] = listBackupFiles().map((name) => name.split(".")[0] ?? "");
     expect(await run("backup", "delete", last, "--yes")).toMatchObject({
       code: 1,
       err: expect.stringContaining("no good backup"),
     });
     expect((await run("backup", "delete", last, "--yes", "--force")).code).toBe(0);
-    expect(listing()).toEqual([]);
+    expect(listBackupFiles()).toEqual([]);
     expect((await run("backup", "list")).out).toContain("no backups");
   });
 
   it("tell its own backups from those of another cluster of that name, which it may adopt", async () => {
-    const made = await run("backup", "--json");
-    expect(made.code, made.err).toBe(0);
-    const own = JSON.parse(made.out) as BackupManifest;
+    const created = await run("backup", "--json");
+    expect(created.code, created.err).toBe(0);
+    const own = JSON.parse(created.out) as BackupManifest;
     const origin = { id: "0badcafe-1", host: "db-9", directory: "/srv/theirs" };
-    const theirs = { ...own, id: "dump-1", file: "dump-1.rdb.gz", time: "2020-01-01T00:00:00.000Z", origin };
-    writeFileSync(join(dir, theirs.file), readFileSync(join(dir, own.file)));
-    writeFileSync(join(dir, "dump-1.json"), JSON.stringify(theirs));
-    const files = listing();
+    const foreign = { ...own, id: "dump-1", file: "dump-1.rdb.gz", time: "2020-01-01T00:00:00.000Z", origin };
+    writeFileSync(join(dir, foreign.file), readFileSync(join(dir, own.file)));
+    writeFileSync(join(dir, "dump-1.json"), JSON.stringify(foreign));
+    const files = listBackupFiles();
     const name = `${own.cluster}-0badcafe`;
-    const listed = async () =>
+    const listBackups = async () =>
       (JSON.parse((await run("backup", "list", "--json")).out) as { backups: { id: string }[] }).backups;
-    expect(await listed()).toMatchObject([{ id: own.id }]);
+    expect(await listBackups()).toMatchObject([{ id: own.id }]);
     expect((await run("backup", "list")).out).toMatch(new RegExp(`${name} .*dump-1 .*/srv/theirs on db-9`));
     const text = readFileSync(join(cluster.dir, "vedette.yaml"), "utf8");
     const keep = "backup: { keep: { hourly: 0, daily: 0, weekly: 0, monthly: 0 } }\n";
@@ -587,58 +601,63 @@ describe("the commands", () => {
         code: 1,
         err: expect.stringContaining(`vedette backup adopt ${name}`),
       });
-      expect(listing()).toEqual(files);
+      expect(listBackupFiles()).toEqual(files);
       expect((await run("backup", "adopt", name, "--yes")).code).toBe(0);
-      expect(await listed()).toMatchObject([{ id: own.id }, { id: "dump-1" }]);
+      expect(await listBackups()).toMatchObject([{ id: own.id }, { id: "dump-1" }]);
       await run("backup", "prune", "--apply", "--yes");
-      expect(listing()).toEqual([`${own.id}.json`, own.file]);
+      expect(listBackupFiles()).toEqual([`${own.id}.json`, own.file]);
     } finally {
       writeFileSync(join(cluster.dir, "vedette.yaml"), text);
     }
   });
 
   it("keep the last backup before a FLUSHALL until a person lets it go, and ask which one `latest` is", async () => {
-    const { master } = await cluster.look();
+    const { master } = await cluster.observe();
     const script = "for i=1,50 do redis.call('SET','many:'..i,i) end";
     await cluster.call(master?.node ?? "", "EVAL", script, "0");
-    await cluster.settled();
-    const saved = async () => {
-      const made = await run("backup", "--json");
-      expect(made.code, made.err).toBe(0);
-      return (JSON.parse(made.out) as BackupManifest).id;
+    await cluster.waitForConvergence();
+    const createBackup = async () => {
+      const created = await run("backup", "--json");
+      expect(created.code, created.err).toBe(0);
+      return (JSON.parse(created.out) as BackupManifest).id;
     };
-    const full = await saved();
+    const fullId = await createBackup();
     expect((await run("status")).out).not.toContain("KEYS_FELL");
     await cluster.call(master?.node ?? "", "FLUSHALL");
-    expect((await run("status")).out).toMatch(new RegExp(`KEYS_FELL.*${full}`, "s"));
-    await cluster.eventually("every replica has followed", ({ nodes }) =>
+    expect((await run("status")).out).toMatch(new RegExp(`KEYS_FELL.*${fullId}`, "s"));
+    await cluster.waitFor("every replica has followed", ({ nodes }) =>
       nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
     );
-    const empty = await saved();
+    const emptyId = await createBackup();
     expect((await run("restore", "latest", "--yes")).err).toMatch(
-      new RegExp(`Which backup\\? ${empty}.* has 0 keys; ${full}.*vedette restore ${full}`, "s"),
+      new RegExp(`Which backup\\? ${emptyId}.* has 0 keys; ${fullId}.*vedette restore ${fullId}`, "s"),
     );
     // An intruder who may write there may say that he is this cluster.
-    const theirs = join(cluster.topology.backupDir, "dump-theirs");
+    const forgedPath = join(cluster.topology.backupDir, "dump-theirs");
     const written = JSON.parse(
-      readFileSync(join(cluster.topology.backupDir, `${full}.json`), "utf8"),
+      readFileSync(join(cluster.topology.backupDir, `${fullId}.json`), "utf8"),
     ) as object;
-    const lie = { id: "dump-theirs", file: "dump-theirs.rdb", bytes: 0, time: new Date().toISOString() };
-    writeFileSync(`${theirs}.json`, JSON.stringify({ ...written, ...lie }));
-    writeFileSync(`${theirs}.rdb`, "");
+    const forgedFields = {
+      id: "dump-theirs",
+      file: "dump-theirs.rdb",
+      bytes: 0,
+      time: new Date().toISOString(),
+    };
+    writeFileSync(`${forgedPath}.json`, JSON.stringify({ ...written, ...forgedFields }));
+    writeFileSync(`${forgedPath}.rdb`, "");
     expect((await run("restore", "latest", "--yes")).err).toMatch(
-      new RegExp(`history does not know dump-theirs; it knows ${empty}.*vedette restore ${empty}`, "s"),
+      new RegExp(`history does not know dump-theirs; it knows ${emptyId}.*vedette restore ${emptyId}`, "s"),
     );
-    for (const end of ["json", "rdb"]) rmSync(`${theirs}.${end}`);
+    for (const extension of ["json", "rdb"]) rmSync(`${forgedPath}.${extension}`);
     const keep = "backup: { keep: { hourly: 1, daily: 0, weekly: 0, monthly: 0 } }\n";
     const text = readFileSync(join(cluster.dir, "vedette.yaml"), "utf8");
     writeFileSync(join(cluster.dir, "vedette.yaml"), text + keep);
     try {
       expect((await run("backup", "prune", "--apply", "--yes")).out).toContain("before a fall to 0 keys");
-      expect((await run("backup", "release", full)).code).toBe(0);
+      expect((await run("backup", "release", fullId)).code).toBe(0);
       expect((await run("status")).out).not.toContain("KEYS_FELL");
       expect((await run("backup", "prune", "--apply", "--yes")).code).toBe(0);
-      expect(listing()).toEqual([`${empty}.json`, `${empty}.rdb.gz`]);
+      expect(listBackupFiles()).toEqual([`${emptyId}.json`, `${emptyId}.rdb.gz`]);
     } finally {
       writeFileSync(join(cluster.dir, "vedette.yaml"), text);
     }
@@ -648,13 +667,13 @@ describe("the commands", () => {
     const identity = await generateIdentity();
     const file = join(cluster.dir, "identity");
     writeFileSync(file, `# mine\n${identity}\n`, { mode: 0o600 });
-    const topology = join(cluster.dir, "vedette.yaml");
-    const text = readFileSync(topology, "utf8");
-    writeFileSync(topology, `${text}backup: { recipients: [${await identityToRecipient(identity)}] }\n`);
+    const configFile = join(cluster.dir, "vedette.yaml");
+    const text = readFileSync(configFile, "utf8");
+    writeFileSync(configFile, `${text}backup: { recipients: [${await identityToRecipient(identity)}] }\n`);
     try {
-      const made = await run("backup", "--json");
-      expect(made.code, made.err).toBe(0);
-      const manifest = JSON.parse(made.out) as BackupManifest;
+      const created = await run("backup", "--json");
+      expect(created.code, created.err).toBe(0);
+      const manifest = JSON.parse(created.out) as BackupManifest;
       expect(manifest).toMatchObject({
         encryption: "age",
         verified: { ok: true },
@@ -667,7 +686,7 @@ describe("the commands", () => {
       });
       expect((await run("backup", "verify", manifest.id, "--identity", file)).code).toBe(0);
     } finally {
-      writeFileSync(topology, text);
+      writeFileSync(configFile, text);
     }
   });
 });

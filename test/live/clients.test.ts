@@ -1,157 +1,189 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { CLIENTS } from "../../src/render/clients/catalog.ts";
-import { clientCluster, standpointOf } from "../../src/render/clients/cluster.ts";
-import { vedetteInline } from "../kit/cli.ts";
-import { Detour } from "../kit/detour.ts";
-import { Guest, redisPyVersion } from "../kit/guest.ts";
-import { codeFor, driver, guides, RUN, type Guide } from "../kit/guides.ts";
-import { LiveCluster, OPEN_DOORS } from "../kit/live-cluster.ts";
+import { CLIENT_SNIPPETS } from "../../src/render/clients/catalog.ts";
+import { buildClientConnectionConfig, getInitialClientAddresses } from "../../src/render/clients/cluster.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
+import { RecordingProxy } from "../kit/detour.ts";
+import { ExampleClient, getRedisPyVersion } from "../kit/guest.ts";
+import {
+  adaptExampleToCluster,
+  renderGuideDriver,
+  readGuideExamples,
+  RUNNABLE_GUIDES,
+  type RunnableGuide,
+} from "../kit/guides.ts";
+import { LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
 
 /** Of `vedette connect-info --json`. */
-interface Told {
+interface ConnectInfoJson {
   answering: number;
   clients: { name: string; code: string }[];
 }
 
 /** Between the writes of one client: a process for each of redis-cli's, on cores that others use, too. */
-const EVERY_MS: Record<Guide, number> = { ioredis: 20, "node-redis": 20, "redis-py": 20, cli: 200 };
+const WRITE_INTERVAL_MS: Record<RunnableGuide, number> = {
+  ioredis: 20,
+  "node-redis": 20,
+  "redis-py": 20,
+  cli: 200,
+};
 
-const runnable = RUN.filter((guide) => guide !== "redis-py" || redisPyVersion() !== null);
+const runnableGuides = RUNNABLE_GUIDES.filter(
+  (guide) => guide !== "redis-py" || getRedisPyVersion() !== null,
+);
 
 describe("the clients of docs/clients.md, as they stand there", () => {
   let cluster: LiveCluster;
-  const guests: Guest[] = [];
-  let careless: Guest;
+  const clientProcesses: ExampleClient[] = [];
+  let clientWithoutTimeout: ExampleClient;
 
   beforeAll(async () => {
-    cluster = await LiveCluster.started(OPEN_DOORS);
-    await cluster.settled();
+    cluster = await LiveCluster.createAndStart(NO_AUTH_YAML);
+    await cluster.waitForConvergence();
     const { name, sentinel } = cluster.topology;
     const ports = sentinel.nodes.map(({ port }) => port);
-    const start = (guide: Guide, called: string, change: (code: string) => string = (code) => code) => {
-      const code = change(codeFor(guides().get(guide) ?? "", name, ports));
-      const guest = Guest.start(guide, `${code}\n${driver(guide, `${called}:`, EVERY_MS[guide])}`, {
-        name: called,
-      });
-      return guest;
+    const startClient = (
+      guide: RunnableGuide,
+      label: string,
+      change: (code: string) => string = (code) => code,
+    ) => {
+      const code = change(adaptExampleToCluster(readGuideExamples().get(guide) ?? "", name, ports));
+      const client = ExampleClient.start(
+        guide,
+        `${code}\n${renderGuideDriver(guide, `${label}:`, WRITE_INTERVAL_MS[guide])}`,
+        {
+          name: label,
+        },
+      );
+      return client;
     };
-    guests.push(...runnable.map((guide) => start(guide, guide)));
-    careless = start("ioredis", "without", (code) => {
-      const without = code.replace(/^ {2}socketTimeout:.*\n/m, "");
-      expect(without).not.toBe(code);
-      return without;
+    clientProcesses.push(...runnableGuides.map((guide) => startClient(guide, guide)));
+    clientWithoutTimeout = startClient("ioredis", "without", (code) => {
+      const modified = code.replace(/^ {2}socketTimeout:.*\n/m, "");
+      expect(modified).not.toBe(code);
+      return modified;
     });
-    await Promise.all([...guests, careless].map((guest) => guest.wrote(5)));
+    await Promise.all([...clientProcesses, clientWithoutTimeout].map((client) => client.waitForWrites(5)));
   });
   afterAll(async () => {
-    await Promise.all([...guests, careless].map((guest) => guest?.stop()));
+    await Promise.all([...clientProcesses, clientWithoutTimeout].map((client) => client?.stop()));
     await cluster?.destroy();
   });
 
-  const allWrite = () => Promise.all(guests.map((guest) => guest.wrote(5)));
+  const waitForAllToWrite = () => Promise.all(clientProcesses.map((client) => client.waitForWrites(5)));
   const failMaster = async (fault: "kill" | "hang") => {
-    const old = await cluster.master();
-    await cluster.eventually("a replica that can take over", ({ nodes }) =>
+    const oldMaster = await cluster.getMaster();
+    await cluster.waitFor("a replica that can take over", ({ nodes }) =>
       nodes.some(({ state, link }) => state === "up" && link === "up"),
     );
-    await cluster.runtime.fault(old, fault);
-    await cluster.movedFrom(old);
+    await cluster.runtime.injectFault(oldMaster, fault);
+    await cluster.waitForNewMaster(oldMaster);
   };
 
   it("read from replicas", () => {
-    const roles = guests.map(({ name, role }) => [name, role]);
-    expect(roles).toEqual(runnable.map((guide) => [guide, guide === "cli" ? "none" : "slave"]));
+    const roles = clientProcesses.map(({ name, role }) => [name, role]);
+    expect(roles).toEqual(runnableGuides.map((guide) => [guide, guide === "cli" ? "none" : "slave"]));
   });
 
   it("follow a switchover, and lose nothing in it", async () => {
-    for (const guest of guests) guest.mark();
-    const before = guests.map((guest) => guest.acknowledged.length);
-    const done = await vedetteInline(cluster.dir, "switchover", "--yes");
-    expect(done.code, done.err).toBe(0);
-    await allWrite();
-    expect(guests.map(({ name, errors }) => [name, errors])).toEqual(guests.map(({ name }) => [name, []]));
-    const lost = await Promise.all(guests.map((guest, at) => lostOf(cluster, guest, before[at] ?? 0)));
-    expect(lost).toEqual(guests.map(({ name }) => [name, []]));
-    await cluster.settled();
+    for (const client of clientProcesses) client.resetStats();
+    const before = clientProcesses.map((client) => client.acknowledged.length);
+    const result = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
+    expect(result.code, result.err).toBe(0);
+    await waitForAllToWrite();
+    expect(clientProcesses.map(({ name, errors }) => [name, errors])).toEqual(
+      clientProcesses.map(({ name }) => [name, []]),
+    );
+    const lost = await Promise.all(
+      clientProcesses.map((client, index) => findLostWrites(cluster, client, before[index] ?? 0)),
+    );
+    expect(lost).toEqual(clientProcesses.map(({ name }) => [name, []]));
+    await cluster.waitForConvergence();
   });
 
   it("write again after kill -9 of the master", async () => {
     await failMaster("kill");
-    await allWrite();
+    await waitForAllToWrite();
   });
 
   // The killed one stays away, and so does this: one node is left, which is enough to write.
   it("write again after the master has frozen, which ioredis does not without what its guide sets", async () => {
-    await careless.wrote(1);
+    await clientWithoutTimeout.waitForWrites(1);
     await failMaster("hang");
-    await allWrite();
-    const stuck = careless.acknowledged.length;
-    await allWrite();
-    expect(careless.acknowledged).toHaveLength(stuck);
+    await waitForAllToWrite();
+    const stuck = clientWithoutTimeout.acknowledged.length;
+    await waitForAllToWrite();
+    expect(clientWithoutTimeout.acknowledged).toHaveLength(stuck);
   });
 });
 
 /** Writes that were acknowledged since the first `from` of them, and that the master does not have. */
-async function lostOf(cluster: LiveCluster, guest: Guest, from: number): Promise<[string, string[]]> {
-  const keys = guest.acknowledged.slice(from).map((at) => `${guest.name}:${at}`);
+async function findLostWrites(
+  cluster: LiveCluster,
+  client: ExampleClient,
+  from: number,
+): Promise<[string, string[]]> {
+  const keys = client.acknowledged.slice(from).map((index) => `${client.name}:${index}`);
   expect(keys.length).toBeGreaterThan(0);
-  const master = await cluster.master();
+  const master = await cluster.getMaster();
   const values = (await cluster.call(master, "MGET", ...keys)) as unknown[];
-  return [guest.name, keys.filter((_, at) => values[at] === null)];
+  return [client.name, keys.filter((_, index) => values[index] === null)];
 }
 
 it("the code that connect-info prints gets into a cluster with users, TLS and client certificates", async () => {
   const cluster = await LiveCluster.create(
     "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl, tls: on, clientCertificates: required, application: { name: shop } }",
   );
-  const guests: Guest[] = [];
-  const detours: Detour[] = [];
+  const clientProcesses: ExampleClient[] = [];
+  const forwarders: RecordingProxy[] = [];
   try {
     await cluster.up();
-    await cluster.settled();
+    await cluster.waitForConvergence();
     const { stateDir, sentinel, redis } = cluster.topology;
     const password = readFileSync(join(stateDir, "secrets", "shop"), "utf8").trim();
-    const told = await vedetteInline(cluster.dir, "connect-info", "--json");
-    expect([told.code, told.err]).toEqual([0, ""]);
-    expect(told.out).not.toContain(password);
-    const { clients, answering } = JSON.parse(told.out) as Told;
+    const connectInfo = await runVedetteInProcess(cluster.dir, "connect-info", "--json");
+    expect([connectInfo.code, connectInfo.err]).toEqual([0, ""]);
+    expect(connectInfo.out).not.toContain(password);
+    const { clients, answering } = JSON.parse(connectInfo.out) as ConnectInfoJson;
     expect(answering).toBe(3);
-    for (const guide of runnable) {
+    for (const guide of runnableGuides) {
       const code = clients.find(({ name }) => name === guide)?.code ?? "";
-      const driven = `${code}\n${driver(guide, `${guide}:`, EVERY_MS[guide])}`;
-      guests.push(Guest.start(guide, driven, { env: { REDIS_PASSWORD: password } }));
+      const script = `${code}\n${renderGuideDriver(guide, `${guide}:`, WRITE_INTERVAL_MS[guide])}`;
+      clientProcesses.push(ExampleClient.start(guide, script, { env: { REDIS_PASSWORD: password } }));
     }
     // The same where addresses are translated.
-    for (const guide of runnable) {
+    for (const guide of runnableGuides) {
       const nat = [];
       for (const { host, port } of redis.nodes) {
-        const detour = await Detour.open({ host, port });
-        detours.push(detour);
-        nat.push({ told: { host, port }, use: detour.address });
+        const forwarder = await RecordingProxy.open({ host, port });
+        forwarders.push(forwarder);
+        nat.push({ told: { host, port }, use: forwarder.address });
       }
-      const translated = clientCluster(cluster.topology, { ...standpointOf(cluster.topology), nat });
-      const code = CLIENTS.find(({ name }) => name === guide)?.render(translated) ?? "";
-      const driven = `${code}\n${driver(guide, `${guide}-translated:`, EVERY_MS[guide])}`;
-      guests.push(Guest.start(guide, driven, { env: { REDIS_PASSWORD: password } }));
+      const translated = buildClientConnectionConfig(cluster.topology, {
+        ...getInitialClientAddresses(cluster.topology),
+        nat,
+      });
+      const code = CLIENT_SNIPPETS.find(({ name }) => name === guide)?.render(translated) ?? "";
+      const script = `${code}\n${renderGuideDriver(guide, `${guide}-translated:`, WRITE_INTERVAL_MS[guide])}`;
+      clientProcesses.push(ExampleClient.start(guide, script, { env: { REDIS_PASSWORD: password } }));
     }
-    await Promise.all(guests.map((guest) => guest.wrote(3)));
-    const replicas = guests.filter(({ name }) => name !== "cli").map(({ role }) => role);
+    await Promise.all(clientProcesses.map((client) => client.waitForWrites(3)));
+    const replicas = clientProcesses.filter(({ name }) => name !== "cli").map(({ role }) => role);
     expect(new Set(replicas)).toEqual(new Set(["slave"]));
     // The first node is the master; redis-cli has no business with the other one.
-    const used = detours.map(({ connections }) => connections > 0);
-    expect(used).toEqual(runnable.flatMap((guide) => [true, guide !== "cli"]));
+    const used = forwarders.map(({ connections }) => connections > 0);
+    expect(used).toEqual(runnableGuides.flatMap((guide) => [true, guide !== "cli"]));
     // The patterns that node-redis and Lettuce listen to; refused, they would not say so, and never hear of a failover.
-    const listens = ["ACL", "DRYRUN", "shop", "PSUBSCRIBE", "[-+]sdown", "*"] as const;
-    expect(await cluster.call(sentinel.nodes[0].id, ...listens)).toBe("OK");
+    const subscribeDryRun = ["ACL", "DRYRUN", "shop", "PSUBSCRIBE", "[-+]sdown", "*"] as const;
+    expect(await cluster.call(sentinel.nodes[0].id, ...subscribeDryRun)).toBe("OK");
     await cluster.killAll();
-    const down = await vedetteInline(cluster.dir, "connect-info", "--client", "ioredis");
+    const down = await runVedetteInProcess(cluster.dir, "connect-info", "--client", "ioredis");
     expect([down.code, down.err]).toEqual([0, expect.stringContaining("no Sentinel of")]);
     expect(down.out).toContain(`{ host: "127.0.0.1", port: ${sentinel.nodes[0].port} }`);
   } finally {
-    await Promise.all(guests.map((guest) => guest.stop()));
-    for (const detour of detours) detour.close();
+    await Promise.all(clientProcesses.map((client) => client.stop()));
+    for (const forwarder of forwarders) forwarder.close();
     await cluster.destroy();
   }
 });

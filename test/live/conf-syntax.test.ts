@@ -5,17 +5,17 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import * as fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { pairs } from "../../src/operations/examine/replies.ts";
-import { OPEN } from "../../src/redis/access.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { parseKeyValueReply } from "../../src/operations/examine/replies.ts";
+import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { connect } from "../../src/redis/client.ts";
 import { parseSlowlog } from "../../src/redis/slow.ts";
-import { formatLine } from "../../src/render/conf-syntax.ts";
+import { formatConfLine } from "../../src/render/conf-syntax.ts";
 import { renderRedisConf } from "../../src/render/redis-conf.ts";
 import { renderSentinelConf } from "../../src/render/sentinel-conf.ts";
 import { parseTopology } from "../../src/topology/load.ts";
-import { isPassword } from "../../src/topology/owned-directives.ts";
-import { freePorts } from "../kit/live-cluster.ts";
+import { isPasswordSetting } from "../../src/topology/owned-directives.ts";
+import { reserveTestPorts } from "../kit/live-cluster.ts";
 
 /** The configuration is read by a real redis-server just as we write it. */
 
@@ -24,16 +24,16 @@ const running: ChildProcess[] = [];
 
 afterEach(async () => {
   for (const child of running.splice(0)) {
-    const ended = new Promise((resolve) => child.once("exit", resolve));
+    const exited = new Promise((resolve) => child.once("exit", resolve));
     child.kill("SIGKILL");
-    if (child.exitCode === null && child.signalCode === null) await ended;
+    if (child.exitCode === null && child.signalCode === null) await exited;
   }
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
 });
 
 /** Starts redis-server with this configuration; its output is in `log`. */
-function start(conf: string, name: string, ...options: string[]) {
+function startServer(conf: string, name: string, ...options: string[]) {
   const file = path.join(dir, `${name}.conf`);
   writeFileSync(file, conf);
   const child = spawn("redis-server", [file, ...options], { cwd: dir, stdio: ["ignore", "pipe", "pipe"] });
@@ -45,16 +45,16 @@ function start(conf: string, name: string, ...options: string[]) {
 }
 
 /** Waits for `text` in the log; fails with the log when the process ends first. */
-async function logged(server: ReturnType<typeof start>, text: string): Promise<void> {
-  const seen = await until(async () => server.log.includes(text) || server.child.exitCode !== null, {
-    deadlineMs: 20_000,
-    everyMs: 20,
+async function waitForLog(server: ReturnType<typeof startServer>, text: string): Promise<void> {
+  const settled = await pollUntil(async () => server.log.includes(text) || server.child.exitCode !== null, {
+    timeoutMs: 20_000,
+    intervalMs: 20,
   });
-  expect(seen && server.log.includes(text), server.log).toBe(true);
+  expect(settled && server.log.includes(text), server.log).toBe(true);
 }
 
 /** Replies to inline commands, raw, read until they are `bytes` long. */
-async function ask(socketPath: string, command: string, bytes: number): Promise<Buffer> {
+async function sendInlineCommand(socketPath: string, command: string, bytes: number): Promise<Buffer> {
   return await new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     const socket = createConnection(socketPath, () => socket.write(`${command}\r\n`));
@@ -72,7 +72,7 @@ async function ask(socketPath: string, command: string, bytes: number): Promise<
 
 describe("redis-server", () => {
   it("reads back every value as it was meant", { timeout: 60_000 }, async () => {
-    const strange = [
+    const edgeCases = [
       "plain",
       "two words",
       'say "hi"',
@@ -91,7 +91,7 @@ describe("redis-server", () => {
         .map((c) => c.join("")),
       { numRuns: 12, seed: 7 },
     );
-    for (const [index, value] of [...strange, ...sampled].entries()) {
+    for (const [index, value] of [...edgeCases, ...sampled].entries()) {
       const socket = path.join(dir, `s${index}`);
       const lines = [
         { name: "port", args: ["0"] },
@@ -99,12 +99,12 @@ describe("redis-server", () => {
         { name: "save", args: [""] },
         { name: "syslog-ident", args: [value] },
       ];
-      const server = start(lines.map(formatLine).join("\n"), `s${index}`);
-      await logged(server, "now ready to accept connections");
+      const server = startServer(lines.map(formatConfLine).join("\n"), `s${index}`);
+      await waitForLog(server, "now ready to accept connections");
       const expected = Buffer.from(
         `*2\r\n$12\r\nsyslog-ident\r\n$${Buffer.byteLength(value)}\r\n${value}\r\n`,
       );
-      expect((await ask(socket, "CONFIG GET syslog-ident", expected.length)).toString()).toBe(
+      expect((await sendInlineCommand(socket, "CONFIG GET syslog-ident", expected.length)).toString()).toBe(
         expected.toString(),
       );
       server.child.kill("SIGKILL");
@@ -112,7 +112,7 @@ describe("redis-server", () => {
   });
 
   it("starts with the rendered files, plain and with everything in them", { timeout: 60_000 }, async () => {
-    const port = await freePorts(40);
+    const port = await reserveTestPorts(40);
     const full = `
 name: full.one
 size: large
@@ -143,8 +143,8 @@ sentinel:
       const { topology } = parseTopology(text, path.join(dir, "vedette.yaml"), "vedette.yaml");
       for (const node of topology.redis.nodes) {
         mkdirSync(node.dataDir, { recursive: true });
-        const server = start(renderRedisConf(topology, node), `${topology.name}-${node.id}`);
-        await logged(
+        const server = startServer(renderRedisConf(topology, node), `${topology.name}-${node.id}`);
+        await waitForLog(
           server,
           node.id === "redis-master" ? "Ready to accept connections" : "Finished with success",
         );
@@ -152,30 +152,32 @@ sentinel:
       const [sentinel] = topology.sentinel.nodes;
       mkdirSync(path.join(topology.stateDir, "sentinel", sentinel.id), { recursive: true });
       const conf = renderSentinelConf(topology, sentinel, { paths: "absolute" });
-      const server = start(conf, `${topology.name}-sentinel`, "--sentinel");
-      await logged(server, `+monitor master ${topology.name} 127.0.0.1`);
+      const server = startServer(conf, `${topology.name}-sentinel`, "--sentinel");
+      await waitForLog(server, `+monitor master ${topology.name} 127.0.0.1`);
     }
   });
 
   it("hides from its own logs no setting that we would show", async () => {
-    const port = await freePorts(1);
-    await logged(
-      start(`port ${port}\nslowlog-log-slower-than 0\nslowlog-max-len 2000\n`, "secrets"),
+    const port = await reserveTestPorts(1);
+    await waitForLog(
+      startServer(`port ${port}\nslowlog-log-slower-than 0\nslowlog-max-len 2000\n`, "secrets"),
       "eady to accept",
     );
-    const redis = await connect({ host: "127.0.0.1", port, ...OPEN, deadlineMs: 5_000 });
-    const names = [...pairs(await redis.call("CONFIG", "GET", "*")).keys()];
+    const redis = await connect({ host: "127.0.0.1", port, ...NO_CREDENTIALS, timeoutMs: 5_000 });
+    const names = [...parseKeyValueReply(await redis.call("CONFIG", "GET", "*")).keys()];
     // With a name that it does not know it sets nothing, and has the whole command in its slow log all the same.
-    await redis.callAll(names.map((name) => ["CONFIG", "SET", name, "hunter2", "no-such-setting", "x"]));
+    await redis.callPipelined(
+      names.map((name) => ["CONFIG", "SET", name, "hunter2", "no-such-setting", "x"]),
+    );
     const commands = parseSlowlog(await redis.call("SLOWLOG", "GET", "-1")).map(({ command }) => command);
     redis.close();
     const secret = commands.flatMap(([, , name = "", value]) => (value === "(redacted)" ? name : []));
     expect(secret).toContain("requirepass");
-    expect(secret.filter((name) => !isPassword(name))).toEqual(["masteruser"]);
+    expect(secret.filter((name) => !isPasswordSetting(name))).toEqual(["masteruser"]);
   });
 
   it("would be refused with a comment after a value, which is why the loader refuses it", async () => {
-    const server = start("port 0\nappendfsync no  # max\n", "comment");
-    await logged(server, "wrong number of arguments");
+    const server = startServer("port 0\nappendfsync no  # max\n", "comment");
+    await waitForLog(server, "wrong number of arguments");
   });
 });

@@ -1,13 +1,18 @@
 import { randomUUID } from "node:crypto";
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { confirmedWrites } from "../../src/redis/confirmed.ts";
-import { clientOptions } from "../../src/redis/connector/sentinel-connector.ts";
+import { createClientOptions } from "../../src/redis/connector/sentinel-connector.ts";
 import type { SentinelSettings } from "../../src/redis/connector/settings.ts";
-import { FEW_CLIENTS, LiveCluster, LONG_DOWN_AFTER, THREE_REPLICAS } from "../kit/live-cluster.ts";
-import { seldom } from "../kit/seldom.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import {
+  LOW_MAXCLIENTS_YAML,
+  LiveCluster,
+  LONG_DOWN_AFTER_YAML,
+  THREE_REPLICAS_YAML,
+} from "../kit/live-cluster.ts";
+import { itExtended } from "../kit/seldom.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 let cluster: LiveCluster;
 const clients: { disconnect(): void }[] = [];
@@ -15,153 +20,153 @@ afterEach(() => {
   for (const client of clients.splice(0)) client.disconnect();
 });
 
-function client(more: Partial<SentinelSettings> = {}): Redis {
+function createClient(overrides: Partial<SentinelSettings> = {}): Redis {
   const sentinels = cluster.topology.sentinel.nodes.map(({ host, port }) => ({ host, port }));
-  const settings = { sentinels, name: cluster.topology.name, ...more };
-  const redis = new Redis(clientOptions(settings, cluster.ctx.accessOf("application")));
+  const settings = { sentinels, name: cluster.topology.name, ...overrides };
+  const redis = new Redis(createClientOptions(settings, cluster.ctx.getAccess("application")));
   redis.on("error", () => {}); // what counts is what it writes
   clients.push(redis);
   return redis;
 }
 
 /** The port that the client is connected to; 0 for none. */
-const portOf = (redis: Redis) => (redis.status === "ready" ? (redis.stream.remotePort ?? 0) : 0);
+const getConnectedPort = (redis: Redis) => (redis.status === "ready" ? (redis.stream.remotePort ?? 0) : 0);
 
 /** -1 while the Sentinels disagree: shortly after a failover one of them may still name the old master. */
-async function masterPort(): Promise<number> {
-  const id = (await cluster.look()).master?.node;
+async function getMasterPort(): Promise<number> {
+  const id = (await cluster.observe()).master?.node;
   return cluster.topology.redis.nodes.find((node) => node.id === id)?.port ?? -1;
 }
 
 /** The Sentinels hear of the promotion later than the client, and name the same node then. */
-async function agreed(redis: Redis): Promise<void> {
-  const same = async () => portOf(redis) === (await masterPort());
-  expect(await until(same, { deadlineMs: 10_000 })).toBe(true);
+async function expectConnectedToMaster(redis: Redis): Promise<void> {
+  const isOnMaster = async () => getConnectedPort(redis) === (await getMasterPort());
+  expect(await pollUntil(isOnMaster, { timeoutMs: 10_000 })).toBe(true);
 }
 
 /**
  * Writes numbers one after the other and remembers what was acknowledged. It ends with its client: a client that was
  * ended refuses at once, and a loop over that lets nothing else in the process have its turn.
  */
-function writing(redis: Redis) {
+function startWriter(redis: Redis) {
   const key = `n:${randomUUID()}:`; // what another test has written must not hide a loss
   const acknowledged: number[] = [];
-  const ending = new AbortController();
+  const controller = new AbortController();
   const loop = (async () => {
-    for (let n = 0; !ending.signal.aborted && redis.status !== "end"; n++) {
-      const done = await redis.set(key + n, n).catch(() => null);
-      if (done === "OK") acknowledged.push(n);
+    for (let n = 0; !controller.signal.aborted && redis.status !== "end"; n++) {
+      const result = await redis.set(key + n, n).catch(() => null);
+      if (result === "OK") acknowledged.push(n);
     }
   })();
   return {
     acknowledged,
-    again: async () => {
+    waitForWrites: async () => {
       const from = acknowledged.length;
-      const more = async () => acknowledged.length > from + 10;
-      expect(await until(more, { deadlineMs: 30_000, everyMs: 10 })).toBe(true);
+      const hasProgressed = async () => acknowledged.length > from + 10;
+      expect(await pollUntil(hasProgressed, { timeoutMs: 30_000, intervalMs: 10 })).toBe(true);
     },
     stop: async () => {
-      ending.abort();
+      controller.abort();
       await loop;
       const values = await redis.mget(acknowledged.map((n) => key + n));
-      return acknowledged.filter((n, at) => values[at] !== String(n));
+      return acknowledged.filter((n, index) => values[index] !== String(n));
     },
   };
 }
 
 describe("a client with the connector", () => {
-  const shared = sharedCluster(() => LiveCluster.started());
+  const getCluster = useSharedCluster(() => LiveCluster.createAndStart());
   beforeEach(async () => {
-    cluster = shared();
+    cluster = getCluster();
     // A node that a test has killed is a replica in the next one.
-    await cluster.start(...cluster.redis(), ...cluster.sentinels());
-    await cluster.hurry();
-    await cluster.settled();
+    await cluster.start(...cluster.listDataNodeIds(), ...cluster.listSentinelIds());
+    await cluster.speedUpSentinels();
+    await cluster.waitForConvergence();
   });
 
   // That it does not wait until the Sentinels have agreed is proved with fakes: src/redis/connector/connector.test.ts.
   it("leaves a master that hangs", async () => {
-    const redis = client();
-    const load = writing(redis);
-    await load.again();
-    const master = await cluster.master();
-    await cluster.runtime.fault(master, "hang");
-    await cluster.movedFrom(master);
-    await load.again();
-    await agreed(redis);
-    await load.stop();
-    await cluster.runtime.fault(master, "continue");
+    const redis = createClient();
+    const writer = startWriter(redis);
+    await writer.waitForWrites();
+    const master = await cluster.getMaster();
+    await cluster.runtime.injectFault(master, "hang");
+    await cluster.waitForNewMaster(master);
+    await writer.waitForWrites();
+    await expectConnectedToMaster(redis);
+    await writer.stop();
+    await cluster.runtime.injectFault(master, "continue");
   });
 
   it("leaves a master that is well and was replaced, and loses nothing from before", async () => {
-    const master = await cluster.master();
-    const redis = client();
-    const load = writing(redis);
-    await load.again();
-    const before = load.acknowledged.at(-1) ?? 0;
+    const master = await cluster.getMaster();
+    const redis = createClient();
+    const writer = startWriter(redis);
+    await writer.waitForWrites();
+    const before = writer.acknowledged.at(-1) ?? 0;
     await cluster.call("redis-sentinel-1", "SENTINEL", "FAILOVER", cluster.topology.name);
-    await cluster.movedFrom(master);
-    await load.again();
-    await agreed(redis);
-    expect((await load.stop()).filter((n) => n <= before)).toEqual([]);
+    await cluster.waitForNewMaster(master);
+    await writer.waitForWrites();
+    await expectConnectedToMaster(redis);
+    expect((await writer.stop()).filter((n) => n <= before)).toEqual([]);
   });
 
   it("follows after all Sentinels were restarted", async () => {
-    const redis = client();
+    const redis = createClient();
     await redis.set("k", 1);
-    await cluster.kill(...cluster.sentinels());
+    await cluster.kill(...cluster.listSentinelIds());
     await redis.set("k", 2);
-    await cluster.start(...cluster.sentinels());
-    await cluster.hurry();
-    await cluster.settled();
-    await cluster.failOver();
+    await cluster.start(...cluster.listSentinelIds());
+    await cluster.speedUpSentinels();
+    await cluster.waitForConvergence();
+    await cluster.forceFailover();
     await redis.set("k", 3);
-    await agreed(redis);
+    await expectConnectedToMaster(redis);
     expect(redis.status).toBe("ready");
   });
 
   it("is not delayed by a Sentinel that hangs", async () => {
-    await cluster.runtime.fault("redis-sentinel-1", "hang");
-    const patience = 20_000;
-    const begun = performance.now();
-    const redis = client({ timeoutMs: patience });
+    await cluster.runtime.injectFault("redis-sentinel-1", "hang");
+    const timeoutMs = 20_000;
+    const startedAt = performance.now();
+    const redis = createClient({ timeoutMs });
     await redis.set("k", 1);
     // Asked, and not left to two who must vote for the same: a split vote would take as long as the patience.
-    await cluster.failOver("redis-sentinel-2");
+    await cluster.forceFailover("redis-sentinel-2");
     await redis.set("k", 2);
-    expect(performance.now() - begun).toBeLessThan(patience);
-    await agreed(redis);
-    await cluster.runtime.fault("redis-sentinel-1", "continue");
+    expect(performance.now() - startedAt).toBeLessThan(timeoutMs);
+    await expectConnectedToMaster(redis);
+    await cluster.runtime.injectFault("redis-sentinel-1", "continue");
   });
 });
 
 describe("a client with the connector, on a cluster of its own,", () => {
   afterEach(() => cluster.destroy());
 
-  seldom("is one of a hundred, and leaves room in the Sentinels", async () => {
-    cluster = await LiveCluster.started(FEW_CLIENTS);
+  itExtended("is one of a hundred, and leaves room in the Sentinels", async () => {
+    cluster = await LiveCluster.createAndStart(LOW_MAXCLIENTS_YAML);
     // Clients of one process share their lines to the Sentinels; another patience makes each one's its own.
-    const all = Array.from({ length: 100 }, (_, i) => client({ timeoutMs: 2_000 + i }));
+    const all = Array.from({ length: 100 }, (_, i) => createClient({ timeoutMs: 2_000 + i }));
     expect(await Promise.all(all.map((redis, i) => redis.set(`k:${i}`, i)))).toEqual(all.map(() => "OK"));
-    await cluster.settled();
-    await cluster.failOver();
+    await cluster.waitForConvergence();
+    await cluster.forceFailover();
     expect(await Promise.all(all.map((redis, i) => redis.get(`k:${i}`)))).toEqual(all.map((_, i) => `${i}`));
-    const together = async () => {
-      const port = await masterPort();
-      return all.every((redis) => portOf(redis) === port);
+    const areAllOnMaster = async () => {
+      const port = await getMasterPort();
+      return all.every((redis) => getConnectedPort(redis) === port);
     };
-    expect(await until(together, { deadlineMs: 30_000, everyMs: 200 })).toBe(true);
+    expect(await pollUntil(areAllOnMaster, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
   });
 
   it("waits for a master that restarts, and goes on", async () => {
-    cluster = await LiveCluster.started(LONG_DOWN_AFTER);
-    const redis = client();
+    cluster = await LiveCluster.createAndStart(LONG_DOWN_AFTER_YAML);
+    const redis = createClient();
     await redis.set("k", 1);
     await cluster.kill("redis-master");
     await cluster.start("redis-master");
     // Until the Sentinels have confirmed it a started master answers NOREPLICAS.
-    const written = async () => redis.set("k", 2).catch(() => null);
-    expect(await until(written, { deadlineMs: 20_000 })).toBe("OK");
+    const tryWrite = async () => redis.set("k", 2).catch(() => null);
+    expect(await pollUntil(tryWrite, { timeoutMs: 20_000 })).toBe("OK");
     expect(await redis.get("k")).toBe("2");
   });
 });
@@ -170,37 +175,41 @@ describe("confirmed writes", () => {
   afterEach(() => cluster.destroy());
 
   it("are refused or unknown without enough replicas, and never lost once they are ok", async () => {
-    cluster = await LiveCluster.started(`${THREE_REPLICAS}durability: confirmed\n`);
-    const redis = client();
+    cluster = await LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}durability: confirmed\n`);
+    const redis = createClient();
     const confirm = confirmedWrites(redis, { replicas: 3, timeoutMs: 500 });
     const ok: number[] = [];
     const unknown: string[] = [];
-    const ending = new AbortController();
+    const controller = new AbortController();
     const loop = (async () => {
-      for (let n = 0; !ending.signal.aborted; n++) {
-        const done = await confirm((commands) => commands.set(`c:${n}`, n));
-        if (done.outcome === "ok") ok.push(n);
-        else unknown.push(done.why);
+      for (let n = 0; !controller.signal.aborted; n++) {
+        const result = await confirm((commands) => commands.set(`c:${n}`, n));
+        if (result.outcome === "ok") ok.push(n);
+        else unknown.push(result.reason);
       }
     })();
-    const more = async (count = ok.length) => {
-      expect(await until(async () => ok.length > count + 20, { deadlineMs: 30_000, everyMs: 10 })).toBe(true);
+    const waitForWrites = async (count = ok.length) => {
+      expect(await pollUntil(async () => ok.length > count + 20, { timeoutMs: 30_000, intervalMs: 10 })).toBe(
+        true,
+      );
     };
-    await more();
-    const master = await cluster.failOver();
-    await more();
+    await waitForWrites();
+    const master = await cluster.forceFailover();
+    await waitForWrites();
     // Two replicas are left, both are needed: without one of them the master takes no write that it could lose.
-    const [victim = ""] = cluster.redis().filter((id) => id !== master && id !== "redis-master");
+    const [victim = ""] = cluster.listDataNodeIds().filter((id) => id !== master && id !== "redis-master");
     await cluster.kill(victim);
     expect(
-      await until(async () => unknown.some((why) => why.startsWith("NOREPLICAS")), { deadlineMs: 10_000 }),
+      await pollUntil(async () => unknown.some((reason) => reason.startsWith("NOREPLICAS")), {
+        timeoutMs: 10_000,
+      }),
     ).toBe(true);
     const before = ok.length;
-    await until(async () => unknown.length > 50, { deadlineMs: 5_000 });
+    await pollUntil(async () => unknown.length > 50, { timeoutMs: 5_000 });
     expect(ok.length - before).toBeLessThanOrEqual(1);
-    ending.abort();
+    controller.abort();
     await loop;
     const values = await redis.mget(ok.map((n) => `c:${n}`));
-    expect(ok.filter((n, at) => values[at] !== String(n))).toEqual([]);
+    expect(ok.filter((n, index) => values[index] !== String(n))).toEqual([]);
   });
 });

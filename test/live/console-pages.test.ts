@@ -1,14 +1,14 @@
 import { raw } from "hono/html";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { findings } from "../../src/cluster/findings.ts";
-import { STYLE } from "../../src/console/assets.ts";
-import { PAGE_STYLE } from "../../src/console/page-style.ts";
-import { page as drawPage, pageOf } from "../../src/console/page.ts";
-import { expectAccessible, lacksBrowser, openBrowser } from "../kit/browser.ts";
-import { cluster, seedCluster } from "../kit/cluster.ts";
+import { evaluateFindings } from "../../src/cluster/findings.ts";
+import { BASE_CSS } from "../../src/console/assets.ts";
+import { CONSOLE_PAGE_CSS } from "../../src/console/page-style.ts";
+import { renderConsolePage as drawPage, getPageRenderer } from "../../src/console/page.ts";
+import { expectAccessible, shouldSkipBrowserTests, openBrowser } from "../kit/browser.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../kit/cluster.ts";
 
-const DOWN = cluster()
+const MASTER_DOWN_CLUSTER = createClusterBuilder()
   .down("redis-master")
   .replica("redis-slave-1")
   .replica("redis-slave-2", { link: "down" })
@@ -17,29 +17,29 @@ const DOWN = cluster()
 
 /** Clusters that would take long to make, and pages that must hold them all. */
 const CLUSTERS = [
-  { what: "a whole cluster", built: seedCluster() },
+  { what: "a whole cluster", built: buildDefaultCluster() },
   {
     what: "nine nodes with long names",
     built: Array.from({ length: 8 }, (_, i) => `orders-eu-central-1-production-redis-${i + 2}`)
       .reduce(
         (all, id) => all.replica(id, { lagBytes: 123_456 }),
-        cluster().master("orders-eu-central-1-production-redis-1"),
+        createClusterBuilder().master("orders-eu-central-1-production-redis-1"),
       )
       .sentinels(5),
   },
-  { what: "a master that is down", built: DOWN },
+  { what: "a master that is down", built: MASTER_DOWN_CLUSTER },
   {
     what: "nothing that runs",
-    built: cluster().down("redis-master").down("redis-slave-1").sentinelDown("redis-sentinel-1"),
+    built: createClusterBuilder().down("redis-master").down("redis-slave-1").sentinelDown("redis-sentinel-1"),
   },
 ] as const;
 
 /** The elements that reach beyond the window. Charts scroll within themselves. */
-const CUT_OFF = `[...document.querySelectorAll("body *")]
+const FIND_OVERFLOW_SCRIPT = `[...document.querySelectorAll("body *")]
   .filter((each) => !each.closest(".scroll") && each.getBoundingClientRect().right > innerWidth)
   .map((each) => each.outerHTML.slice(0, 80))`;
 
-describe.skipIf(lacksBrowser())("pages of the console", () => {
+describe.skipIf(shouldSkipBrowserTests())("pages of the console", () => {
   let browser: Browser;
   beforeAll(async () => (browser = await openBrowser()));
   afterAll(() => browser.close());
@@ -47,9 +47,9 @@ describe.skipIf(lacksBrowser())("pages of the console", () => {
   it.each(CLUSTERS)("fit a phone and a screen: $what", async ({ built }) => {
     const { topology, snapshot } = built;
     const isUp = snapshot.master !== null && snapshot.nodes[0]?.state === "up";
-    const seen = {
+    const status = {
       snapshot,
-      findings: findings(topology, snapshot),
+      findings: evaluateFindings(topology, snapshot),
       writes: { ok: isUp, reason: isUp ? null : "the master is down", since: null, tookMs: null },
       answerMs: null,
       history: [{ time: snapshot.observedAt - 600_000, kind: "steward", by: "steward" } as const],
@@ -61,17 +61,17 @@ describe.skipIf(lacksBrowser())("pages of the console", () => {
       readings: 0,
     };
     const text = String(
-      await drawPage(topology.name, "all", raw(String(await pageOf("all")(topology, seen)))),
+      await drawPage(topology.name, "all", raw(String(await getPageRenderer("all")(topology, status)))),
     );
     const page = await browser.newPage();
     await page.setContent(text.replaceAll(/<(?:link|script)[^>]*>/g, ""));
-    await page.addStyleTag({ content: STYLE + PAGE_STYLE });
+    await page.addStyleTag({ content: BASE_CSS + CONSOLE_PAGE_CSS });
     for (const width of [390, 820, 1280]) {
       await page.setViewportSize({ width, height: 800 });
-      expect(await page.evaluate<string[]>(CUT_OFF), `${width} px`).toEqual([]);
+      expect(await page.evaluate<string[]>(FIND_OVERFLOW_SCRIPT), `${width} px`).toEqual([]);
     }
     // By day, and with all well, the tests of a running cluster look at it.
-    if (built === DOWN) {
+    if (built === MASTER_DOWN_CLUSTER) {
       await page.emulateMedia({ colorScheme: "dark" });
       await expectAccessible(page);
     }

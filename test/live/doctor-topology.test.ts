@@ -5,16 +5,16 @@ import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { restartNode } from "../../src/operations/one-node.ts";
-import { busily } from "../kit/busily.ts";
-import { vedetteInline } from "../kit/cli.ts";
-import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
-import { Patient } from "../kit/patient.ts";
+import { withBackgroundLoad } from "../kit/busily.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
+import { DoctorHarness } from "../kit/patient.ts";
 
 // Faults that a topology may have itself: the fix as printed is a line of vedette.yaml, then `vedette up`.
 let cluster: LiveCluster;
-let patient: Patient;
+let harness: DoctorHarness;
 /** Where the replica has its data: small, and full when a test wants it. */
 let disk: string;
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
   if (mounted.status !== 0) throw new Error(`mounting a small disk: ${mounted.stderr.toString()}`);
   cluster = await LiveCluster.create(
     [
-      ONE_SENTINEL,
+      ONE_SENTINEL_YAML,
       "redis:",
       "  port: BASE",
       "  replicas: 1",
@@ -42,7 +42,7 @@ beforeAll(async () => {
     ].join("\n"),
   );
   await cluster.up();
-  await cluster.settled();
+  await cluster.waitForConvergence();
 });
 afterAll(async () => {
   await cluster.destroy();
@@ -51,157 +51,160 @@ afterAll(async () => {
 });
 
 /** Writes another value into the topology and has `vedette up` bring it into force. */
-async function changed(name: string, value: string, gone?: string): Promise<void> {
+async function applySetting(name: string, value: string, resolvedCode?: string): Promise<void> {
   const file = join(cluster.dir, "vedette.yaml");
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replace(new RegExp(`${name}: .*`), `${name}: ${value}`));
-  const up = await vedetteInline(cluster.dir, "up", "--no-steward");
+  const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
   expect(up.err, up.out).not.toContain("restart");
   expect(up.code).toBe(0);
   cluster = LiveCluster.open(cluster.dir);
-  patient = patient.after(cluster, gone);
+  harness = harness.withCluster(cluster, resolvedCode);
 }
 
 /** Writes more during a copy than may wait for the replica: the master closes its connection. */
-async function outgrown(id: string): Promise<void> {
+async function overflowReplicaBuffer(id: string): Promise<void> {
   const log = join(cluster.topology.stateDir, "log", `${id}.log`);
-  const closed = () => readFileSync(log, "utf8").split("overcoming of output buffer limits").length;
-  const before = closed();
-  const met = await until(
+  const countOverflows = () => readFileSync(log, "utf8").split("overcoming of output buffer limits").length;
+  const before = countOverflows();
+  const overflowed = await pollUntil(
     async () => {
       const info = String(await cluster.call(id, "INFO", "everything"));
       // A copy that is still to begin has it, too: then nothing waits for the replica yet, and it takes another.
       if (info.includes("rdb_bgsave_in_progress:1") && info.includes("state=wait_bgsave"))
         await cluster.call(id, "SET", "much", "x".repeat(2 ** 20));
-      return closed() > before ? true : null;
+      return countOverflows() > before ? true : null;
     },
-    { deadlineMs: 60_000, everyMs: 50 },
+    { timeoutMs: 60_000, intervalMs: 50 },
   );
-  if (met === null) throw new Error(`no copy was closed:\n${cluster.logs()}`);
+  if (overflowed === null) throw new Error(`no copy was closed:\n${cluster.collectLogs()}`);
 }
 
 const KILOBYTE = "x".repeat(1024);
 
 /** The server itself holds the client back for 10 ms: some 100 writes a second, whatever the machine. */
-const PAUSE: [string, ...(string | number)[]] = ["BLPOP", "nothing", 0.01];
+const THROTTLE_COMMAND: [string, ...(string | number)[]] = ["BLPOP", "nothing", 0.01];
 
 describe("a topology that asks for trouble", () => {
   it("MEMORY_OVERCOMMITTED", async () => {
-    patient = await Patient.come(cluster, ["STEWARD_DOWN", "MEMORY_OVERCOMMITTED"]);
-    const found = (await patient.look()).find(({ code }) => code === "MEMORY_OVERCOMMITTED");
-    const [, fits] = /maxmemory to (\d+mb)/.exec(found?.action ?? "") ?? [];
-    await changed("maxmemory", fits ?? "", "MEMORY_OVERCOMMITTED");
-    await patient.isWell();
+    harness = await DoctorHarness.create(cluster, ["STEWARD_DOWN", "MEMORY_OVERCOMMITTED"]);
+    const finding = (await harness.listFindings()).find(({ code }) => code === "MEMORY_OVERCOMMITTED");
+    const [, recommended] = /maxmemory to (\d+mb)/.exec(finding?.action ?? "") ?? [];
+    await applySetting("maxmemory", recommended ?? "", "MEMORY_OVERCOMMITTED");
+    await harness.waitForBaseline();
   });
 
   it("DISK_SPACE redis-slave-1", async () => {
     const ballast = join(disk, "ballast");
     writeFileSync(ballast, Buffer.alloc(250 * 2 ** 20));
-    const found = await patient.shows("DISK_SPACE redis-slave-1");
-    expect(found.action).toContain("make room");
+    const finding = await harness.waitForOnlyFinding("DISK_SPACE redis-slave-1");
+    expect(finding.action).toContain("make room");
     rmSync(ballast);
-    await patient.isWell();
+    await harness.waitForBaseline();
   });
 
   it("SAVE_FAILING redis-slave-1, on a disk that is full", async () => {
     const ballast = join(disk, "ballast");
     expect(() => writeFileSync(ballast, Buffer.alloc(400 * 2 ** 20))).toThrow(/ENOSPC/);
-    expect(await vedetteInline(cluster.dir, "switchover", "--yes")).toMatchObject({
+    expect(await runVedetteInProcess(cluster.dir, "switchover", "--yes")).toMatchObject({
       code: 1,
       err: expect.stringContaining("the disk of redis-slave-1 is full"),
     });
     const [{ id }] = cluster.topology.redis.nodes;
     await cluster.call(id, "SET", "much", KILOBYTE.repeat(64)); // more than is left of a page
     await cluster.call("redis-slave-1", "BGSAVE");
-    const found = await patient.finds("SAVE_FAILING redis-slave-1");
-    expect(found.action).toMatch(/free disk space .*vedette connect redis-slave-1 -- BGSAVE/);
+    const finding = await harness.waitForFinding("SAVE_FAILING redis-slave-1");
+    expect(finding.action).toMatch(/free disk space .*vedette connect redis-slave-1 -- BGSAVE/);
     rmSync(ballast);
-    const saves = async () => {
+    const canSave = async () => {
       await cluster.call("redis-slave-1", "BGSAVE").catch(() => null); // the last one may not have ended yet
       const info = String(await cluster.call("redis-slave-1", "INFO", "persistence"));
       return info.includes("rdb_last_bgsave_status:ok");
     };
-    expect(await until(saves, { deadlineMs: 20_000, everyMs: 200 })).toBe(true);
-    await patient.isWell();
+    expect(await pollUntil(canSave, { timeoutMs: 20_000, intervalMs: 200 })).toBe(true);
+    await harness.waitForBaseline();
   });
 
   it("SYNC_LOOP redis-slave-1", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
-    await changed("client-output-buffer-limit", "replica 64kb 0 0");
+    await applySetting("client-output-buffer-limit", "replica 64kb 0 0");
     for (let n = 0; n < 50; n += 1) await cluster.call(id, "SET", `key:${n}`, KILOBYTE);
     await cluster.call(id, "CONFIG", "SET", "rdb-key-save-delay", "100000");
     await cluster.call(id, "DEBUG", "CHANGE-REPL-ID");
     await cluster.call(id, "CLIENT", "KILL", "TYPE", "replica");
-    for (let copies = 0; copies < 2; copies += 1) await outgrown(id);
-    const found = await patient.shows("SYNC_LOOP redis-slave-1");
-    expect(found.action).toContain("client-output-buffer-limit");
-    await changed("client-output-buffer-limit", "replica 512mb 256mb 120");
+    for (let resyncs = 0; resyncs < 2; resyncs += 1) await overflowReplicaBuffer(id);
+    const finding = await harness.waitForOnlyFinding("SYNC_LOOP redis-slave-1");
+    expect(finding.action).toContain("client-output-buffer-limit");
+    await applySetting("client-output-buffer-limit", "replica 512mb 256mb 120");
     await cluster.call(id, "CONFIG", "SET", "rdb-key-save-delay", "0");
-    await cluster.eventually("a copy comes to its end", (now) => now.nodes[1]?.link === "up", 60_000);
-    await patient.isWell();
+    await cluster.waitFor("a copy comes to its end", (snapshot) => snapshot.nodes[1]?.link === "up", 60_000);
+    await harness.waitForBaseline();
   });
 
   it("BACKLOG_SMALL redis-master", async () => {
-    await busily(
+    await withBackgroundLoad(
       cluster,
       "redis-master",
-      (redis) => redis.callAll([PAUSE, ["SET", "key:1", KILOBYTE]]),
+      (redis) => redis.callPipelined([THROTTLE_COMMAND, ["SET", "key:1", KILOBYTE]]),
       async () => {
-        const found = await patient.shows("BACKLOG_SMALL redis-master");
-        const [, wanted] = /repl-backlog-size (\d+mb)/.exec(found.action) ?? [];
-        await changed("repl-backlog-size", wanted ?? "");
-        await patient.isWell();
+        const finding = await harness.waitForOnlyFinding("BACKLOG_SMALL redis-master");
+        const [, recommended] = /repl-backlog-size (\d+mb)/.exec(finding.action) ?? [];
+        await applySetting("repl-backlog-size", recommended ?? "");
+        await harness.waitForBaseline();
       },
     );
   });
 
   it("EVICTING redis-master", async () => {
-    const lease = (n: number): [string, ...(string | number)[]] => [
+    const createSetCommand = (n: number): [string, ...(string | number)[]] => [
       "SET",
       `lease:${n % 20_000}`,
       KILOBYTE,
       "EX",
       1000,
     ];
-    await changed("repl-backlog-size", "16mb");
-    await changed("maxmemory", "24mb");
-    await busily(
+    await applySetting("repl-backlog-size", "16mb");
+    await applySetting("maxmemory", "24mb");
+    await withBackgroundLoad(
       cluster,
       "redis-master",
       (redis, n) =>
-        redis.callAll(
-          n === 1 ? Array.from({ length: 16_000 }, (_, each) => lease(each)) : [PAUSE, lease(16_000 + n)],
+        redis.callPipelined(
+          n === 1
+            ? Array.from({ length: 16_000 }, (_, index) => createSetCommand(index))
+            : [THROTTLE_COMMAND, createSetCommand(16_000 + n)],
         ),
       async () => {
-        const found = await patient.shows("EVICTING redis-master");
-        expect(found.severity).toBe("warning");
-        expect(found.action).toContain("raise maxmemory");
-        await changed("maxmemory", "256mb");
-        await patient.isWell();
+        const finding = await harness.waitForOnlyFinding("EVICTING redis-master");
+        expect(finding.severity).toBe("warning");
+        expect(finding.action).toContain("raise maxmemory");
+        await applySetting("maxmemory", "256mb");
+        await harness.waitForBaseline();
       },
     );
   });
 
   it("CLIENTS_ENDED redis-master, before what they announce pushes out the keys of others", async () => {
     const [node] = cluster.topology.redis.nodes;
-    const evicted = async () => /evicted_keys:\d+/.exec(String(await cluster.call(node.id, "INFO")))?.[0];
-    const before = await evicted();
-    const announce = () => {
+    const readEvictedKeys = async () =>
+      /evicted_keys:\d+/.exec(String(await cluster.call(node.id, "INFO")))?.[0];
+    const before = await readEvictedKeys();
+    const startOversizedRequest = () => {
       const client = createConnection(node.port, node.host);
       client.write(`*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$${100 * 2 ** 20}\r\nx`);
       return client;
     };
-    await once(announce(), "close");
-    const found = await patient.shows(`CLIENTS_ENDED ${node.id}`);
-    expect(await evicted()).toBe(before);
-    expect(found.action).toContain("raise maxmemory-clients");
-    await changed("maxmemory-clients", "50%");
-    const client = announce();
-    const isLetIn = async () =>
+    await once(startOversizedRequest(), "close");
+    const finding = await harness.waitForOnlyFinding(`CLIENTS_ENDED ${node.id}`);
+    expect(await readEvictedKeys()).toBe(before);
+    expect(finding.action).toContain("raise maxmemory-clients");
+    await applySetting("maxmemory-clients", "50%");
+    const client = startOversizedRequest();
+    const isAccepted = async () =>
       / tot-mem=1\d{8} /.test(String(await cluster.call(node.id, "CLIENT", "LIST"))) || null;
-    expect(await until(isLetIn, { deadlineMs: 10_000, everyMs: 50 })).toBe(true);
+    expect(await pollUntil(isAccepted, { timeoutMs: 10_000, intervalMs: 50 })).toBe(true);
     client.destroy();
-    await patient.isWell();
+    await harness.waitForBaseline();
   });
 
   it("FRAGMENTED redis-master", async () => {
@@ -209,15 +212,15 @@ describe("a topology that asks for trouble", () => {
     // Use batches: one command for all 400,000 keys blocks the master for seconds on a busy host.
     const prefixes = Array.from({ length: 20 }, (_, batch) => `crumb${batch}`);
     for (const prefix of prefixes) await cluster.call(id, "DEBUG", "POPULATE", "20000", prefix, "100");
-    const fourOfFive =
+    const deleteMostKeysScript =
       "for n = 0, 19999 do if n % 5 > 0 then redis.call('UNLINK', ARGV[1] .. ':' .. n) end end";
-    for (const prefix of prefixes) await cluster.call(id, "EVAL", fourOfFive, "0", prefix);
+    for (const prefix of prefixes) await cluster.call(id, "EVAL", deleteMostKeysScript, "0", prefix);
     await cluster.call(id, "SLOWLOG", "RESET");
-    const found = await patient.shows(`FRAGMENTED ${id}`);
-    expect(found.action).toContain(`vedette switchover, then vedette restart ${id}`);
-    expect((await vedetteInline(cluster.dir, "switchover", "--yes")).code).toBe(0);
+    const finding = await harness.waitForOnlyFinding(`FRAGMENTED ${id}`);
+    expect(finding.action).toContain(`vedette switchover, then vedette restart ${id}`);
+    expect((await runVedetteInProcess(cluster.dir, "switchover", "--yes")).code).toBe(0);
     await restartNode(cluster.ctx, id);
-    await cluster.settled();
-    await patient.isWell();
+    await cluster.waitForConvergence();
+    await harness.waitForBaseline();
   });
 });

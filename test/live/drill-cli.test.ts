@@ -13,11 +13,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { processesBelow } from "../kit/processes.ts";
-import { seldom } from "../kit/seldom.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { listProcessesUsingDir } from "../kit/processes.ts";
+import { itExtended } from "../kit/seldom.ts";
 
-const vedette = fileURLToPath(new URL("../../dist/vedette.js", import.meta.url));
+const cliPath = fileURLToPath(new URL("../../dist/vedette.js", import.meta.url));
 const TOPOLOGY =
   "name: shop\nproduction: true\nsentinel: { downAfter: 2s, periods: { info: 500ms, publish: 300ms } }\n";
 
@@ -32,67 +32,74 @@ beforeEach(() => {
 afterEach(async () => {
   if (running !== null && running.exitCode === null && running.signalCode === null) running.kill("SIGKILL");
   running = null;
-  await until(async () => processes().length === 0, { deadlineMs: 10_000 });
+  await pollUntil(async () => listProcesses().length === 0, { timeoutMs: 10_000 });
   rmSync(dir, { recursive: true, force: true });
 });
 
 /** Starts the command with temporary files of its own, so that everything it leaves is seen. */
-function start(...args: string[]) {
-  const child = spawn(process.execPath, [vedette, "drill", ...args], {
+function startDrill(...args: string[]) {
+  const child = spawn(process.execPath, [cliPath, "drill", ...args], {
     cwd: dir,
     env: { ...process.env, TMPDIR: dir },
     stdio: ["ignore", "pipe", "pipe"],
   });
   running = child;
-  const said = { out: "", err: "" };
-  child.stdout.on("data", (chunk) => (said.out += String(chunk)));
-  child.stderr.on("data", (chunk) => (said.err += String(chunk)));
-  return { child, said, ended: once(child, "exit").then(([code]) => Number(code)) };
+  const output = { out: "", err: "" };
+  child.stdout.on("data", (chunk) => (output.out += String(chunk)));
+  child.stderr.on("data", (chunk) => (output.err += String(chunk)));
+  return { child, said: output, ended: once(child, "exit").then(([code]) => Number(code)) };
 }
 
-const processes = () => processesBelow(dir);
-const sandboxes = () => readdirSync(dir).filter((name) => name.startsWith("vedette-sandbox-"));
+const listProcesses = () => listProcessesUsingDir(dir);
+const listSandboxes = () => readdirSync(dir).filter((name) => name.startsWith("vedette-sandbox-"));
 
 async function expectNothingLeft(): Promise<void> {
   // The process that deletes the last file is there for another moment.
-  await until(async () => processes().length === 0, { deadlineMs: 10_000 });
-  expect(sandboxes()).toEqual([]);
-  expect(processes()).toEqual([]);
+  await pollUntil(async () => listProcesses().length === 0, { timeoutMs: 10_000 });
+  expect(listSandboxes()).toEqual([]);
+  expect(listProcesses()).toEqual([]);
   expect(readFileSync("/proc/mounts", "utf8")).not.toContain(dir);
   expect(existsSync(join(dir, ".vedette"))).toBe(false);
 }
 
 describe("vedette drill --sandbox", () => {
   it("practises on a copy, writes JSON and a report, and leaves nothing else", async () => {
-    const { said, ended } = start("kill", "--sandbox", "--json", "-", "--report", "report.html");
-    expect(await ended, said.err).toBe(0);
-    const result = JSON.parse(said.out);
+    const { said: output, ended: exited } = startDrill(
+      "kill",
+      "--sandbox",
+      "--json",
+      "-",
+      "--report",
+      "report.html",
+    );
+    expect(await exited, output.err).toBe(0);
+    const result = JSON.parse(output.out);
     expect(result).toMatchObject({ schema: 1, cluster: "shop", sandbox: true, ok: true });
     const alert = { name: "RedisFailoverHappened", state: "fired" };
     expect(result.scenarios[0].runs[0].alert).toMatchObject(alert);
-    expect(said.err).toContain("the alert RedisFailoverHappened fires");
+    expect(output.err).toContain("the alert RedisFailoverHappened fires");
     expect(result.scenarios[0].runs[0]).toMatchObject({ scenario: "kill", ok: true, writes: { lost: 0 } });
-    expect(said.err).toMatch(/^ +\d+ ms {2}redis-master +killed \(SIGKILL\)/m);
-    expect(said.err).not.toContain("\u001B[");
+    expect(output.err).toMatch(/^ +\d+ ms {2}redis-master +killed \(SIGKILL\)/m);
+    expect(output.err).not.toContain("\u001B[");
     expect(readFileSync(join(dir, "report.html"), "utf8")).toContain("The master&#39;s process is killed");
     await expectNothingLeft();
   });
 
-  seldom("fills only its own disk", async () => {
-    const { said, ended } = start("disk-full", "--sandbox", "--json", "disk-full.json");
-    expect(await ended, said.err + said.out).toBe(0);
+  itExtended("fills only its own disk", async () => {
+    const { said: output, ended: exited } = startDrill("disk-full", "--sandbox", "--json", "disk-full.json");
+    expect(await exited, output.err + output.out).toBe(0);
     const [scenario] = JSON.parse(readFileSync(join(dir, "disk-full.json"), "utf8")).scenarios;
-    const root = process.getuid?.() === 0;
-    expect(scenario.ok === true || !root).toBe(true);
+    const isRoot = process.getuid?.() === 0;
+    expect(scenario.ok === true || !isRoot).toBe(true);
     const alert = { name: "RedisPersistenceFailing", state: "fired" };
-    if (root) expect(scenario.runs[0].alert).toMatchObject(alert);
+    if (isRoot) expect(scenario.runs[0].alert).toMatchObject(alert);
     await expectNothingLeft();
   });
 
-  seldom("loses everything, and has back what was backed up", async () => {
-    const { said, ended } = start("restore", "--sandbox", "--json", "-");
-    expect(await ended, said.err + said.out).toBe(0);
-    const [run] = JSON.parse(said.out).scenarios[0].runs;
+  itExtended("loses everything, and has back what was backed up", async () => {
+    const { said: output, ended: exited } = startDrill("restore", "--sandbox", "--json", "-");
+    expect(await exited, output.err + output.out).toBe(0);
+    const [run] = JSON.parse(output.out).scenarios[0].runs;
     expect(run).toMatchObject({ scenario: "restore", ok: true, writes: { lostOnDisk: 0 } });
     // Else there was nothing to lose, and nothing is proved.
     expect(run.writes.lost).toBeGreaterThan(0);
@@ -100,16 +107,21 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
   });
 
-  const endedBy = async (signal: NodeJS.Signals) => {
-    const { child, said, ended } = start("hang", "--sandbox");
-    expect(await until(async () => said.err.includes("frozen"), { deadlineMs: 60_000 })).toBe(true);
-    expect(processes().length).toBeGreaterThan(6);
+  const interruptDrill = async (signal: NodeJS.Signals) => {
+    const { child, said: output, ended: exited } = startDrill("hang", "--sandbox");
+    expect(await pollUntil(async () => output.err.includes("frozen"), { timeoutMs: 60_000 })).toBe(true);
+    expect(listProcesses().length).toBeGreaterThan(6);
     child.kill(signal);
-    const code = await ended;
-    expect(await until(async () => sandboxes().length === 0, { deadlineMs: 20_000 })).toBe(true);
+    const code = await exited;
+    expect(await pollUntil(async () => listSandboxes().length === 0, { timeoutMs: 20_000 })).toBe(true);
     await expectNothingLeft();
     return code;
   };
-  seldom("leaves nothing when it is killed in the middle", async () => void (await endedBy("SIGKILL")));
-  seldom("leaves nothing after Ctrl-C in the middle", async () => expect(await endedBy("SIGINT")).toBe(1));
+  itExtended(
+    "leaves nothing when it is killed in the middle",
+    async () => void (await interruptDrill("SIGKILL")),
+  );
+  itExtended("leaves nothing after Ctrl-C in the middle", async () =>
+    expect(await interruptDrill("SIGINT")).toBe(1),
+  );
 });

@@ -1,49 +1,51 @@
 import { expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { connect } from "../../src/redis/client.ts";
-import { dial, type RedisNode } from "../../src/topology/model.ts";
-import { vedetteInline } from "../kit/cli.ts";
-import { LiveCluster, SHORT_DOWN_AFTER } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { getConnectTarget, type RedisNode } from "../../src/topology/model.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
+import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../kit/live-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 // Until a node says that it is busy its script has a processor for itself: 5 s by default.
-const SOON_BUSY = "redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n";
+const SHORT_SCRIPT_LIMIT = "redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n";
 
-const shared = sharedCluster(() =>
-  LiveCluster.started(
-    `${SOON_BUSY}${SHORT_DOWN_AFTER}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
-    { steward: true },
+const getCluster = useSharedCluster(() =>
+  LiveCluster.createAndStart(
+    `${SHORT_SCRIPT_LIMIT}${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
+    { supervisor: true },
   ),
 );
 
 it("with restrictApplication, an application whose scripts never end loses them at every node, until a person gives them back", async () => {
-  const cluster = shared();
-  await cluster.settled();
+  const cluster = getCluster();
+  await cluster.waitForConvergence();
   const { nodes } = cluster.topology.redis;
-  const runs = async (node: RedisNode, script: string) => {
-    const way = { ...dial(node), ...cluster.ctx.accessOf("application"), deadlineMs: 60_000 };
-    const app = await connect(way);
+  const evalAsApplication = async (node: RedisNode, script: string) => {
+    const options = { ...getConnectTarget(node), ...cluster.ctx.getAccess("application"), timeoutMs: 60_000 };
+    const app = await connect(options);
     return app.call("EVAL", script, 0).finally(() => app.close());
   };
-  const findings = async () => (await vedetteInline(cluster.dir, "status", "--json")).out;
+  const readStatusJson = async () => (await runVedetteInProcess(cluster.dir, "status", "--json")).out;
 
-  await Promise.allSettled(nodes.map((node) => runs(node, "while true do end")));
+  await Promise.allSettled(nodes.map((node) => evalAsApplication(node, "while true do end")));
   const isRefused = async () => {
-    const answers = await Promise.allSettled(nodes.map((node) => runs(node, "return 1")));
-    return answers.every((each) => each.status === "rejected" && /NOPERM/.test(String(each.reason)));
+    const results = await Promise.allSettled(nodes.map((node) => evalAsApplication(node, "return 1")));
+    return results.every((each) => each.status === "rejected" && /NOPERM/.test(String(each.reason)));
   };
-  expect(await until(isRefused, { deadlineMs: 60_000, everyMs: 200 }), cluster.logs()).toBe(true);
-  await cluster.settled();
-  expect(await findings()).toContain("SCRIPTS_REFUSED");
+  expect(await pollUntil(isRefused, { timeoutMs: 60_000, intervalMs: 200 }), cluster.collectLogs()).toBe(
+    true,
+  );
+  await cluster.waitForConvergence();
+  expect(await readStatusJson()).toContain("SCRIPTS_REFUSED");
 
   const [node] = nodes;
   await cluster.kill(node.id);
-  await cluster.settled(); // the steward has started it again
-  await expect(runs(node, "return 1")).rejects.toThrow(/NOPERM/);
-  const up = await vedetteInline(cluster.dir, "up", "--dry-run");
+  await cluster.waitForConvergence(); // the steward has started it again
+  await expect(evalAsApplication(node, "return 1")).rejects.toThrow(/NOPERM/);
+  const up = await runVedetteInProcess(cluster.dir, "up", "--dry-run");
   expect(up.out).not.toMatch(/user/);
 
-  expect(await vedetteInline(cluster.dir, "acl", "--allow-scripts")).toMatchObject({ code: 0 });
-  for (const each of nodes) expect(await runs(each, "return 1")).toBe(1);
-  expect(await findings()).not.toContain("SCRIPTS_REFUSED");
+  expect(await runVedetteInProcess(cluster.dir, "acl", "--allow-scripts")).toMatchObject({ code: 0 });
+  for (const each of nodes) expect(await evalAsApplication(each, "return 1")).toBe(1);
+  expect(await readStatusJson()).not.toContain("SCRIPTS_REFUSED");
 });

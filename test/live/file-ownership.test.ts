@@ -17,23 +17,23 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { openCluster } from "../../src/library/open-cluster.ts";
 import { loadTopology } from "../../src/topology/load.ts";
-import { packageBelow } from "../kit/cli.ts";
-import { freePorts } from "../kit/live-cluster.ts";
+import { copyPackageTo } from "../kit/cli.ts";
+import { reserveTestPorts } from "../kit/live-cluster.ts";
 
 const [ROOT, OWNER, OTHER] = [0, 65_534, 65_533];
 
 // Only root can create files of other users.
 describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordCommand", () => {
   let base: string;
-  let program: string;
+  let cliPath: string;
   let dir: string;
   let file: string;
-  let evidence: string;
+  let executionLog: string;
 
   beforeAll(() => {
     base = mkdtempSync(join(tmpdir(), "vedette-ownership-"));
     chmodSync(base, 0o755);
-    program = packageBelow(base);
+    cliPath = copyPackageTo(base);
   });
   afterAll(() => rmSync(base, { recursive: true, force: true }));
 
@@ -42,9 +42,9 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
     chmodSync(dir, 0o755);
     mkdirSync(join(dir, "out"));
     chmodSync(join(dir, "out"), 0o777);
-    [file, evidence] = [join(dir, "vedette.yaml"), join(dir, "out", "evidence")];
-    const port = await freePorts(2);
-    const command = `echo $(id -u) $(id -G) $ROOT_SECRET >>${evidence}; echo password`;
+    [file, executionLog] = [join(dir, "vedette.yaml"), join(dir, "out", "evidence")];
+    const port = await reserveTestPorts(2);
+    const command = `echo $(id -u) $(id -G) $ROOT_SECRET >>${executionLog}; echo password`;
     const lines = [
       "name: owned",
       `redis: { port: ${port}, replicas: 0 }`,
@@ -57,7 +57,7 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
   });
 
   const runAs = (uid: number, ...args: string[]) =>
-    spawnSync(process.execPath, [program, ...args], {
+    spawnSync(process.execPath, [cliPath, ...args], {
       cwd: dir,
       uid,
       gid: uid,
@@ -65,8 +65,8 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
       env: { PATH: process.env["PATH"], ...(uid === ROOT && { ROOT_SECRET: "leaked" }) },
     });
   /** The distinct "uid groups secret" lines that the passwordCommand has recorded. */
-  const executions = () =>
-    existsSync(evidence) ? [...new Set(readFileSync(evidence, "utf8").trim().split("\n"))] : [];
+  const readExecutions = () =>
+    existsSync(executionLog) ? [...new Set(readFileSync(executionLog, "utf8").trim().split("\n"))] : [];
   const AS_OWNER = [`${OWNER} ${OWNER}`];
 
   it.each(["validate", "status", "up --dry-run"])(
@@ -75,14 +75,14 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
       // The file's group must not become the group of the process.
       for (const path of [dir, file]) chownSync(path, OWNER, ROOT);
       expect(runAs(ROOT, ...command.split(" ")).stderr).toContain("acting as nobody");
-      expect(executions()).toEqual(AS_OWNER);
+      expect(readExecutions()).toEqual(AS_OWNER);
     },
   );
 
   it("drops privileges if only the directory belongs to another user", () => {
     chownSync(dir, OWNER, OWNER);
     runAs(ROOT, "status");
-    expect(executions()).toEqual(AS_OWNER);
+    expect(readExecutions()).toEqual(AS_OWNER);
   });
 
   it("drops privileges for another user's symbolic link to a root-owned file", () => {
@@ -90,7 +90,7 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
     symlinkSync(file, link);
     lchownSync(link, OWNER, OWNER);
     runAs(ROOT, "-f", link, "status");
-    expect(executions()).toEqual(AS_OWNER);
+    expect(readExecutions()).toEqual(AS_OWNER);
   });
 
   it("is checked if it is a link to a device, such as another user's terminal", () => {
@@ -108,7 +108,7 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
     mkdirSync(join(dir, ".vedette"));
     chmodSync(join(dir, ".vedette"), 0o777);
     expect(() => openCluster(file)).toThrow(/\.vedette: it is world-writable/);
-    expect(executions()).toEqual([]);
+    expect(readExecutions()).toEqual([]);
   });
 
   it("is validated when root switches to a uid without an account", () => {
@@ -123,24 +123,23 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
   });
 
   it("gets a systemd unit from root if `programs` belongs to the cluster's owner", () => {
-    const programs = join(dir, "bin");
-    mkdirSync(programs);
-    for (const name of ["redis-server", "redis-cli"])
-      writeFileSync(join(programs, name), "", { mode: 0o755 });
-    appendFileSync(file, `programs: ${programs}\n`);
-    for (const path of [file, programs]) chownSync(path, OWNER, OWNER);
+    const binDir = join(dir, "bin");
+    mkdirSync(binDir);
+    for (const name of ["redis-server", "redis-cli"]) writeFileSync(join(binDir, name), "", { mode: 0o755 });
+    appendFileSync(file, `programs: ${binDir}\n`);
+    for (const path of [file, binDir]) chownSync(path, OWNER, OWNER);
     expect(runAs(ROOT, "service", "install", "--print").stdout).toContain("\nUser=nobody\n");
   });
 
   it("runs it for an unprivileged user if root owns the file", () => {
     runAs(OWNER, "status");
-    expect(executions()).toEqual(AS_OWNER);
+    expect(readExecutions()).toEqual(AS_OWNER);
   });
 
   it("is refused for another unprivileged user", () => {
     chownSync(file, OWNER, OWNER);
     const { status, stderr } = runAs(OTHER, "status");
-    expect(executions()).toEqual([]);
+    expect(readExecutions()).toEqual([]);
     expect([status, stderr]).toEqual([2, expect.stringContaining(`belongs to uid ${OWNER}`)]);
   });
 
@@ -149,7 +148,7 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
     mkdirSync(join(dir, ".vedette", "owned"), { recursive: true });
     chownSync(join(dir, ".vedette", "owned"), OTHER, OTHER);
     expect(runAs(ROOT, "status").status).toBe(2);
-    expect(executions()).toEqual([]);
+    expect(readExecutions()).toEqual([]);
   });
 
   it("is refused if it includes another user's file", () => {
@@ -160,13 +159,13 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
       readFileSync(file, "utf8").replace("replicas: 0", "$&, config: { include: extra.conf }"),
     );
     expect(() => openCluster(file)).toThrow(/extra\.conf belongs to uid 65534/);
-    expect(executions()).toEqual([]);
+    expect(readExecutions()).toEqual([]);
   });
 
   it("is refused if it is world-writable", () => {
     chmodSync(file, 0o666);
     expect(() => openCluster(file)).toThrow(/world-writable/);
-    expect(executions()).toEqual([]);
+    expect(readExecutions()).toEqual([]);
   });
 
   it("is refused in a sticky directory while another user could create the state directory", () => {
@@ -190,13 +189,13 @@ describe.runIf(process.getuid?.() === ROOT)("a topology file with a passwordComm
   it("is refused by the library if another user owns it", () => {
     chownSync(file, OWNER, OWNER);
     expect(() => openCluster(file)).toThrow(/could run commands as root/);
-    expect(executions()).toEqual([]);
+    expect(readExecutions()).toEqual([]);
   });
 
   it("gets a systemd unit that runs as its owner when root installs the service", () => {
     chownSync(file, OWNER, OWNER);
     expect(runAs(ROOT, "service", "install", "--out", dir).status).toBe(0);
     expect(readFileSync(join(dir, "vedette-owned.service"), "utf8")).toContain("\nUser=nobody\n");
-    expect(executions()).toEqual([]);
+    expect(readExecutions()).toEqual([]);
   });
 });

@@ -1,46 +1,49 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { becomesHealthy, vedetteInline } from "../kit/cli.ts";
-import { issueChain, type IssuedChain } from "../kit/issued-chain.ts";
+import { waitForHealthSuccess, runVedetteInProcess } from "../kit/cli.ts";
+import { issueCertificateChain, type CertificateChain } from "../kit/issued-chain.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 
 const SECURITY =
   "security: { auth: acl, tls: on, certificates: { ca: ca.crt, cert: redis.crt, key: redis.key } }";
 
 let cluster: LiveCluster;
-const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
-function give(dir: string, { root, issuing, own }: IssuedChain): void {
+function writeCertificates(dir: string, { root, issuing, own }: CertificateChain): void {
   writeFileSync(join(dir, "ca.crt"), root);
   writeFileSync(join(dir, "redis.crt"), own.cert + issuing);
   writeFileSync(join(dir, "redis.key"), own.key);
 }
 
-const first = await issueChain();
+const initialChain = await issueCertificateChain();
 
 beforeAll(async () => {
   const yaml = `redis: { port: BASE, replicas: 1 }\n${SECURITY}`;
-  cluster = await LiveCluster.create(yaml, 10, "local", (dir) => give(dir, first));
+  cluster = await LiveCluster.create(yaml, 10, "local", (dir) => writeCertificates(dir, initialChain));
 });
 
 afterAll(async () => cluster?.destroy());
 
 it("a chain is good with its root alone, and refused before anything starts without it", async () => {
-  writeFileSync(join(cluster.dir, "ca.crt"), first.issuing);
-  const said = /ca\.crt: Example Issuing was signed by Example Root.*in neither file/;
-  expect(await run("validate")).toMatchObject({ code: 2, out: expect.stringMatching(said) });
-  expect(await run("up")).toMatchObject({ code: 2, err: expect.stringMatching(said) });
-  writeFileSync(join(cluster.dir, "ca.crt"), first.root);
+  writeFileSync(join(cluster.dir, "ca.crt"), initialChain.issuing);
+  const expectedError = /ca\.crt: Example Issuing was signed by Example Root.*in neither file/;
+  expect(await run("validate")).toMatchObject({ code: 2, out: expect.stringMatching(expectedError) });
+  expect(await run("up")).toMatchObject({ code: 2, err: expect.stringMatching(expectedError) });
+  writeFileSync(join(cluster.dir, "ca.crt"), initialChain.root);
   expect((await run("validate")).code).toBe(0);
   const up = await run("up");
   expect(up.code, up.err).toBe(0);
-  await becomesHealthy(cluster.dir);
+  await waitForHealthSuccess(cluster.dir);
 });
 
 it("what ran starts again with a renewed one that is for servers alone and has lost the nodes' addresses", async () => {
   for (let i = 0; i < 2; i++) {
-    give(cluster.dir, await first.renewed({ uses: ["server"], hosts: ["redis.example.com"] }));
+    writeCertificates(
+      cluster.dir,
+      await initialChain.renew({ usages: ["server"], hosts: ["redis.example.com"] }),
+    );
     expect(await run("health")).toMatchObject({ code: 0 });
     const renewed = await run("certs", "renew");
     expect(renewed.code, renewed.err).toBe(0);
@@ -50,5 +53,5 @@ it("what ran starts again with a renewed one that is for servers alone and has l
   const up = await run("up");
   expect(up.code, up.err).toBe(0);
   expect(up.err).toContain("not good for 127.0.0.1");
-  await becomesHealthy(cluster.dir);
+  await waitForHealthSuccess(cluster.dir);
 });

@@ -16,22 +16,22 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { openCluster, startCluster, UsageError, type RunningCluster } from "../../src/index.ts";
-import { seldom } from "../kit/seldom.ts";
+import { itExtended } from "../kit/seldom.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 /** The pids of Redis and Sentinel processes on these ports. Only while they run: then another test may get the ports at once. */
-function processesOf(ports: readonly number[]): string[] {
+function findPidsByPort(ports: readonly number[]): string[] {
   const running = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return running.filter((pid) => {
-    const command = commandOf(pid);
+    const command = readCommandLine(pid);
     return ports.some((port) => command.includes(`:${port}`)) && command.includes("redis-s");
   });
 }
 
-function commandOf(pid: string): string {
+function readCommandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ").trim();
   } catch {
@@ -39,7 +39,7 @@ function commandOf(pid: string): string {
   }
 }
 
-async function portsOf(cluster: RunningCluster): Promise<number[]> {
+async function listPorts(cluster: RunningCluster): Promise<number[]> {
   const { nodes, sentinels } = await cluster.status();
   return [...nodes, ...sentinels].map((node) => node.port);
 }
@@ -67,22 +67,22 @@ describe("a cluster for a test", () => {
       expect(master?.node).toBe(after.node);
       expect(nodes.find(({ node }) => node === before.node)).toMatchObject({ role: "replica", link: "up" });
       expect(await openCluster(join(cluster.dir, "vedette.yaml")).master()).toEqual(after);
-      pids = processesOf(await portsOf(cluster));
+      pids = findPidsByPort(await listPorts(cluster));
       expect(pids).toHaveLength(6);
     } finally {
       client.disconnect();
       await cluster.stop();
     }
-    expect(pids.filter(commandOf)).toEqual([]);
+    expect(pids.filter(readCommandLine)).toEqual([]);
     expect(existsSync(cluster.dir)).toBe(false);
     await cluster.stop();
   });
 
   it("says what is wrong with a topology, with its lines, and starts nothing", async () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-library-"));
-    const wrong = startCluster({ dir, topology: "redis:\n  replica: 2\n" });
-    await expect(wrong).rejects.toThrow(UsageError);
-    await expect(wrong).rejects.toThrow(/topology:2:3 .*replicas/);
+    const invalidStart = startCluster({ dir, topology: "redis:\n  replica: 2\n" });
+    await expect(invalidStart).rejects.toThrow(UsageError);
+    await expect(invalidStart).rejects.toThrow(/topology:2:3 .*replicas/);
     expect(readdirSync(dir)).toEqual([]);
     rmSync(dir, { recursive: true });
   });
@@ -117,7 +117,7 @@ describe("the package", () => {
   });
   afterAll(() => rmSync(project, { recursive: true }));
 
-  function write(text: string): string {
+  function writeScript(text: string): string {
     writeFileSync(join(project, "test.mjs"), text);
     return join(project, "test.mjs");
   }
@@ -130,32 +130,34 @@ describe("the package", () => {
     [0, "startCluster", /^mymaster \[[\s\S]*redis-master is gone, redis-slave-\d is master\n\[\]\n$/],
     [1, "sentinelConnector", /^written before and after\n$/],
     [2, "confirmedWrites", /^ok 2\n$/],
-  ])("runs example %i of docs/library.md, %s, which ends by itself", async (at, name, expected) => {
-    const [, example = ""] = examples[at] ?? [];
+  ])("runs example %i of docs/library.md, %s, which ends by itself", async (index, name, expected) => {
+    const [, example = ""] = examples[index] ?? [];
     expect(example).toContain(`${name}(`);
-    const { stdout } = await promisify(execFile)(process.execPath, [write(example)], { timeout: 60_000 });
+    const { stdout } = await promisify(execFile)(process.execPath, [writeScript(example)], {
+      timeout: 60_000,
+    });
     expect(stdout).toMatch(expected);
   });
 
-  seldom("has the types that `npm pack` makes, and a program is checked with them", async () => {
+  itExtended("has the types that `npm pack` makes, and a program is checked with them", async () => {
     const tsc = (...args: string[]) =>
       promisify(execFile)(process.execPath, [join(root, "node_modules/typescript/bin/tsc"), ...args], {
         cwd: project,
       });
     const types = join(project, "node_modules/vedette/dist/types");
     await tsc("-p", join(root, "tsconfig.types.json"), "--outDir", types);
-    const checked = (use: string) => {
-      const program = join(project, "user.mts");
+    const typeCheck = (code: string) => {
+      const sourceFile = join(project, "user.mts");
       writeFileSync(
-        program,
-        `import { startCluster } from "vedette";\nconst it = await startCluster();\n${use}\n`,
+        sourceFile,
+        `import { startCluster } from "vedette";\nconst it = await startCluster();\n${code}\n`,
       );
-      const usual = ["--module", "nodenext", "--target", "es2023", "--strict", "--skipLibCheck"];
-      const ofNode = ["--typeRoots", join(root, "node_modules/@types"), "--types", "node"];
-      return tsc("--noEmit", ...usual, ...ofNode, program);
+      const compilerFlags = ["--module", "nodenext", "--target", "es2023", "--strict", "--skipLibCheck"];
+      const nodeTypeFlags = ["--typeRoots", join(root, "node_modules/@types"), "--types", "node"];
+      return tsc("--noEmit", ...compilerFlags, ...nodeTypeFlags, sourceFile);
     };
-    await checked("(await it.status()).nodes.map(({ port }) => port.toFixed());");
-    await expect(checked("it.nonsense();")).rejects.toMatchObject({
+    await typeCheck("(await it.status()).nodes.map(({ port }) => port.toFixed());");
+    await expect(typeCheck("it.nonsense();")).rejects.toMatchObject({
       stdout: expect.stringContaining("TS2339"),
     });
   });
@@ -167,22 +169,22 @@ describe("the package", () => {
       const cluster = await startCluster({ replicas: 1, sentinels: 1, steward: true, dir: ${JSON.stringify(dir)} });
       console.log(JSON.stringify((await cluster.status()).nodes.map(({ port }) => port)));
       setInterval(() => {}, 1000);`;
-    const user = spawn(process.execPath, [write(script)], { stdio: ["ignore", "pipe", "inherit"] });
+    const caller = spawn(process.execPath, [writeScript(script)], { stdio: ["ignore", "pipe", "inherit"] });
     let pids: string[];
     try {
-      const ended = once(user, "exit").then(() => expect.fail("it has ended before it told its ports"));
-      const [chunk] = (await Promise.race([once(user.stdout, "data"), ended])) as [Buffer];
-      pids = processesOf(JSON.parse(String(chunk)));
+      const exited = once(caller, "exit").then(() => expect.fail("it has ended before it told its ports"));
+      const [chunk] = (await Promise.race([once(caller.stdout, "data"), exited])) as [Buffer];
+      pids = findPidsByPort(JSON.parse(String(chunk)));
       expect(pids).toHaveLength(2);
     } finally {
-      user.kill("SIGKILL");
+      caller.kill("SIGKILL");
     }
-    const gone = async () => readdirSync(dir).length === 0;
-    expect(await until(gone, { deadlineMs: 10_000 })).toBe(true);
-    expect(pids.filter(commandOf)).toEqual([]);
-    const stewards = readdirSync("/proc").filter(
-      (pid) => /steward\.js/.test(commandOf(pid)) && commandOf(pid).includes(dir),
+    const isCleanedUp = async () => readdirSync(dir).length === 0;
+    expect(await pollUntil(isCleanedUp, { timeoutMs: 10_000 })).toBe(true);
+    expect(pids.filter(readCommandLine)).toEqual([]);
+    const supervisors = readdirSync("/proc").filter(
+      (pid) => /steward\.js/.test(readCommandLine(pid)) && readCommandLine(pid).includes(dir),
     );
-    expect(stewards).toEqual([]);
+    expect(supervisors).toEqual([]);
   });
 });

@@ -1,5 +1,5 @@
-import { withPassword } from "../kit/secrets.ts";
-import { OPEN } from "../../src/redis/access.ts";
+import { createPasswordAccess } from "../kit/secrets.ts";
+import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { once } from "node:events";
 import {
   chmodSync,
@@ -20,29 +20,35 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { afterEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { Finding } from "../../src/cluster/finding.ts";
 import { withNode } from "../../src/operations/context.ts";
-import { identify } from "../../src/runtimes/state/identity.ts";
-import { becomesHealthy, vedette, vedetteHolding, vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { LiveCluster, LONG_DOWN_AFTER, OPEN_DOORS, ONE_SENTINEL } from "../kit/live-cluster.ts";
+import { getProcessIdentity } from "../../src/runtimes/state/identity.ts";
+import {
+  waitForHealthSuccess,
+  runVedetteSync,
+  runVedetteWithOpenFd,
+  runVedetteInProcess,
+  spawnVedette,
+} from "../kit/cli.ts";
+import { LiveCluster, LONG_DOWN_AFTER_YAML, NO_AUTH_YAML, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 
 /** Where it is not about who is master. */
-const FEW = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
+const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
 
-async function alive(): Promise<string[]> {
+async function listRunningNodes(): Promise<string[]> {
   return (await cluster.runtime.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
 }
 
-function rewriteTopology(change: (text: string) => string): void {
+function editConfig(change: (text: string) => string): void {
   const file = join(cluster.dir, "vedette.yaml");
   writeFileSync(file, change(readFileSync(file, "utf8")));
 }
 
-function openFiles(pid: number | null): string[] {
+function listOpenFiles(pid: number | null): string[] {
   const dir = `/proc/${pid}/fd`;
   return readdirSync(dir).flatMap((file) => {
     try {
@@ -53,7 +59,7 @@ function openFiles(pid: number | null): string[] {
   });
 }
 
-function conf(node: string): string {
+function readNodeConf(node: string): string {
   const path = node.includes("sentinel") ? `sentinel/${node}/sentinel.conf` : `redis/${node}/redis.conf`;
   return readFileSync(join(cluster.topology.stateDir, path), "utf8");
 }
@@ -61,29 +67,29 @@ function conf(node: string): string {
 describe("up and down", () => {
   it("up prints the picture, status agrees, up again touches nothing, down leaves nothing running", async () => {
     cluster = await LiveCluster.create();
-    const first = vedette(cluster.dir, "up");
+    const first = runVedetteSync(cluster.dir, "up");
     expect(first.code, first.err).toBe(0);
     for (const node of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes]) {
       expect(first.out).toContain(`${node.host}:${node.port}`);
     }
-    const status = vedette(cluster.dir, "status", "--json");
+    const status = runVedetteSync(cluster.dir, "status", "--json");
     expect(status.code, status.out).toBe(0);
     expect(JSON.parse(status.out)).toMatchObject({
       schema: 1,
       master: { node: "redis-master" },
       quorum: { ok: true, reachable: 3 },
     });
-    await becomesHealthy(cluster.dir);
+    await waitForHealthSuccess(cluster.dir);
     const before = await cluster.runtime.inspect();
-    const again = vedette(cluster.dir, "up");
+    const again = runVedetteSync(cluster.dir, "up");
     expect(again.code, again.err).toBe(0);
     expect((await cluster.runtime.inspect()).map((each) => each.pid)).toEqual(before.map((each) => each.pid));
-    const down = vedette(cluster.dir, "down");
+    const down = runVedetteSync(cluster.dir, "down");
     expect(down.code, down.err).toBe(0);
-    expect(await alive()).toEqual([]);
-    expect((await cluster.runtime.steward()).running).toBe(false);
-    expect(vedette(cluster.dir, "down").code).toBe(0);
-    expect(vedette(cluster.dir, "health").code).toBe(1);
+    expect(await listRunningNodes()).toEqual([]);
+    expect((await cluster.runtime.getSupervisorStatus()).running).toBe(false);
+    expect(runVedetteSync(cluster.dir, "down").code).toBe(0);
+    expect(runVedetteSync(cluster.dir, "health").code).toBe(1);
   });
 
   it("reports a taken port with its owner before anything starts", async () => {
@@ -92,11 +98,11 @@ describe("up and down", () => {
     const server: Server = createServer().listen(replica?.port, "127.0.0.1");
     await once(server, "listening");
     try {
-      const refused = await vedetteInline(cluster.dir, "up");
+      const refused = await runVedetteInProcess(cluster.dir, "up");
       expect(refused.code).toBe(1);
       expect(refused.err).toContain(`redis-slave-2 needs 127.0.0.1:${replica?.port}`);
       expect(refused.err).toContain(`(pid ${process.pid})`);
-      expect(await alive()).toEqual([]);
+      expect(await listRunningNodes()).toEqual([]);
       expect(
         existsSync(cluster.topology.stateDir) ? readdirSync(cluster.topology.stateDir) : [],
       ).not.toContain("redis");
@@ -107,30 +113,33 @@ describe("up and down", () => {
 
   it("an up that was killed half-way is finished by the next up, or undone by down", async () => {
     cluster = await LiveCluster.create();
-    for (const finish of ["up", "down"]) {
-      const interrupted = vedetteRunning(cluster.dir, "up");
-      const ended = once(interrupted, "exit");
-      await until(async () => (await alive()).length >= 4, { deadlineMs: 20_000, everyMs: 2 });
-      interrupted.kill(finish === "up" ? "SIGINT" : "SIGKILL");
-      await ended;
-      const next = await vedetteInline(cluster.dir, finish);
+    for (const nextCommand of ["up", "down"]) {
+      const interrupted = spawnVedette(cluster.dir, "up");
+      const exited = once(interrupted, "exit");
+      await pollUntil(async () => (await listRunningNodes()).length >= 4, {
+        timeoutMs: 20_000,
+        intervalMs: 2,
+      });
+      interrupted.kill(nextCommand === "up" ? "SIGINT" : "SIGKILL");
+      await exited;
+      const next = await runVedetteInProcess(cluster.dir, nextCommand);
       expect(next.code, next.err).toBe(0);
-      if (finish === "up") await cluster.settled();
-      await vedetteInline(cluster.dir, "down");
-      expect(await alive()).toEqual([]);
+      if (nextCommand === "up") await cluster.waitForConvergence();
+      await runVedetteInProcess(cluster.dir, "down");
+      expect(await listRunningNodes()).toEqual([]);
     }
   });
 
   it("a restart comes to its end when nobody reads on, and when the terminal is gone", async () => {
-    cluster = await LiveCluster.started(FEW);
+    cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
     const before = (await cluster.runtime.inspect()).map(({ pid }) => pid);
-    const restart = vedetteRunning(cluster.dir, "restart", "--all-at-once", "--yes");
-    const ended = once(restart, "exit");
+    const restart = spawnVedette(cluster.dir, "restart", "--all-at-once", "--yes");
+    const exited = once(restart, "exit");
     await once(restart.stderr as Readable, "data"); // the first node is stopped
     restart.stdout?.destroy();
     restart.stderr?.destroy();
     restart.kill("SIGHUP");
-    expect(await ended).toEqual([0, null]);
+    expect(await exited).toEqual([0, null]);
     const after = (await cluster.runtime.inspect()).map(({ pid }) => pid);
     expect(after).toHaveLength(before.length);
     for (const pid of after) expect([null, ...before]).not.toContain(pid);
@@ -138,12 +147,12 @@ describe("up and down", () => {
 
   it("one operation at a time: the second is told who is at work", async () => {
     cluster = await LiveCluster.create();
-    const lease = await cluster.runtime.lease("a long operation", "change");
-    const refused = await vedetteInline(cluster.dir, "up");
+    const lease = await cluster.runtime.acquireLease("a long operation", "change");
+    const refused = await runVedetteInProcess(cluster.dir, "up");
     expect(refused.code).toBe(1);
     expect(refused.err).toContain("`a long operation`");
     expect(refused.err).toContain(`pid ${process.pid}`);
-    expect(await alive()).toEqual([]);
+    expect(await listRunningNodes()).toEqual([]);
     await lease.release();
   });
 
@@ -152,50 +161,50 @@ describe("up and down", () => {
       "redis: { port: BASE, replicas: 0 }\nsentinel: { count: 1, port: SENTINELS }\nstateDir: \"odd 'state' dir\"",
     );
     const lock = openSync(join(cluster.dir, "lock"), "w");
-    const up = vedetteHolding(lock, cluster.dir, "up");
+    const up = runVedetteWithOpenFd(lock, cluster.dir, "up");
     closeSync(lock);
     expect(up.code, up.err).toBe(0);
-    const { pid } = await cluster.runtime.steward();
-    for (const each of [pid, ...(await cluster.runtime.inspect()).map((node) => node.pid)])
-      expect(openFiles(each)).not.toContain(join(cluster.dir, "lock"));
+    const { pid } = await cluster.runtime.getSupervisorStatus();
+    for (const processId of [pid, ...(await cluster.runtime.inspect()).map((node) => node.pid)])
+      expect(listOpenFiles(processId)).not.toContain(join(cluster.dir, "lock"));
     expect(await cluster.call("redis-master", "SET", "a", "b")).toBe("OK");
-    await vedetteInline(cluster.dir, "down");
+    await runVedetteInProcess(cluster.dir, "down");
     const [master] = cluster.topology.redis.nodes;
     expect(readdirSync(master?.dataDir ?? "")).not.toContain("dump.rdb"); // seconds per GB, and nobody reads it
-    expect((await vedetteInline(cluster.dir, "up")).code).toBe(0);
+    expect((await runVedetteInProcess(cluster.dir, "up")).code).toBe(0);
     expect(await cluster.call("redis-master", "GET", "a")).toBe("b");
   });
 
   it("a cache that keeps nothing on disk still keeps its data over down and up, whatever replicas may say without a master", async () => {
     const config = 'appendonly: no, save: "", replica-serve-stale-data: no';
-    cluster = await LiveCluster.create(`${ONE_SENTINEL}redis: { port: BASE, config: { ${config} } }`);
-    expect((await vedetteInline(cluster.dir, "up")).code).toBe(0);
+    cluster = await LiveCluster.create(`${ONE_SENTINEL_YAML}redis: { port: BASE, config: { ${config} } }`);
+    expect((await runVedetteInProcess(cluster.dir, "up")).code).toBe(0);
     await cluster.call("redis-master", "SET", "kept", "yes");
-    const down = await vedetteInline(cluster.dir, "down");
+    const down = await runVedetteInProcess(cluster.dir, "down");
     expect(down.code, down.err).toBe(0);
-    expect(await alive()).toEqual([]);
-    const up = await vedetteInline(cluster.dir, "up");
+    expect(await listRunningNodes()).toEqual([]);
+    const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code, up.err).toBe(0);
-    expect(await cluster.call(await cluster.master(), "GET", "kept")).toBe("yes");
+    expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("yes");
   });
 });
 
 it("a setting that hides the data, changed while all is down, is refused until the data has followed it", async () => {
-  cluster = await LiveCluster.started(FEW);
-  await cluster.write("kept", "yes");
-  expect((await vedetteInline(cluster.dir, "down")).code).toBe(0);
-  rewriteTopology((text) => text.replace("replicas: 1", "replicas: 1, dataDir: data"));
-  const refused = await vedetteInline(cluster.dir, "up", "--no-steward");
+  cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
+  await cluster.writeReplicated("kept", "yes");
+  expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+  editConfig((text) => text.replace("replicas: 1", "replicas: 1, dataDir: data"));
+  const refused = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
   expect(refused.code).toBe(2);
   expect(refused.err).toContain("it would not read the data that it has written");
   // The refusal's advice.
-  const places = [...refused.err.matchAll(/its data is in (\S+), and it would look in (\S+)$/gm)];
-  expect(places).toHaveLength(2);
-  for (const [, from = "", to = ""] of places) {
+  const moves = [...refused.err.matchAll(/its data is in (\S+), and it would look in (\S+)$/gm)];
+  expect(moves).toHaveLength(2);
+  for (const [, from = "", to = ""] of moves) {
     mkdirSync(join(to, ".."), { recursive: true });
     renameSync(from, to);
   }
-  const up = await vedetteInline(cluster.dir, "up", "--no-steward");
+  const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
   expect(up.code, up.err).toBe(0);
   cluster = LiveCluster.open(cluster.dir);
   expect(await cluster.call("redis-master", "GET", "kept")).toBe("yes");
@@ -203,76 +212,77 @@ it("a setting that hides the data, changed while all is down, is refused until t
 
 describe("one node", () => {
   it("stop keeps it stopped, start brings it back, and a master is restarted once another one has taken over", async () => {
-    cluster = await LiveCluster.started(LONG_DOWN_AFTER);
-    expect((await vedetteInline(cluster.dir, "stop", "redis-slave-1")).code).toBe(0);
-    expect(await alive()).not.toContain("redis-slave-1");
-    expect((await vedetteInline(cluster.dir, "status")).code).toBe(1);
-    expect((await vedetteInline(cluster.dir, "start", "redis-slave-1")).code).toBe(0);
-    await cluster.settled();
+    cluster = await LiveCluster.createAndStart(LONG_DOWN_AFTER_YAML);
+    expect((await runVedetteInProcess(cluster.dir, "stop", "redis-slave-1")).code).toBe(0);
+    expect(await listRunningNodes()).not.toContain("redis-slave-1");
+    expect((await runVedetteInProcess(cluster.dir, "status")).code).toBe(1);
+    expect((await runVedetteInProcess(cluster.dir, "start", "redis-slave-1")).code).toBe(0);
+    await cluster.waitForConvergence();
     // Its next start reads the append-only file alone, which somebody has switched off.
     await cluster.call("redis-master", "CONFIG", "SET", "appendonly", "no");
-    await cluster.write("late", "yes");
-    const restarted = await vedetteInline(cluster.dir, "restart", "redis-master");
+    await cluster.writeReplicated("late", "yes");
+    const restarted = await runVedetteInProcess(cluster.dir, "restart", "redis-master");
     expect(restarted, restarted.err).toMatchObject({ code: 0 });
-    const seen = (await cluster.look()).nodes.find(({ node }) => node === "redis-master");
-    expect(seen).toMatchObject({ role: "replica", link: "up" });
+    const status = (await cluster.observe()).nodes.find(({ node }) => node === "redis-master");
+    expect(status).toMatchObject({ role: "replica", link: "up" });
     expect(await cluster.call("redis-master", "GET", "late")).toBe("yes");
-    const unknown = await vedetteInline(cluster.dir, "start", "redis-slave-9");
+    const unknown = await runVedetteInProcess(cluster.dir, "start", "redis-slave-9");
     expect(unknown.code).toBe(2);
     expect(unknown.err).toContain("redis-slave-2");
   });
 });
 
 it("a replica that writes what it has copied is asked again until it ends", async () => {
-  cluster = await LiveCluster.started(FEW);
-  await cluster.settled();
-  const [master = "", replica = ""] = cluster.redis();
+  cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
+  await cluster.waitForConvergence();
+  const [master = "", replica = ""] = cluster.listDataNodeIds();
   await cluster.call(master, "EVAL", "for i=1,3000 do redis.call('SET',i,i) end", "0");
   await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "1000"); // 3 s for its append-only file
   await cluster.call(replica, "REPLICAOF", "NO", "ONE");
   await cluster.call(replica, "SET", "own", "history"); // so that it copies all
   const { port } = cluster.topology.redis.nodes[0];
   await cluster.call(replica, "REPLICAOF", "127.0.0.1", String(port));
-  const writes = async () =>
+  const isRewritingAof = async () =>
     /aof_enabled:1[^]*aof_rewrite_in_progress:1/.test(
       String(await cluster.call(replica, "INFO", "persistence")),
     );
-  expect(await until(writes, { deadlineMs: 20_000, everyMs: 5 })).toBe(true);
-  expect(await cluster.runtime.stop(replica, "graceful", 20_000)).toMatchObject({ how: "graceful" });
+  expect(await pollUntil(isRewritingAof, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
+  expect(await cluster.runtime.stop(replica, "graceful", 20_000)).toMatchObject({ outcome: "graceful" });
 });
 
 describe("a changed topology", () => {
   it("can be reverted while a part of the change waits for a restart", async () => {
-    cluster = await LiveCluster.started(`redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL}`);
+    cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}`);
     const { dir } = cluster;
-    const up = () => vedetteInline(dir, "up", "--no-steward");
+    const up = () => runVedetteInProcess(dir, "up", "--no-steward");
     const readPolicy = () => cluster?.call("redis-master", "CONFIG", "GET", "maxmemory-policy");
     const readLimits = () => cluster?.call("redis-master", "CONFIG", "GET", "client-output-buffer-limit");
     const originalLimits = await readLimits();
     const edit =
       "config: { maxmemory-policy: noeviction, databases: 32, client-output-buffer-limit: pubsub 9mb 0 0 }, ";
-    rewriteTopology((text) => text.replace("redis: { ", `$&${edit}`));
+    editConfig((text) => text.replace("redis: { ", `$&${edit}`));
     expect((await up()).code).toBe(0);
     expect(await readPolicy()).toContain("noeviction");
     expect(await readLimits()).not.toEqual(originalLimits);
     expect((await up()).err).toMatch(/databases .* waits for a restart/);
 
-    rewriteTopology((text) => text.replace(edit, ""));
+    editConfig((text) => text.replace(edit, ""));
     expect((await up()).code).toBe(0);
     expect(await readPolicy()).toContain("allkeys-lru");
     expect(await readLimits()).toEqual(originalLimits);
   });
 
   it("is applied to what runs, and the working copies keep what Redis and Sentinel wrote", async () => {
-    cluster = await LiveCluster.started();
-    const promoted = await cluster.failOver();
-    const learnt = /^sentinel known-replica .*$/m.exec(conf("redis-sentinel-1"))?.[0] ?? "nothing";
-    rewriteTopology((text) =>
+    cluster = await LiveCluster.createAndStart();
+    const promoted = await cluster.forceFailover();
+    const knownReplicaLine =
+      /^sentinel known-replica .*$/m.exec(readNodeConf("redis-sentinel-1"))?.[0] ?? "nothing";
+    editConfig((text) =>
       text
         .replace("downAfter: 5s", "downAfter: 2500ms")
         .replace("redis: { ", "redis: { config: { maxmemory: 100mb, hz: 20 }, "),
     );
-    const up = await vedetteInline(cluster.dir, "up", "--no-steward");
+    const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
     expect(up.code, up.err).toBe(0);
     expect(up.err).toContain("→ 100mb on 2 nodes, no interruption");
     expect(await cluster.call(promoted, "CONFIG", "GET", "maxmemory")).toEqual([
@@ -286,73 +296,73 @@ describe("a changed topology", () => {
       cluster.topology.name,
     )) as string[];
     expect(master[master.indexOf("down-after-milliseconds") + 1]).toBe("2500");
-    expect(await cluster.master()).toBe(promoted);
-    expect(conf("redis-sentinel-1")).toContain(learnt);
-    expect(conf(promoted)).not.toMatch(/^replicaof/m);
-    expect(conf("redis-master")).toMatch(/^replicaof/m);
-    expect((await vedetteInline(cluster.dir, "up", "--no-steward")).err).not.toContain("is now");
+    expect(await cluster.getMaster()).toBe(promoted);
+    expect(readNodeConf("redis-sentinel-1")).toContain(knownReplicaLine);
+    expect(readNodeConf(promoted)).not.toMatch(/^replicaof/m);
+    expect(readNodeConf("redis-master")).toMatch(/^replicaof/m);
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).err).not.toContain("is now");
 
     await cluster.call(promoted, "SET", "large", "x".repeat(8 * 1024 * 1024));
-    rewriteTopology((text) => text.replace("maxmemory: 100mb", "maxmemory: 4mb"));
+    editConfig((text) => text.replace("maxmemory: 100mb", "maxmemory: 4mb"));
     for (const command of ["up", "restart"]) {
-      const refused = await vedetteInline(cluster.dir, command);
+      const refused = await runVedetteInProcess(cluster.dir, command);
       expect(refused.code).toBe(2);
       expect(refused.err).toMatch(new RegExp(`${promoted} deletes .* MiB of keys at once`));
     }
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
     // To a store nothing is asked, for it deletes nothing.
-    rewriteTopology((text) => text.replace("maxmemory: 4mb", "maxmemory: 4mb, maxmemory-policy: noeviction"));
-    expect((await vedetteInline(cluster.dir, "up", "--no-steward")).code).toBe(0);
+    editConfig((text) => text.replace("maxmemory: 4mb", "maxmemory: 4mb, maxmemory-policy: noeviction"));
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
-    rewriteTopology((text) => text.replace(", maxmemory-policy: noeviction", ""));
-    expect((await vedetteInline(cluster.dir, "up", "--no-steward", "--yes")).code).toBe(0);
+    editConfig((text) => text.replace(", maxmemory-policy: noeviction", ""));
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward", "--yes")).code).toBe(0);
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(0);
   });
 
   it("that drops a node stops it, keeps its data, and has the Sentinels forget it", async () => {
-    cluster = await LiveCluster.started("redis: { port: BASE, replicas: 2 }\n");
-    const dropped = (await cluster.runtime.inspect()).find((each) => each.node === "redis-slave-2")?.pid;
-    rewriteTopology((text) => text.replace("replicas: 2", "replicas: 1"));
-    const up = await vedetteInline(cluster.dir, "up", "--no-steward");
+    cluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
+    const removedPid = (await cluster.runtime.inspect()).find((each) => each.node === "redis-slave-2")?.pid;
+    editConfig((text) => text.replace("replicas: 2", "replicas: 1"));
+    const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
     expect(up.code, up.err).toBe(0);
     expect(up.err).toContain("redis-slave-2 stopped");
-    expect(identify(dropped ?? 0)).toBeNull();
-    const now = LiveCluster.open(cluster.dir);
-    const { sentinels } = await now.look();
+    expect(getProcessIdentity(removedPid ?? 0)).toBeNull();
+    const reopened = LiveCluster.open(cluster.dir);
+    const { sentinels } = await reopened.observe();
     expect(sentinels.map(({ replicas }) => replicas.length)).toEqual(sentinels.map(() => 1));
     expect(existsSync(join(cluster.topology.stateDir, "redis", "redis-slave-2", "data"))).toBe(true);
   });
 
   it("that is wrong is refused with all its problems, and nothing is touched", async () => {
-    cluster = await LiveCluster.create(OPEN_DOORS);
-    rewriteTopology((text) => `${text}redsi: {}\nprofile: cash\n`);
-    const refused = await vedetteInline(cluster.dir, "up");
+    cluster = await LiveCluster.create(NO_AUTH_YAML);
+    editConfig((text) => `${text}redsi: {}\nprofile: cash\n`);
+    const refused = await runVedetteInProcess(cluster.dir, "up");
     expect(refused.code).toBe(2);
     expect(refused.err).toMatch(/vedette\.yaml:\d+:\d+ .*redsi[\s\S]*vedette\.yaml:\d+:\d+ .*profile/);
     expect(existsSync(cluster.topology.stateDir)).toBe(false);
   });
 
   it("with which a server would not come back is refused by whatever would start one, and what runs goes on", async () => {
-    cluster = await LiveCluster.started(FEW);
-    rewriteTopology((text) => text.replace("redis: { ", "redis: { config: { maxmemory: lots }, "));
-    const starting = [
+    cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
+    editConfig((text) => text.replace("redis: { ", "redis: { config: { maxmemory: lots }, "));
+    const startCommands = [
       ["up"],
       ["restart"],
       ["restart", "redis-slave-1"],
       ["reinit", "redis-slave-1", "--yes"],
     ];
-    for (const command of starting) {
-      const refused = await vedetteInline(cluster.dir, ...command);
+    for (const command of startCommands) {
+      const refused = await runVedetteInProcess(cluster.dir, ...command);
       expect(refused, command.join(" ")).toMatchObject({ code: 2 });
       expect(refused.err).toMatch(
         /^vedette: vedette\.yaml:\d+:\d+ redis\.config\.maxmemory: .*memory value/m,
       );
     }
-    rewriteTopology((text) => text.replace("config: { maxmemory: lots }", "dataDir: elsewhere"));
-    const refused = await vedetteInline(cluster.dir, "restart");
+    editConfig((text) => text.replace("config: { maxmemory: lots }", "dataDir: elsewhere"));
+    const refused = await runVedetteInProcess(cluster.dir, "restart");
     expect(refused.code).toBe(2);
     expect(refused.err).toContain("it would not read the data that it has written");
-    expect(await alive()).toHaveLength(3);
+    expect(await listRunningNodes()).toHaveLength(3);
   });
 });
 
@@ -361,23 +371,23 @@ describe("a node of its own kind", () => {
     const secret = join(mkdtempSync(join(tmpdir(), "vedette-secret-")), "secret");
     writeFileSync(secret, "s3cret\n", { mode: 0o600 });
     const hidden = "nodes: { redis-slave-2: { config: { replica-announced: no } } }";
-    cluster = await LiveCluster.started(
+    cluster = await LiveCluster.createAndStart(
       `redis: { port: BASE, replicas: 2, ${hidden} }\nsecurity: { passwordFile: ${secret} }\n`,
     );
-    const status = await vedetteInline(cluster.dir, "status");
+    const status = await runVedetteInProcess(cluster.dir, "status");
     expect(status.out).toMatch(/^redis-slave-2 +replica, hidden /m);
-    const { nodes, findings } = JSON.parse((await vedetteInline(cluster.dir, "status", "--json")).out);
+    const { nodes, findings } = JSON.parse((await runVedetteInProcess(cluster.dir, "status", "--json")).out);
     expect(nodes[2]).toMatchObject({ node: "redis-slave-2", role: "replica", hidden: true });
-    const bad = (findings as Finding[]).filter(({ severity }) => severity !== "info");
-    expect(bad.map(({ code }) => code)).toEqual(["STEWARD_DOWN"]);
+    const problems = (findings as Finding[]).filter(({ severity }) => severity !== "info");
+    expect(problems.map(({ code }) => code)).toEqual(["STEWARD_DOWN"]);
 
     for (const node of ["redis-slave-1", "redis-sentinel-1"]) {
       await cluster.call(node, "ACL", "SETUSER", "default", "nopass");
-      const health = await vedetteInline(cluster.dir, "health");
+      const health = await runVedetteInProcess(cluster.dir, "health");
       expect(health.code).toBe(1);
       expect(health.out).toMatch(new RegExp(`${node}.*OPEN_TO_ALL`));
-      expect((await vedetteInline(cluster.dir, "restart", node)).code).toBe(0);
-      await cluster.eventually(`${node} asks again`, ({ nodes, sentinels }) =>
+      expect((await runVedetteInProcess(cluster.dir, "restart", node)).code).toBe(0);
+      await cluster.waitFor(`${node} asks again`, ({ nodes, sentinels }) =>
         [...nodes, ...sentinels].every(({ open, pid }) => pid !== null && !open),
       );
     }
@@ -385,8 +395,8 @@ describe("a node of its own kind", () => {
     // As a rule in the topology file once made it; `up` refuses such a rule today.
     await cluster.call("redis-slave-1", "ACL", "SETUSER", "default", "-replicaof", "-config|set");
     await cluster.call("redis-slave-1", "CONFIG", "REWRITE");
-    expect((await vedetteInline(cluster.dir, "restart", "redis-slave-1")).code).toBe(0);
-    await cluster.settled();
+    expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-1")).code).toBe(0);
+    await cluster.waitForConvergence();
     await cluster.call("redis-slave-1", "CONFIG", "SET", "hz", "11");
 
     // Redis has written its users into the configuration, and would not start with an ACL file beside them.
@@ -394,12 +404,12 @@ describe("a node of its own kind", () => {
     writeFileSync(users, "user default on >s3cret ~* &* +@all\nuser app on nopass ~* +@read\n", {
       mode: 0o600,
     });
-    rewriteTopology((text) =>
+    editConfig((text) =>
       text.replace("nodes: { ", `nodes: { redis-slave-1: { config: { aclfile: ${users} } }, `),
     );
-    const restart = await vedetteInline(cluster.dir, "restart", "redis-slave-1");
+    const restart = await runVedetteInProcess(cluster.dir, "restart", "redis-slave-1");
     expect(restart.code, restart.err).toBe(0);
-    await cluster.settled();
+    await cluster.waitForConvergence();
     expect(await cluster.call("redis-slave-1", "ACL", "USERS")).toEqual(["app", "default"]);
   });
 });
@@ -410,53 +420,57 @@ describe("a password", () => {
     const secretFile = join(mkdtempSync(join(tmpdir(), "vedette-secret-")), "secret");
     writeFileSync(secretFile, `${secret}\n`, { mode: 0o600 });
     cluster = await LiveCluster.create(`security: { passwordFile: ${secretFile} }`);
-    const up = await vedetteInline(cluster.dir, "up");
+    const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code, up.err).toBe(0);
     for (const node of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes]) {
-      const stranger = withNode({ ...cluster.ctx, access: OPEN }, node, (redis) => redis.call("PING"));
-      await expect(stranger, node.id).rejects.toThrow(/NOAUTH/);
+      const anonymousPing = withNode({ ...cluster.ctx, access: NO_CREDENTIALS }, node, (redis) =>
+        redis.call("PING"),
+      );
+      await expect(anonymousPing, node.id).rejects.toThrow(/NOAUTH/);
     }
-    expect(argvOfAll()).not.toContain(secret);
-    expect(worldReadable(cluster.topology.stateDir)).toEqual([]);
+    expect(readAllCommandLines()).not.toContain(secret);
+    expect(listExposedPaths(cluster.topology.stateDir)).toEqual([]);
     for (const command of [
       ["status"],
       ["config", "show"],
       ["status", "--json"],
       ["render", "--out", "rendered"],
     ]) {
-      const shown = await vedetteInline(cluster.dir, ...command);
+      const shown = await runVedetteInProcess(cluster.dir, ...command);
       expect(shown.out + shown.err, command.join(" ")).not.toContain("s3cret");
     }
-    const own = { ...cluster.ctx, access: withPassword(secret) };
+    const authenticatedCtx = { ...cluster.ctx, access: createPasswordAccess(secret) };
     const replica = cluster.topology.redis.nodes[1];
     if (replica === undefined) throw new Error("no replica");
-    await withNode(own, replica, (redis) => redis.call("CONFIG", "SET", "requirepass", "another"));
-    const health = await vedetteInline(cluster.dir, "health");
+    await withNode(authenticatedCtx, replica, (redis) =>
+      redis.call("CONFIG", "SET", "requirepass", "another"),
+    );
+    const health = await runVedetteInProcess(cluster.dir, "health");
     expect(health.code).toBe(1);
     expect(health.out).toContain("NODE_AUTH");
-    await withNode({ ...own, access: withPassword("another") }, replica, (redis) =>
+    await withNode({ ...authenticatedCtx, access: createPasswordAccess("another") }, replica, (redis) =>
       redis.call("CONFIG", "SET", "requirepass", secret),
     );
     chmodSync(secretFile, 0o644);
-    const open = await vedetteInline(cluster.dir, "status");
-    expect(open.code).toBe(1);
-    expect(open.err).toContain("chmod 600");
-    expect(await vedetteInline(cluster.dir, "up")).toMatchObject({ code: 2 });
+    const withExposedFile = await runVedetteInProcess(cluster.dir, "status");
+    expect(withExposedFile.code).toBe(1);
+    expect(withExposedFile.err).toContain("chmod 600");
+    expect(await runVedetteInProcess(cluster.dir, "up")).toMatchObject({ code: 2 });
   });
 });
 
 describe("clean", () => {
   it("deletes everything but backups", async () => {
-    cluster = await LiveCluster.started(FEW);
+    cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
     mkdirSync(cluster.topology.backupDir, { recursive: true });
-    const done = await vedetteInline(cluster.dir, "clean", "--yes");
-    expect(done.code, done.err).toBe(0);
+    const result = await runVedetteInProcess(cluster.dir, "clean", "--yes");
+    expect(result.code, result.err).toBe(0);
     expect(existsSync(cluster.topology.stateDir)).toBe(false);
     expect(existsSync(cluster.topology.backupDir)).toBe(true);
   });
 });
 
-function argvOfAll(): string {
+function readAllCommandLines(): string {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
     .map((pid) => {
@@ -470,7 +484,7 @@ function argvOfAll(): string {
 }
 
 /** The state directory shuts everybody else out; what Vedette writes in it is private as well. */
-function worldReadable(dir: string): string[] {
+function listExposedPaths(dir: string): string[] {
   const secrets = readdirSync(dir, { recursive: true, encoding: "utf8" })
     .filter((name) => /(secret|\.conf|\.rendered|start\.env)$/.test(name))
     .map((name) => join(dir, name));

@@ -1,26 +1,30 @@
 import { expect, onTestFinished } from "vitest";
 import { requireNode } from "../../src/operations/context.ts";
 import { connect } from "../../src/redis/client.ts";
-import { dial } from "../../src/topology/model.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { getConnectTarget } from "../../src/topology/model.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { seldom } from "../kit/seldom.ts";
+import { itExtended } from "../kit/seldom.ts";
 
 const MB = 2 ** 20;
 
 /** Starts a cluster with 64 MB per node, and connects to its master as the application. */
 async function startSmallCluster(moreYaml = "") {
   const redis = "redis: { port: BASE, replicas: 1, config: { maxmemory: 64mb } }\n";
-  const cluster = await LiveCluster.started(`${redis}security: { auth: acl }\n${moreYaml}`);
+  const cluster = await LiveCluster.createAndStart(`${redis}security: { auth: acl }\n${moreYaml}`);
   onTestFinished(() => cluster.destroy());
-  await cluster.settled();
-  const master = requireNode(cluster.topology, await cluster.master());
-  const app = await connect({ ...dial(master), ...cluster.ctx.accessOf("application"), deadlineMs: 20_000 });
+  await cluster.waitForConvergence();
+  const master = requireNode(cluster.topology, await cluster.getMaster());
+  const app = await connect({
+    ...getConnectTarget(master),
+    ...cluster.ctx.getAccess("application"),
+    timeoutMs: 20_000,
+  });
   onTestFinished(() => app.close());
   return { cluster, master, app };
 }
 
-seldom(
+itExtended(
   "CLIENT TRACKING is denied by default; once allowed and abused, a finding names it and its advice helps",
   async () => {
     const { cluster, master, app } = await startSmallCluster();
@@ -31,17 +35,17 @@ seldom(
     for (let count = 0; count < 80; count += 1) await app.call("GET", `${count}:${"x".repeat(MB)}`);
     app.close();
     await expect(cluster.call(master.id, "SET", "a", "1")).rejects.toThrow(/OOM/);
-    const readStatus = async () => (await vedetteInline(cluster.dir, "status")).out;
+    const readStatus = async () => (await runVedetteInProcess(cluster.dir, "status")).out;
     expect(await readStatus()).toMatch(/error +TRACKING_TABLE_LARGE/);
 
-    expect(await vedetteInline(cluster.dir, "switchover", "--yes")).toMatchObject({ code: 0 });
-    expect(await vedetteInline(cluster.dir, "restart", master.id, "--yes")).toMatchObject({ code: 0 });
-    await cluster.write("a", "1");
+    expect(await runVedetteInProcess(cluster.dir, "switchover", "--yes")).toMatchObject({ code: 0 });
+    expect(await runVedetteInProcess(cluster.dir, "restart", master.id, "--yes")).toMatchObject({ code: 0 });
+    await cluster.writeReplicated("a", "1");
     expect(await readStatus()).not.toContain("TRACKING_TABLE_LARGE");
   },
 );
 
-seldom("a node with maxmemory 64mb stores 32 MB after its replication backlog has filled", async () => {
+itExtended("a node with maxmemory 64mb stores 32 MB after its replication backlog has filled", async () => {
   const { app } = await startSmallCluster("profile: store\n");
   for (let count = 0; count < 256; count += 1) {
     expect(await app.call("SET", `key:${count % 128}`, "x".repeat(MB / 4 - 64))).toBe("OK");

@@ -3,38 +3,44 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import type { CompanionSeen } from "../../src/cluster/snapshot.ts";
-import { readHistory } from "../../src/runtimes/history.ts";
+import { pollUntil } from "../../src/clock.ts";
+import type { AuxServiceStatus } from "../../src/cluster/snapshot.ts";
+import { readHistoryFile } from "../../src/runtimes/history.ts";
 import { withNode } from "../../src/operations/context.ts";
-import { prometheusOf } from "../../src/operations/monitoring/prometheus.ts";
-import { keyFigures } from "../../src/operations/monitoring/key-figures.ts";
+import { requirePrometheus } from "../../src/operations/monitoring/prometheus.ts";
+import { collectKeyMetrics } from "../../src/operations/monitoring/key-figures.ts";
 import { switchover } from "../../src/operations/switchover.ts";
-import { alertRules } from "../../src/render/alert-rules.ts";
-import { BOARDS, filledIn } from "../../src/render/dashboards/catalog.ts";
-import { recordingRules } from "../../src/render/recording-rules.ts";
+import { buildAlertRules } from "../../src/render/alert-rules.ts";
+import { DASHBOARD_DEFINITIONS, substituteDashboardVariables } from "../../src/render/dashboards/catalog.ts";
+import { buildRecordingRules } from "../../src/render/recording-rules.ts";
 import { WRITE_COMMANDS } from "../../src/render/write-commands.ts";
-import { lookUp } from "../../src/runtimes/state/binaries.ts";
+import { findOnPath } from "../../src/runtimes/state/binaries.ts";
 import { ALERT_NAMES } from "../../src/topology/alerts.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { fires, firing, lacks, quiet, watchedCluster } from "../kit/watched-cluster.ts";
+import {
+  waitForAlertsToFire,
+  listFiringAlerts,
+  shouldSkipForMissingBinary,
+  waitForAlertsToResolve,
+  createMonitoredCluster,
+} from "../kit/watched-cluster.ts";
 
-describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", () => {
+describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster that is watched", () => {
   let cluster: LiveCluster;
 
   beforeAll(async () => {
-    cluster = await watchedCluster(0.03);
-    await cluster.up({ steward: true });
-    await traffic();
+    cluster = await createMonitoredCluster(0.03);
+    await cluster.up({ supervisor: true });
+    await generateTraffic();
   }, 60_000);
 
   afterAll(async () => cluster?.destroy());
 
-  async function traffic(): Promise<void> {
+  async function generateTraffic(): Promise<void> {
     await withNode(
       cluster.ctx,
-      await cluster.master(),
+      await cluster.getMaster(),
       async (redis) => {
         for (let i = 0; i < 200; i++) {
           await redis.call("SET", `key:${i}`, "value");
@@ -45,31 +51,31 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
     );
   }
 
-  const silent = () =>
-    quiet(
+  const waitForNoAlerts = () =>
+    waitForAlertsToResolve(
       cluster,
       ALERT_NAMES.filter((name) => name !== "RedisNodeRestarted"),
     );
 
   it("has every process up, and its master known to Prometheus", async () => {
-    const seen = await cluster.runtime.companions.inspect();
-    expect(seen.map(({ kind, state }) => `${kind} ${state}`)).toEqual([
+    const auxServices = await cluster.runtime.companions.inspect();
+    expect(auxServices.map(({ kind, state }) => `${kind} ${state}`)).toEqual([
       ...Array.from({ length: 6 }, () => "exporter running"),
       "prometheus running",
     ]);
-    const api = await prometheusOf(cluster.ctx);
-    const up = await until(
+    const api = await requirePrometheus(cluster.ctx);
+    const up = await pollUntil(
       async () => {
         const targets = await api.query("up == 1");
         return targets.length === 8 ? targets : null;
       },
-      { deadlineMs: 20_000, everyMs: 200 },
+      { timeoutMs: 20_000, intervalMs: 200 },
     );
     expect(up).not.toBeNull();
   });
 
   it("knows every command that a server would send on", async () => {
-    const reply = await cluster.call(await cluster.master(), "COMMAND");
+    const reply = await cluster.call(await cluster.getMaster(), "COMMAND");
     const writes: string[] = [];
     const walk = (command: unknown[]): void => {
       const [name, , flags, , , , , , , subcommands = []] = command as [
@@ -79,9 +85,9 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
         ...unknown[],
       ] &
         unknown[];
-      const below = subcommands as unknown[][];
-      if (flags.includes("write") && below.length === 0) writes.push(name);
-      below.forEach(walk);
+      const children = subcommands as unknown[][];
+      if (flags.includes("write") && children.length === 0) writes.push(name);
+      children.forEach(walk);
     };
     (reply as unknown[][]).forEach(walk);
     expect(writes.length).toBeGreaterThan(100);
@@ -89,64 +95,69 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
   });
 
   it("stays silent through a switchover", async () => {
-    await silent();
+    await waitForNoAlerts();
     await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
-    const api = await prometheusOf(cluster.ctx);
-    const counted = await until(
+    const api = await requirePrometheus(cluster.ctx);
+    const counted = await pollUntil(
       async () => ((await api.query("vedette_switchovers_total"))[0]?.value ?? 0) >= 1,
-      { deadlineMs: 20_000, everyMs: 200 },
+      { timeoutMs: 20_000, intervalMs: 200 },
     );
     expect(counted).toBe(true);
-    const seen = new Set<string>();
-    await until(
+    const firedAlerts = new Set<string>();
+    await pollUntil(
       async () => {
-        for (const name of await firing(cluster)) seen.add(name);
+        for (const name of await listFiringAlerts(cluster)) firedAlerts.add(name);
         return false;
       },
-      { deadlineMs: 5_000, everyMs: 250 },
+      { timeoutMs: 5_000, intervalMs: 250 },
     );
     // Information, for those who look.
-    expect([...seen]).toEqual(["VedetteMasterMoved"]);
+    expect([...firedAlerts]).toEqual(["VedetteMasterMoved"]);
   });
 
   it("tells of a failover, and of the node that was started again", async () => {
-    await cluster.kill(await cluster.master());
-    await fires(cluster, ["RedisFailoverHappened", "RedisNodeRestarted"]);
-    await cluster.settled();
-    expect((await (await prometheusOf(cluster.ctx)).query("vedette_failovers_total"))[0]?.value).toBe(1);
+    await cluster.kill(await cluster.getMaster());
+    await waitForAlertsToFire(cluster, ["RedisFailoverHappened", "RedisNodeRestarted"]);
+    await cluster.waitForConvergence();
+    expect((await (await requirePrometheus(cluster.ctx)).query("vedette_failovers_total"))[0]?.value).toBe(1);
   });
 
   it("shows series in every panel that a healthy cluster fills, and follows the master", async () => {
-    await traffic();
-    const api = await prometheusOf(cluster.ctx);
+    await generateTraffic();
+    const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
-    const panels = BOARDS.flatMap((board) => board.panels.map((panel) => ({ board: board.title, panel })));
+    const panels = DASHBOARD_DEFINITIONS.flatMap((board) =>
+      board.panels.map((panel) => ({ board: board.title, panel })),
+    );
     for (const { board, panel } of panels) {
       for (const { expr } of panel.queries) {
-        const found = await until(async () => (await api.query(filledIn(expr, values))).length > 0 || null, {
-          deadlineMs: 10_000,
-          everyMs: 250,
-        });
+        const found = await pollUntil(
+          async () => (await api.query(substituteDashboardVariables(expr, values))).length > 0 || null,
+          {
+            timeoutMs: 10_000,
+            intervalMs: 250,
+          },
+        );
         expect([board, panel.title, expr, found]).toEqual([board, panel.title, expr, true]);
       }
     }
     const master = await api.query("redis:is_master == 1");
-    expect(master.map(({ labels }) => labels["instance"])).toEqual([await cluster.master()]);
+    expect(master.map(({ labels }) => labels["instance"])).toEqual([await cluster.getMaster()]);
   });
 
   it("has rules that Prometheus takes and works out", async () => {
     const { monitoring } = cluster.topology;
     if (monitoring === null) throw new Error("it is watched");
-    const api = await prometheusOf(cluster.ctx);
-    for (const { record } of recordingRules(monitoring))
+    const api = await requirePrometheus(cluster.ctx);
+    for (const { record } of buildRecordingRules(monitoring))
       expect([record, (await api.query(record)).length > 0]).toEqual([record, true]);
-    for (const { alert, expr } of alertRules(cluster.topology, monitoring))
+    for (const { alert, expr } of buildAlertRules(cluster.topology, monitoring))
       await expect(api.query(expr), alert).resolves.toBeInstanceOf(Array);
   });
 
   it("answers what dashboards and rules of others ask, and hands everything on to another Prometheus", async () => {
-    const api = await prometheusOf(cluster.ctx);
-    const asked = [
+    const api = await requirePrometheus(cluster.ctx);
+    const queries = [
       'redis_up{instance=~"redis-master|redis-slave-.+"}',
       'max(max_over_time(redis_uptime_in_seconds{instance=~".+"}[1m]))',
       "redis_connected_clients",
@@ -162,7 +173,7 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
       "redis_rdb_last_bgsave_duration_sec",
       "redis_master_link_up",
     ];
-    for (const expr of asked) expect([expr, (await api.query(expr)).length > 0]).toEqual([expr, true]);
+    for (const expr of queries) expect([expr, (await api.query(expr)).length > 0]).toEqual([expr, true]);
     const port = cluster.topology.monitoring?.prometheus?.port ?? 0;
     const match = encodeURIComponent('{job=~"redis|redis-sentinel|vedette"}');
     const federated = await (await fetch(`http://127.0.0.1:${port}/federate?match[]=${match}`)).text();
@@ -172,29 +183,30 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
   });
 
   it("gives the figures that the nodes themselves have", async () => {
-    const figures = await keyFigures(cluster.ctx);
-    expect(figures.source).toBe("prometheus");
-    const snapshot = await cluster.look();
-    expect(figures.nodes.map(({ node, role }) => [node, role])).toEqual(
+    const metrics = await collectKeyMetrics(cluster.ctx);
+    expect(metrics.source).toBe("prometheus");
+    const snapshot = await cluster.observe();
+    expect(metrics.nodes.map(({ node, role }) => [node, role])).toEqual(
       snapshot.nodes.map(({ node, role }) => [node, role]),
     );
-    expect(figures.whole).toMatchObject({ masters: 1, replicas: 2, quorum: true });
+    expect(metrics.whole).toMatchObject({ masters: 1, replicas: 2, quorum: true });
   });
 
   it("shows on its overview what status tells at the same moment", async () => {
     // Bytes that the Sentinels' hellos move a master on by, between two acknowledgements of a replica.
-    const HELLOS = 10_000;
-    const api = await prometheusOf(cluster.ctx);
+    const LAG_TOLERANCE_BYTES = 10_000;
+    const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
-    const ask = async (title: string, query = 0) => {
-      const panel = BOARDS[0]?.panels.find((each) => each.title === title);
-      return api.query(filledIn(panel?.queries[query]?.expr ?? "", values));
+    const queryPanel = async (title: string, query = 0) => {
+      const panel = DASHBOARD_DEFINITIONS[0]?.panels.find((each) => each.title === title);
+      return api.query(substituteDashboardVariables(panel?.queries[query]?.expr ?? "", values));
     };
-    const figure = async (title: string, query = 0) => (await ask(title, query)).map(({ value }) => value);
-    const byNode = async (title: string) =>
-      Object.fromEntries((await ask(title)).map(({ labels, value }) => [labels["instance"], value]));
-    const told = async () => {
-      const snapshot = await cluster.look();
+    const readPanelValues = async (title: string, query = 0) =>
+      (await queryPanel(title, query)).map(({ value }) => value);
+    const readPanelByNode = async (title: string) =>
+      Object.fromEntries((await queryPanel(title)).map(({ labels, value }) => [labels["instance"], value]));
+    const readStatusValues = async () => {
+      const snapshot = await cluster.observe();
       const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
       const replicas = snapshot.nodes.filter(({ role }) => role === "replica");
       return {
@@ -204,50 +216,52 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
         linked: [master?.connectedReplicas],
         quorum: [1],
         keys: [master?.keys?.["db0"]],
-        lagging: replicas.filter(({ lagBytes }) => (lagBytes ?? Infinity) > HELLOS).map(({ node }) => node),
+        lagging: replicas
+          .filter(({ lagBytes }) => (lagBytes ?? Infinity) > LAG_TOLERANCE_BYTES)
+          .map(({ node }) => node),
       };
     };
-    const shown = async () => ({
-      master: (await ask("Master")).map(({ labels }) => labels["instance"]),
-      up: await figure("Nodes up"),
-      of: await figure("Nodes up", 1),
-      linked: await figure("Replicas linked"),
-      quorum: await figure("Sentinel quorum"),
-      keys: await figure("Keys per database"),
-      lagging: (await ask("Replication lag in bytes"))
-        .filter(({ value }) => value > HELLOS)
+    const readDashboardValues = async () => ({
+      master: (await queryPanel("Master")).map(({ labels }) => labels["instance"]),
+      up: await readPanelValues("Nodes up"),
+      of: await readPanelValues("Nodes up", 1),
+      linked: await readPanelValues("Replicas linked"),
+      quorum: await readPanelValues("Sentinel quorum"),
+      keys: await readPanelValues("Keys per database"),
+      lagging: (await queryPanel("Replication lag in bytes"))
+        .filter(({ value }) => value > LAG_TOLERANCE_BYTES)
         .map(({ labels }) => labels["replica"]),
     });
     let pair: unknown[] = [];
     // Scrape and look are not the same instant.
-    const same = await until(
+    const matched = await pollUntil(
       async () => {
-        pair = [await shown(), await told()];
+        pair = [await readDashboardValues(), await readStatusValues()];
         return isDeepStrictEqual(pair[0], pair[1]);
       },
-      { deadlineMs: 30_000, everyMs: 100 },
+      { timeoutMs: 30_000, intervalMs: 100 },
     );
-    if (same === null) expect(pair[0]).toEqual(pair[1]);
+    if (matched === null) expect(pair[0]).toEqual(pair[1]);
     // Buffers of clients come and go between scrape and look.
-    const apart = async () => {
-      const memory = await byNode("Memory");
-      const { nodes } = await cluster.look();
+    const measureMemoryDeviations = async () => {
+      const memory = await readPanelByNode("Memory");
+      const { nodes } = await cluster.observe();
       return nodes.map(({ node, memoryBytes }) => Math.abs((memory[node] ?? 0) / (memoryBytes ?? 0) - 1));
     };
-    let furthest = Infinity;
-    await until(async () => (furthest = Math.max(...(await apart()))) < 0.05, {
-      deadlineMs: 30_000,
-      everyMs: 100,
+    let maxDeviation = Infinity;
+    await pollUntil(async () => (maxDeviation = Math.max(...(await measureMemoryDeviations()))) < 0.05, {
+      timeoutMs: 30_000,
+      intervalMs: 100,
     });
-    expect(furthest).toBeLessThan(0.05);
-    for (const { node, clients } of (await cluster.look()).nodes) {
-      const counted = (await byNode("Connected clients"))[node] ?? 0;
+    expect(maxDeviation).toBeLessThan(0.05);
+    for (const { node, clients } of (await cluster.observe()).nodes) {
+      const counted = (await readPanelByNode("Connected clients"))[node] ?? 0;
       // The connection that asks is a client itself.
       expect(Math.abs(counted - (clients ?? 0))).toBeLessThanOrEqual(3);
     }
   });
 
-  it.skipIf(lookUp("promtool", process.env) === null)(
+  it.skipIf(findOnPath("promtool", process.env) === null)(
     "has figures of its own that promtool finds well named",
     async () => {
       const { monitoring } = cluster.topology;
@@ -262,69 +276,71 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
   );
 
   it("has Prometheus read changed rules without a restart, and keep what it knows", async () => {
-    const api = await prometheusOf(cluster.ctx);
-    const ofPrometheus = (all: readonly CompanionSeen[]) =>
+    const api = await requirePrometheus(cluster.ctx);
+    const findPrometheusPid = (all: readonly AuxServiceStatus[]) =>
       all.find(({ kind }) => kind === "prometheus")?.pid;
-    const pid = ofPrometheus(await cluster.runtime.companions.inspect());
+    const pid = findPrometheusPid(await cluster.runtime.companions.inspect());
     const earlier = Date.now() / 1000 - 2;
-    const known = await api.query("count(up)", earlier);
-    expect(known).toHaveLength(1);
+    const earlierSamples = await api.query("count(up)", earlier);
+    expect(earlierSamples).toHaveLength(1);
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace("pace: 0.03 }", "pace: 0.03, alerts: { RedisEvicting: off } }"));
     cluster = LiveCluster.open(cluster.dir);
-    expect(await cluster.runtime.companions.pending()).toEqual([{ id: "redis-prometheus", how: "reload" }]);
-    await cluster.up({ steward: true });
-    const rules = async () => (await fetch(`${api.url}/api/v1/rules`)).text();
-    const read = await until(async () => !(await rules()).includes('"RedisEvicting"'), {
-      deadlineMs: 20_000,
-      everyMs: 100,
+    expect(await cluster.runtime.companions.getPendingChanges()).toEqual([
+      { id: "redis-prometheus", how: "reload" },
+    ]);
+    await cluster.up({ supervisor: true });
+    const fetchRules = async () => (await fetch(`${api.url}/api/v1/rules`)).text();
+    const reloaded = await pollUntil(async () => !(await fetchRules()).includes('"RedisEvicting"'), {
+      timeoutMs: 20_000,
+      intervalMs: 100,
     });
-    expect(read).toBe(true);
-    expect(await rules()).toContain('"RedisMemoryHigh"');
+    expect(reloaded).toBe(true);
+    expect(await fetchRules()).toContain('"RedisMemoryHigh"');
     const after = await cluster.runtime.companions.inspect();
-    expect(ofPrometheus(after)).toBe(pid);
-    expect(await api.query("count(up)", earlier)).toEqual(known);
-    expect(await cluster.runtime.companions.pending()).toEqual([]);
+    expect(findPrometheusPid(after)).toBe(pid);
+    expect(await api.query("count(up)", earlier)).toEqual(earlierSamples);
+    expect(await cluster.runtime.companions.getPendingChanges()).toEqual([]);
   });
 
   it("starts again what watches it, when that ends", async () => {
-    const prometheus = async () =>
+    const getPrometheusPid = async () =>
       (await cluster.runtime.companions.inspect()).find(({ kind }) => kind === "prometheus")?.pid ?? null;
-    const before = await prometheus();
+    const before = await getPrometheusPid();
     if (before === null) throw new Error("Prometheus does not run");
     execFileSync("kill", ["-9", String(before)]);
-    const again = await until(
+    const newPid = await pollUntil(
       async () => {
-        const now = await prometheus();
-        return now !== null && now !== before ? now : null;
+        const pid = await getPrometheusPid();
+        return pid !== null && pid !== before ? pid : null;
       },
-      { deadlineMs: 20_000, everyMs: 50 },
+      { timeoutMs: 20_000, intervalMs: 50 },
     );
-    expect(again).not.toBeNull();
-    const answers = async () => {
+    expect(newPid).not.toBeNull();
+    const isResponding = async () => {
       try {
-        return (await (await prometheusOf(cluster.ctx)).query("up")).length > 0;
+        return (await (await requirePrometheus(cluster.ctx)).query("up")).length > 0;
       } catch {
         return false;
       }
     };
-    expect(await until(answers, { deadlineMs: 20_000, everyMs: 100 })).toBe(true);
+    expect(await pollUntil(isResponding, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
   });
 
   it("tells as information alone that a master was stopped by name, and another one took over", async () => {
     // A Prometheus that has just started is silent, too, and then tells again of the failover of a test before.
-    const api = await prometheusOf(cluster.ctx);
-    const { expr } = alertRules(cluster.topology, cluster.topology.monitoring!).find(
+    const api = await requirePrometheus(cluster.ctx);
+    const { expr } = buildAlertRules(cluster.topology, cluster.topology.monitoring!).find(
       ({ alert }) => alert === "RedisFailoverHappened",
     )!;
     await expect.poll(() => api.query(expr), { timeout: 60_000, interval: 250 }).toEqual([]);
-    await silent();
-    const old = await cluster.master();
-    expect(await vedetteInline(cluster.dir, "stop", old, "--yes")).toMatchObject({ code: 0 });
-    await fires(cluster, ["VedetteNodeStopped", "VedetteMasterMoved"]);
+    await waitForNoAlerts();
+    const oldMaster = await cluster.getMaster();
+    expect(await runVedetteInProcess(cluster.dir, "stop", oldMaster, "--yes")).toMatchObject({ code: 0 });
+    await waitForAlertsToFire(cluster, ["VedetteNodeStopped", "VedetteMasterMoved"]);
     // Of what is so for a moment in each failover others tell, too: at this pace they hold back for less than a busy machine needs.
-    const KNOW_WISHES = [
+    const SUPPRESSED_ALERTS = [
       "RedisNodeDown",
       "RedisReplicasMissing",
       "RedisFailoverHappened",
@@ -332,34 +348,35 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
     ];
     const pages = new Set<string>();
     // As long as the slowest of them holds back, and some scrapes.
-    await until(
+    await pollUntil(
       async () => {
-        for (const name of await firing(cluster)) if (KNOW_WISHES.includes(name)) pages.add(name);
+        for (const name of await listFiringAlerts(cluster))
+          if (SUPPRESSED_ALERTS.includes(name)) pages.add(name);
         return false;
       },
-      { deadlineMs: 6_000, everyMs: 250 },
+      { timeoutMs: 6_000, intervalMs: 250 },
     );
-    await cluster.start(old); // before anything can fail: the other tests need it
-    await cluster.settled();
+    await cluster.start(oldMaster); // before anything can fail: the other tests need it
+    await cluster.waitForConvergence();
     expect([...pages]).toEqual([]);
   });
 
   it("knows one master soon after it was down while that moved", async () => {
-    const knows = async () => {
+    const reportsCurrentMaster = async () => {
       try {
-        const seen = await (await prometheusOf(cluster.ctx)).query("redis:is_master == 1");
-        return seen.length === 1 && seen[0]?.labels["instance"] === (await cluster.master());
+        const masters = await (await requirePrometheus(cluster.ctx)).query("redis:is_master == 1");
+        return masters.length === 1 && masters[0]?.labels["instance"] === (await cluster.getMaster());
       } catch {
         return false; // it is starting
       }
     };
-    const soon = { deadlineMs: 15_000, everyMs: 100 };
-    expect(await until(knows, soon)).toBe(true);
-    await cluster.runtime.stopSteward(10_000);
+    const pollOptions = { timeoutMs: 15_000, intervalMs: 100 };
+    expect(await pollUntil(reportsCurrentMaster, pollOptions)).toBe(true);
+    await cluster.runtime.stopSupervisor(10_000);
     await cluster.kill("redis-prometheus");
     await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
-    await cluster.up({ steward: true });
-    expect(await until(knows, soon)).toBe(true);
+    await cluster.up({ supervisor: true });
+    expect(await pollUntil(reportsCurrentMaster, pollOptions)).toBe(true);
   });
 
   it("has Prometheus go on without a block that it cannot read, which is kept, and tells of it", async () => {
@@ -372,37 +389,41 @@ describe.skipIf(lacks("exporter", "prometheus"))("a cluster that is watched", ()
       version: 1,
       compaction: { level: 1, sources: [block] },
     };
-    await cluster.runtime.stopSteward(10_000);
+    await cluster.runtime.stopSupervisor(10_000);
     await cluster.kill("redis-prometheus");
     mkdirSync(join(dir, "data", block, "chunks"), { recursive: true });
     writeFileSync(join(dir, "data", block, "meta.json"), JSON.stringify(meta));
     writeFileSync(join(dir, "data", block, "index"), ""); // as a full disk or a power cut leaves it
-    await cluster.runtime.startSteward();
-    const serves = async () => {
-      const api = await prometheusOf(cluster.ctx).catch(() => null);
+    await cluster.runtime.startSupervisor();
+    const isServing = async () => {
+      const api = await requirePrometheus(cluster.ctx).catch(() => null);
       return api !== null && (await api.query("up").catch(() => [])).length > 0;
     };
-    expect(await until(serves, { deadlineMs: 30_000 }), cluster.logs()).toBe(true);
+    expect(await pollUntil(isServing, { timeoutMs: 30_000 }), cluster.collectLogs()).toBe(true);
     expect(readdirSync(join(dir, "aside"))).toEqual([expect.stringContaining(block)]);
-    const told = readHistory(cluster.runtime.paths.history).filter(({ node }) => node === "redis-prometheus");
-    expect(told.map(({ cause }) => cause)).toContainEqual(expect.stringContaining(`could not read ${block}`));
+    const events = readHistoryFile(cluster.runtime.paths.history).filter(
+      ({ node }) => node === "redis-prometheus",
+    );
+    expect(events.map(({ cause }) => cause)).toContainEqual(
+      expect.stringContaining(`could not read ${block}`),
+    );
   });
 
   it("tells of Sentinels that cannot agree, of nodes that are down and of a steward that is gone", async () => {
-    await cluster.runtime.stopSteward(5_000);
+    await cluster.runtime.stopSupervisor(5_000);
     await cluster.kill("redis-sentinel-1", "redis-sentinel-2");
-    await fires(cluster, [
+    await waitForAlertsToFire(cluster, [
       "RedisSentinelQuorumLost",
       "RedisSentinelDown",
       "RedisSentinelPeersLost",
       "VedetteStewardDown",
     ]);
     await cluster.start("redis-sentinel-1", "redis-sentinel-2");
-    const replica = (await cluster.look()).nodes.find(({ role }) => role === "replica")?.node;
+    const replica = (await cluster.observe()).nodes.find(({ role }) => role === "replica")?.node;
     if (replica === undefined) throw new Error("there is no replica");
     await cluster.kill(replica);
-    await fires(cluster, ["RedisNodeDown", "RedisReplicasMissing"]);
+    await waitForAlertsToFire(cluster, ["RedisNodeDown", "RedisReplicasMissing"]);
     await cluster.start(replica);
-    await cluster.settled();
+    await cluster.waitForConvergence();
   });
 });

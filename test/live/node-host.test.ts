@@ -1,9 +1,10 @@
 import { describe } from "vitest";
-import { behindJson, hostContract } from "../kit/host-contract.ts";
+import { withJsonSerialization, defineNodeHostContract } from "../kit/host-contract.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { seldomTogether } from "../kit/seldom.ts";
+import { describeExtended } from "../kit/seldom.ts";
 
 // A fault that keeps this from passing would keep nodes from being on other machines.
-describe("a host of processes behind a wire", () => hostContract(() => LiveCluster.create(), behindJson));
+describe("a host of processes behind a wire", () =>
+  defineNodeHostContract(() => LiveCluster.create(), withJsonSerialization));
 
-seldomTogether("a host of processes", () => hostContract(() => LiveCluster.create()));
+describeExtended("a host of processes", () => defineNodeHostContract(() => LiveCluster.create()));

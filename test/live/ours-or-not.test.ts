@@ -11,23 +11,23 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
-import { vedetteInline } from "../kit/cli.ts";
-import { freePorts, LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
-import { PAUSE } from "../../src/runtimes/notes.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
+import { reserveTestPorts, LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { PAUSE_RECORD } from "../../src/runtimes/notes.ts";
 
 // Two directories with the same topology file: the default one, say, where nobody has changed a port.
 describe("beside another directory's cluster at the same addresses", () => {
-  const shared = sharedCluster(() => LiveCluster.started());
-  const elsewhere = mkdtempSync(join(tmpdir(), "vedette-elsewhere-"));
+  const shared = useSharedCluster(() => LiveCluster.createAndStart());
+  const otherDir = mkdtempSync(join(tmpdir(), "vedette-elsewhere-"));
   let cluster: LiveCluster;
 
   beforeEach(async () => {
     cluster = shared();
-    copyFileSync(join(cluster.dir, "vedette.yaml"), join(elsewhere, "vedette.yaml"));
-    await cluster.write("kept", "1");
+    copyFileSync(join(cluster.dir, "vedette.yaml"), join(otherDir, "vedette.yaml"));
+    await cluster.writeReplicated("kept", "1");
   });
-  afterAll(() => rmSync(elsewhere, { recursive: true, force: true }));
+  afterAll(() => rmSync(otherDir, { recursive: true, force: true }));
 
   it.each(
     [
@@ -55,11 +55,11 @@ describe("beside another directory's cluster at the same addresses", () => {
       ["connect-master"],
     ].map((args) => ({ args, line: args.join(" ") })),
   )("$line is refused, with the directory whose it is", async ({ args }) => {
-    const before = await cluster.look();
-    const refused = await vedetteInline(elsewhere, ...args);
+    const before = await cluster.observe();
+    const refused = await runVedetteInProcess(otherDir, ...args);
     expect(refused.err + refused.out).toContain(`of cluster ${cluster.topology.name} in ${cluster.dir}`);
     expect(refused.code).toBe(1);
-    const after = await cluster.look();
+    const after = await cluster.observe();
     expect(after.master).toEqual(before.master);
     expect([...after.nodes, ...after.sentinels].map(({ runId, pid }) => [runId, pid])).toEqual(
       [...before.nodes, ...before.sentinels].map(({ runId, pid }) => [runId, pid]),
@@ -67,31 +67,31 @@ describe("beside another directory's cluster at the same addresses", () => {
     expect(after.sentinels.map(({ downAfterMs }) => downAfterMs)).toEqual(
       before.sentinels.map(({ downAfterMs }) => downAfterMs),
     );
-    expect(await cluster.call(await cluster.master(), "GET", "kept")).toBe("1");
+    expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
   });
 
   it.each([["status"], ["health"], ["sentinel-status"], ["info"], ["addresses"], ["events"]])(
     "%s says whose it is",
     async (command) => {
-      const told = await vedetteInline(elsewhere, command);
-      expect(told.err + told.out).toContain(`in ${cluster.dir}`);
-      if (command === "status") expect(told.out).toContain("NOT_OURS");
+      const result = await runVedetteInProcess(otherDir, command);
+      expect(result.err + result.out).toContain(`in ${cluster.dir}`);
+      if (command === "status") expect(result.out).toContain("NOT_OURS");
     },
   );
 
   it("start in the place of a node that is down there does not join the other cluster", async () => {
-    expect((await vedetteInline(cluster.dir, "stop", "redis-slave-2")).code).toBe(0);
-    const refused = await vedetteInline(elsewhere, "start", "redis-slave-2");
+    expect((await runVedetteInProcess(cluster.dir, "stop", "redis-slave-2")).code).toBe(0);
+    const refused = await runVedetteInProcess(otherDir, "start", "redis-slave-2");
     expect(refused.err).toContain(`in ${cluster.dir}`);
     expect(refused.code).toBe(1);
-    expect((await vedetteInline(cluster.dir, "start", "redis-slave-2")).code).toBe(0);
-    await cluster.settled();
+    expect((await runVedetteInProcess(cluster.dir, "start", "redis-slave-2")).code).toBe(0);
+    await cluster.waitForConvergence();
   });
 
   it("clean deletes what this directory has, and nothing of the other", async () => {
-    const own = LiveCluster.open(elsewhere);
-    await own.runtime.claimState(); // as after an `up` while the other was down, and a pause
-    await own.runtime.store.write(PAUSE, {
+    const otherCluster = LiveCluster.open(otherDir);
+    await otherCluster.runtime.bindStateDir(); // as after an `up` while the other was down, and a pause
+    await otherCluster.runtime.store.write(PAUSE_RECORD, {
       id: "p",
       by: "ann",
       reason: "",
@@ -99,39 +99,39 @@ describe("beside another directory's cluster at the same addresses", () => {
       until: Date.now() + 600_000,
       previous: {},
     });
-    expect((await vedetteInline(elsewhere, "resume")).err).toContain(`in ${cluster.dir}`);
-    expect((await vedetteInline(elsewhere, "clean", "--yes")).code).toBe(0);
-    expect(existsSync(own.topology.stateDir)).toBe(false);
-    expect((await cluster.settled()).nodes).toHaveLength(3);
-    expect(await cluster.call(await cluster.master(), "GET", "kept")).toBe("1");
+    expect((await runVedetteInProcess(otherDir, "resume")).err).toContain(`in ${cluster.dir}`);
+    expect((await runVedetteInProcess(otherDir, "clean", "--yes")).code).toBe(0);
+    expect(existsSync(otherCluster.topology.stateDir)).toBe(false);
+    expect((await cluster.waitForConvergence()).nodes).toHaveLength(3);
+    expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
   });
 });
 
 it("a copy of a directory is another one, though it has all records of the first, and can have ports of its own", async () => {
-  const cluster = await LiveCluster.started(ONE_SENTINEL, { steward: true });
+  const cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: true });
   const copy = `${cluster.dir}-copy`;
   try {
-    await cluster.write("kept", "1");
+    await cluster.writeReplicated("kept", "1");
     const processes = await cluster.runtime.inspect();
-    const steward = await cluster.runtime.steward();
+    const steward = await cluster.runtime.getSupervisorStatus();
     cpSync(cluster.dir, copy, { recursive: true });
     for (const args of [["up"], ["down"], ["flush-all", "--yes"], ["stop", "redis-master", "--yes"]]) {
-      const refused = await vedetteInline(copy, ...args);
+      const refused = await runVedetteInProcess(copy, ...args);
       expect(refused.err).toContain(`of cluster ${cluster.topology.name} in ${cluster.dir}`);
       expect(refused.code).toBe(1);
     }
-    const [base, other] = [cluster.topology.redis.nodes[0].port, await freePorts(10)];
+    const [base, newBase] = [cluster.topology.redis.nodes[0].port, await reserveTestPorts(10)];
     const file = join(copy, "vedette.yaml");
-    const text = readFileSync(file, "utf8").replace(`${base},`, `${other},`);
-    writeFileSync(file, text.replace(`${base + 5},`, `${other + 5},`));
-    const up = await vedetteInline(copy, "up");
+    const text = readFileSync(file, "utf8").replace(`${base},`, `${newBase},`);
+    writeFileSync(file, text.replace(`${base + 5},`, `${newBase + 5},`));
+    const up = await runVedetteInProcess(copy, "up");
     expect(up.code, up.err).toBe(0);
-    const there = LiveCluster.open(copy);
-    expect(await there.call(await there.master(), "GET", "kept")).toBe("1");
-    expect((await vedetteInline(copy, "clean", "--yes")).code).toBe(0);
+    const copiedCluster = LiveCluster.open(copy);
+    expect(await copiedCluster.call(await copiedCluster.getMaster(), "GET", "kept")).toBe("1");
+    expect((await runVedetteInProcess(copy, "clean", "--yes")).code).toBe(0);
     expect(await cluster.runtime.inspect()).toEqual(processes);
-    expect(await cluster.runtime.steward()).toEqual(steward);
-    expect(await cluster.call(await cluster.master(), "GET", "kept")).toBe("1");
+    expect(await cluster.runtime.getSupervisorStatus()).toEqual(steward);
+    expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
   } finally {
     await cluster.destroy();
     rmSync(copy, { recursive: true, force: true });
@@ -139,21 +139,21 @@ it("a copy of a directory is another one, though it has all records of the first
 });
 
 it("a directory that is moved stays the owner of its cluster, and of its data", async () => {
-  const cluster = await LiveCluster.started("", { steward: true });
+  const cluster = await LiveCluster.createAndStart("", { supervisor: true });
   const dir = `${cluster.dir}-moved`;
   try {
-    await cluster.write("moved", "1");
+    await cluster.writeReplicated("moved", "1");
     renameSync(cluster.dir, dir);
-    const status = await vedetteInline(dir, "status");
+    const status = await runVedetteInProcess(dir, "status");
     expect(status.out).toMatch(/quorum ok \(3 of 3/);
     // Its nodes would write their configuration where the directory was.
-    const refused = await vedetteInline(dir, "switchover", "--yes");
+    const refused = await runVedetteInProcess(dir, "switchover", "--yes");
     expect(refused.err).toContain(`moved here from ${cluster.topology.stateDir} while it ran`);
     expect(refused.err).toContain("vedette restart");
-    const restart = await vedetteInline(dir, "restart", "--all-at-once", "--yes");
+    const restart = await runVedetteInProcess(dir, "restart", "--all-at-once", "--yes");
     expect(restart.code, restart.err).toBe(0);
-    const there = LiveCluster.open(dir);
-    expect(await there.call(await there.master(), "GET", "moved")).toBe("1");
+    const movedCluster = LiveCluster.open(dir);
+    expect(await movedCluster.call(await movedCluster.getMaster(), "GET", "moved")).toBe("1");
   } finally {
     await LiveCluster.open(dir).destroy();
   }

@@ -1,57 +1,57 @@
 import { appendFileSync, chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { awaitInitialSync } from "../../src/operations/adopt/initial-sync.ts";
 import { connect } from "../../src/redis/client.ts";
-import { passwordHash } from "../../src/runtimes/auth-lines.ts";
-import { GUEST } from "../../src/runtimes/notes.ts";
-import { findBinary } from "../../src/runtimes/state/binaries.ts";
+import { formatPasswordHashRule } from "../../src/runtimes/auth-lines.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../src/runtimes/notes.ts";
+import { requireBinary } from "../../src/runtimes/state/binaries.ts";
 import { readAllTypes, writeAllTypes } from "../kit/all-types.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { CURRENT_SERVERS, REDIS_8, VALKEY_9, type CurrentServer } from "../kit/current-servers.ts";
-import { LiveCluster, ONE_SENTINEL, OPEN_DOORS } from "../kit/live-cluster.ts";
-import { installNextVersion } from "../kit/next-version.ts";
-import { runWithLogin, waitForText } from "../kit/old-deployment.ts";
-import { OldServer } from "../kit/old-server.ts";
-import { answerTo } from "../kit/secured.ts";
-import { seldom } from "../kit/seldom.ts";
+import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../kit/live-cluster.ts";
+import { installFakeNextVersion } from "../kit/next-version.ts";
+import { runCliWithPassword, waitForText } from "../kit/old-deployment.ts";
+import { StandaloneServer } from "../kit/old-server.ts";
+import { tryNodeCommand } from "../kit/secured.ts";
+import { itExtended } from "../kit/seldom.ts";
 
 const TWO_NODES = "redis: { port: BASE, replicas: 1 }\n";
 
-async function startSource(args: string[] = [], binary?: string): Promise<OldServer> {
-  const source = await OldServer.start(null, args, binary);
+async function startSource(args: string[] = [], binary?: string): Promise<StandaloneServer> {
+  const source = await StandaloneServer.start(null, args, binary);
   onTestFinished(() => source.stop());
   return source;
 }
 
 async function startCluster(yaml: string): Promise<LiveCluster> {
-  const cluster = await LiveCluster.started(yaml);
+  const cluster = await LiveCluster.createAndStart(yaml);
   onTestFinished(() => cluster.destroy());
-  await cluster.settled();
+  await cluster.waitForConvergence();
   return cluster;
 }
 
-async function countFullResyncs(source: OldServer): Promise<number> {
+async function countFullResyncs(source: StandaloneServer): Promise<number> {
   return Number(/sync_full:(\d+)/.exec(String(await source.call("INFO", "stats")))?.[1]);
 }
 
-async function expectRefusedAdoption(cluster: LiveCluster, source: OldServer, ...args: string[]) {
-  const result = await vedetteInline(cluster.dir, "adopt", source.name, "--yes", ...args);
+async function expectRefusedAdoption(cluster: LiveCluster, source: StandaloneServer, ...args: string[]) {
+  const result = await runVedetteInProcess(cluster.dir, "adopt", source.name, "--yes", ...args);
   expect(result.code, result.err).toBe(1);
   expect(await countFullResyncs(source)).toBe(0);
-  expect(await cluster.runtime.store.read(GUEST)).toBeNull();
+  expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
   return result;
 }
 
 describe("on a cluster with ACL users", () => {
-  const SHOP = ["shop", "on", passwordHash("shop-secret"), "~*", "+@all"];
+  const SHOP_USER_RULES = ["shop", "on", formatPasswordHashRule("shop-secret"), "~*", "+@all"];
   let cluster: LiveCluster;
 
   beforeAll(async () => {
-    const redis = `redis: { port: BASE, replicas: 1, config: { user: "${SHOP.join(" ")}" } }\n`;
-    cluster = await LiveCluster.started(`${redis}${ONE_SENTINEL}security: { auth: acl }\n`);
-    await cluster.settled();
+    const redis = `redis: { port: BASE, replicas: 1, config: { user: "${SHOP_USER_RULES.join(" ")}" } }\n`;
+    cluster = await LiveCluster.createAndStart(`${redis}${ONE_SENTINEL_YAML}security: { auth: acl }\n`);
+    await cluster.waitForConvergence();
   }, 60_000);
 
   afterAll(() => cluster?.destroy());
@@ -63,7 +63,7 @@ describe("on a cluster with ACL users", () => {
     expect(err).toContain("--accept maxmemory-policy,notify-keyspace-events");
 
     const dryRun = (...args: string[]) =>
-      vedetteInline(cluster.dir, "adopt", source.name, "--dry-run", ...args);
+      runVedetteInProcess(cluster.dir, "adopt", source.name, "--dry-run", ...args);
     const refused = await dryRun();
     expect(refused).toMatchObject({ code: 1, out: expect.stringContaining("Preflight report") });
     expect(err).toContain(refused.out);
@@ -78,7 +78,7 @@ describe("on a cluster with ACL users", () => {
     { args: ["--rename-command", "LOLWUT", "hidden"], possible: "no" },
   ])("adopt reports rollback $possible for a source with the arguments $args", async ({ args, possible }) => {
     const source = await startSource(args);
-    const { out } = await vedetteInline(cluster.dir, "adopt", source.name, "--dry-run", "--json");
+    const { out } = await runVedetteInProcess(cluster.dir, "adopt", source.name, "--dry-run", "--json");
     expect(JSON.parse(out).preflight.rollback).toMatchObject({ possible });
   });
 
@@ -92,8 +92,8 @@ describe("on a cluster with ACL users", () => {
 
   it("upgrade refuses to lose a setting that exists only in the running master", async () => {
     const next = join(cluster.dir, "next");
-    installNextVersion(next);
-    const upgrade = () => vedetteInline(cluster.dir, "upgrade", "--to", next, "--dry-run", "--json");
+    installFakeNextVersion(next);
+    const upgrade = () => runVedetteInProcess(cluster.dir, "upgrade", "--to", next, "--dry-run", "--json");
     expect(JSON.parse((await upgrade()).out).preflight).toMatchObject({
       rdbCompatible: true,
       settings: [],
@@ -111,7 +111,7 @@ describe("on a cluster with ACL users", () => {
     chmodSync(dir, 0o777);
     for (const name of ["redis-server", "redis-cli"])
       writeFileSync(join(dir, name), `#!/bin/sh\n: >${marker}\n`, { mode: 0o755 });
-    const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+    const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
     const results = [await run("upgrade", "--to", dir, "--dry-run")];
 
     const file = join(cluster.dir, "vedette.yaml");
@@ -129,91 +129,91 @@ describe("on a cluster with ACL users", () => {
 
   it("adopt lists the clients of an undeclared user, and a declared user works after the switchover", async () => {
     const source = await startSource();
-    await source.call("ACL", "SETUSER", ...SHOP);
+    await source.call("ACL", "SETUSER", ...SHOP_USER_RULES);
     await source.call("ACL", "SETUSER", "billing", "on", ">billing-secret", "+@all");
     const login = { username: "billing", password: "billing-secret" };
-    const client = await connect({ host: "127.0.0.1", port: source.port, ...login, deadlineMs: 2_000 });
+    const client = await connect({ host: "127.0.0.1", port: source.port, ...login, timeoutMs: 2_000 });
     onTestFinished(() => client.close());
     await client.call("CLIENT", "SETNAME", "invoices");
     const { out, err } = await expectRefusedAdoption(cluster, source, "--json");
     expect(err).toMatch(/user billing .*1 from 127.0.0.1 \(invoices\)[^]*redis.config.user/);
-    expect(out + err).not.toContain(passwordHash(login.password).slice(1));
+    expect(out + err).not.toContain(formatPasswordHashRule(login.password).slice(1));
     expect(JSON.parse(out).preflight.blockers).toMatchObject([{ accept: "user:billing" }]);
 
     for (const args of [["adopt", source.name, "--accept", "user:billing"], ["switchover"]]) {
-      const result = await vedetteInline(cluster.dir, ...args, "--yes");
+      const result = await runVedetteInProcess(cluster.dir, ...args, "--yes");
       expect(result.code, result.err).toBe(0);
     }
     const shop = { ...cluster.ctx.access, username: "shop", password: "shop-secret" };
-    for (const node of cluster.topology.redis.nodes) expect(await answerTo(node, shop)).toBe("PONG");
+    for (const node of cluster.topology.redis.nodes) expect(await tryNodeCommand(node, shop)).toBe("PONG");
   });
 });
 
 /** Returns a binary that reports a compatible version, but writes an RDB header that no server accepts. */
 function installUnreadableServer(dir: string): string {
   const binary = join(dir, "redis-server");
-  const original = readFileSync(findBinary("redis-server", process.env), "latin1");
+  const original = readFileSync(requireBinary("redis-server", process.env), "latin1");
   writeFileSync(binary, original.replaceAll("REDIS%04d", "OTHER%04d"), { encoding: "latin1", mode: 0o755 });
   return binary;
 }
 
-seldom(
+itExtended(
   "adopt rolls back after three full resyncs per node if the nodes cannot load the source's RDB",
   async () => {
-    const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS);
+    const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML);
     const source = await startSource([], installUnreadableServer(cluster.dir));
-    const result = await vedetteInline(cluster.dir, "adopt", source.name, "--yes");
+    const result = await runVedetteInProcess(cluster.dir, "adopt", source.name, "--yes");
     expect(result).toMatchObject({ code: 1, err: expect.stringMatching(/full resyncs.*was rolled back/) });
     const resyncs = await countFullResyncs(source);
     expect(resyncs).toBeLessThan(20);
     expect(
-      await until(async () => (await countFullResyncs(source)) > resyncs, { deadlineMs: 3_000 }),
+      await pollUntil(async () => (await countFullResyncs(source)) > resyncs, { timeoutMs: 3_000 }),
     ).toBeNull();
-    expect(await cluster.runtime.store.read(GUEST)).toBeNull();
-    await cluster.settled();
+    expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+    await cluster.waitForConvergence();
   },
 );
 
-seldom("the rollback of a failed initial sync reports its warnings, also with --json", async () => {
-  const cluster = await startCluster(`${TWO_NODES}${ONE_SENTINEL}security: { auth: password }\n`);
+itExtended("the rollback of a failed initial sync reports its warnings, also with --json", async () => {
+  const cluster = await startCluster(`${TWO_NODES}${ONE_SENTINEL_YAML}security: { auth: password }\n`);
   const password = cluster.ctx.secrets.passwords?.application ?? null;
-  const source = await OldServer.start(password, [], installUnreadableServer(cluster.dir));
+  const source = await StandaloneServer.start(password, [], installUnreadableServer(cluster.dir));
   onTestFinished(() => source.stop());
-  const { err } = await runWithLogin(cluster.dir, password, "adopt", source.name, "--json");
+  const { err } = await runCliWithPassword(cluster.dir, password, "adopt", source.name, "--json");
   expect(err).toContain("was rolled back\n  warning: the old server knows the cluster's password");
 });
 
-seldom("the initial sync does not time out while the source saves its RDB to disk", async () => {
-  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS);
+itExtended("the initial sync does not time out while the source saves its RDB to disk", async () => {
+  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML);
   // The save takes one second per key.
   const source = await startSource(["--repl-diskless-sync", "no", "--rdb-key-save-delay", "1000000"]);
   for (let key = 0; key < 15; key++) await source.call("SET", `${key}`, "value");
-  const adopting = vedetteInline(cluster.dir, "adopt", source.name, "--yes");
+  const adopting = runVedetteInProcess(cluster.dir, "adopt", source.name, "--yes");
   onTestFinished(async () => void (await adopting));
   await waitForText(() => source.call("INFO", "replication"), "wait_bgsave");
-  const guest = await cluster.runtime.store.read(GUEST);
-  if (guest === null) throw new Error("the adoption is not recorded");
-  await awaitInitialSync(cluster.ctx, guest, 0, 6_000);
+  const externalMaster = await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (externalMaster === null) throw new Error("the adoption is not recorded");
+  await awaitInitialSync(cluster.ctx, externalMaster, 0, 6_000);
   expect((await adopting).code).toBe(0);
 });
 
-const binaryOf = (server: CurrentServer) => join(server.binDir, "redis-server");
+const getServerBinary = (server: CurrentServer) => join(server.binDir, "redis-server");
 
 describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
   it.skipIf(server.isSkipped).each([
     { from: "the Redis on PATH", binary: "redis-server", rollback: "uncertain" },
-    { from: "the same release", binary: binaryOf(server), rollback: "yes" },
+    { from: "the same release", binary: getServerBinary(server), rollback: "yes" },
   ])(
     "from $from keeps every data type and reports the rollback as $rollback",
     async ({ binary, rollback }) => {
-      const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS + server.yaml);
+      const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML + server.yaml);
       const source = await startSource([], binary);
       const client = await source.connect();
       onTestFinished(() => client.close());
       await writeAllTypes(client);
 
       const plan = JSON.parse(
-        (await vedetteInline(cluster.dir, "adopt", source.name, "--dry-run", "--json")).out,
+        (await runVedetteInProcess(cluster.dir, "adopt", source.name, "--dry-run", "--json")).out,
       );
       expect(plan.question.text.includes("may reject commands")).toBe(rollback === "uncertain");
       await source.call("SAVE");
@@ -221,7 +221,7 @@ describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
       const header = readFileSync(join(dir, "dump.rdb"), "latin1").slice(0, 9);
       expect(plan.preflight.source.rdbVersion).toBe(Number(header.replace(/^\D+/, "")));
 
-      const adopted = await vedetteInline(cluster.dir, "adopt", source.name, "--yes", "--json");
+      const adopted = await runVedetteInProcess(cluster.dir, "adopt", source.name, "--yes", "--json");
       expect(adopted.code, adopted.err).toBe(0);
       expect(JSON.parse(adopted.out).preflight).toMatchObject({
         rdbCompatible: true,
@@ -230,10 +230,10 @@ describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
       // The first values arrived in the RDB; these arrive in the replication stream.
       await writeAllTypes(client, "two", "streamed:");
       const expected = [await readAllTypes(client), await readAllTypes(client, "streamed:")];
-      const switched = await vedetteInline(cluster.dir, "switchover", "--yes");
+      const switched = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
       expect(switched.code, switched.err).toBe(0);
-      await cluster.settled();
-      for (const node of cluster.redis()) {
+      await cluster.waitForConvergence();
+      for (const node of cluster.listDataNodeIds()) {
         const reader = {
           call: (command: string, ...args: unknown[]) => cluster.call(node, command, ...args.map(String)),
         };
@@ -248,20 +248,22 @@ it.skipIf(REDIS_8.isSkipped || VALKEY_9.isSkipped).each([
   { from: VALKEY_9, to: REDIS_8 },
 ])("adopt, upgrade and up refuse to move from $from.name to $to.name", async ({ from, to }) => {
   const reason = /RDB version \d+\) cannot load the data of/;
-  const target = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS + to.yaml);
-  expect((await expectRefusedAdoption(target, await startSource([], binaryOf(from)))).err).toMatch(reason);
+  const target = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML + to.yaml);
+  expect((await expectRefusedAdoption(target, await startSource([], getServerBinary(from)))).err).toMatch(
+    reason,
+  );
 
-  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL + OPEN_DOORS + from.yaml);
+  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML + from.yaml);
   const file = join(cluster.dir, "vedette.yaml");
   const original = readFileSync(file, "utf8");
   const listPids = async () => (await cluster.runtime.inspect()).map(({ pid }) => pid);
   const pids = await listPids();
-  const refused = await vedetteInline(cluster.dir, "upgrade", "--to", to.binDir, "--yes");
+  const refused = await runVedetteInProcess(cluster.dir, "upgrade", "--to", to.binDir, "--yes");
   expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(reason) });
   expect([await listPids(), readFileSync(file, "utf8")]).toEqual([pids, original]);
 
-  await vedetteInline(cluster.dir, "down");
+  await runVedetteInProcess(cluster.dir, "down");
   writeFileSync(file, original.replace(from.yaml, to.yaml));
-  const started = await vedetteInline(cluster.dir, "up", "--no-steward");
+  const started = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
   expect(started).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
 });

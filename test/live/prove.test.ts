@@ -2,74 +2,74 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
-import { backup } from "../../src/operations/backup/backup.ts";
+import { createBackup } from "../../src/operations/backup/backup.ts";
 import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
-import type { Failure } from "../../src/operations/drill/scenario.ts";
-import { benchmark } from "../../src/operations/benchmark/benchmark.ts";
-import { readSettings } from "../../src/operations/benchmark/benchmark-plan.ts";
-import { beforeFlush, flushAll } from "../../src/operations/flush-all.ts";
-import { readHistory } from "../../src/runtimes/history.ts";
-import { periodWords } from "../../src/cluster/sentinel-timing.ts";
+import type { ProcessFault } from "../../src/operations/drill/scenario.ts";
+import { runBenchmark } from "../../src/operations/benchmark/benchmark.ts";
+import { parseBenchmarkSettings } from "../../src/operations/benchmark/benchmark-plan.ts";
+import { previewFlush, flushAll } from "../../src/operations/flush-all.ts";
+import { readHistoryFile } from "../../src/runtimes/history.ts";
+import { toSentinelDebugArgs } from "../../src/cluster/sentinel-timing.ts";
 import type { DrillEvent } from "../../src/operations/drill/record.ts";
 import {
-  beforeFailoverTest,
+  prepareFailoverTest,
   testFailover,
-  type FailoverTest,
+  type FailoverTestResult,
 } from "../../src/operations/drill/test-failover.ts";
 import { testReplication } from "../../src/operations/test-replication.ts";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { VedetteError } from "../../src/errors.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { IS_ALL } from "../kit/seldom.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { IS_EXTENDED_RUN } from "../kit/seldom.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 /** One cluster with a password; each test leaves it whole. */
-const secrets = mkdtempSync(join(tmpdir(), "vedette-secret-"));
+const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
 const PASSWORD = "not-to-be-seen-in-any-process-list";
-const shared = sharedCluster(() => {
-  const file = join(secrets, "password");
+const shared = useSharedCluster(() => {
+  const file = join(secretsDir, "password");
   writeFileSync(file, PASSWORD, { mode: 0o600 });
   const yaml = [
     `security: { passwordFile: "${file}" }`,
     "redis: { port: BASE, config: { maxmemory: 256mb } }",
     "sentinel: { port: SENTINELS, downAfter: 2s, failoverTimeout: 2s, periods: { info: 500ms, publish: 300ms } }",
   ];
-  return LiveCluster.started(`${yaml.join("\n")}\n`);
+  return LiveCluster.createAndStart(`${yaml.join("\n")}\n`);
 });
 let cluster: LiveCluster;
 
-afterAll(() => rmSync(secrets, { recursive: true, force: true }));
+afterAll(() => rmSync(secretsDir, { recursive: true, force: true }));
 
-const never = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 
 /** Keys of all nodes that begin with what Vedette's tests write, and how many others there are. */
-async function keysEverywhere(): Promise<{ ours: string[]; others: number }[]> {
+async function listKeysPerNode(): Promise<{ vedetteKeys: string[]; userKeyCount: number }[]> {
   return Promise.all(
-    cluster.redis().map(async (node) => {
+    cluster.listDataNodeIds().map(async (node) => {
       const keys = ((await cluster.call(node, "KEYS", "*")) as string[]).map(String);
       return {
-        ours: keys.filter((key) => key.startsWith("vedette:")),
-        others: keys.filter((key) => !key.startsWith("vedette:")).length,
+        vedetteKeys: keys.filter((key) => key.startsWith("vedette:")),
+        userKeyCount: keys.filter((key) => !key.startsWith("vedette:")).length,
       };
     }),
   );
 }
 
-async function expectOnly(others: number): Promise<void> {
-  const expected = cluster.redis().map(() => ({ ours: [], others }));
-  const same = async () => JSON.stringify(await keysEverywhere()) === JSON.stringify(expected);
-  await until(same, { deadlineMs: 5_000 });
-  expect(await keysEverywhere()).toEqual(expected);
+async function expectOnlyUserKeys(userKeyCount: number): Promise<void> {
+  const expected = cluster.listDataNodeIds().map(() => ({ vedetteKeys: [], userKeyCount }));
+  const isExpected = async () => JSON.stringify(await listKeysPerNode()) === JSON.stringify(expected);
+  await pollUntil(isExpected, { timeoutMs: 5_000 });
+  expect(await listKeysPerNode()).toEqual(expected);
 }
 
 async function writeUserKeys(count: number): Promise<void> {
-  const pairs = Array.from({ length: count }, (_, at) => [`user:${at}`, "value"]).flat();
-  await cluster.call(await cluster.master(), "MSET", ...pairs);
+  const pairs = Array.from({ length: count }, (_, index) => [`user:${index}`, "value"]).flat();
+  await cluster.call(await cluster.getMaster(), "MSET", ...pairs);
 }
 
 /** The process is there and not frozen. */
-async function isGoingOn(node: NodeId): Promise<boolean> {
+async function isProcessRunning(node: NodeId): Promise<boolean> {
   const pid = (await cluster.runtime.inspect()).find((each) => each.node === node)?.pid;
   if (pid === null || pid === undefined) return false;
   return !/^State:\s+T/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));
@@ -77,7 +77,7 @@ async function isGoingOn(node: NodeId): Promise<boolean> {
 
 beforeEach(async () => {
   cluster = shared();
-  await cluster.settled();
+  await cluster.waitForConvergence();
   await writeUserKeys(10);
 });
 
@@ -87,20 +87,20 @@ describe("test-replication", () => {
     expect(test).toMatchObject({ ok: true, deleted: true, wait: { asked: 3, acknowledged: 3 } });
     expect(test.replicas.map((read) => read.node).toSorted()).toEqual(
       cluster
-        .redis()
+        .listDataNodeIds()
         .filter((node) => node !== test.master)
         .toSorted(),
     );
     for (const read of test.replicas) expect(read.ms).toBeGreaterThan(0);
-    await expectOnly(10);
+    await expectOnlyUserKeys(10);
   });
 
   it("says which replica did not get it", async () => {
-    const master = await cluster.master();
-    const [dead = "", ...others] = cluster.redis().filter((node) => node !== master);
+    const master = await cluster.getMaster();
+    const [dead = "", ...others] = cluster.listDataNodeIds().filter((node) => node !== master);
     await cluster.kill(dead);
-    await cluster.eventually("the master misses it", (seen) =>
-      seen.nodes.some((node) => node.connectedReplicas === 2),
+    await cluster.waitFor("the master misses it", (snapshot) =>
+      snapshot.nodes.some((node) => node.connectedReplicas === 2),
     );
     const test = await testReplication(cluster.ctx);
     await cluster.start(dead);
@@ -116,7 +116,7 @@ describe("test-replication", () => {
   });
 
   it("writes nothing where its key could push out another", async () => {
-    const master = await cluster.master();
+    const master = await cluster.getMaster();
     await cluster.call(master, "CONFIG", "SET", "maxmemory", "1mb");
     try {
       await expect(testReplication(cluster.ctx)).rejects.toThrow(
@@ -130,14 +130,19 @@ describe("test-replication", () => {
 
 describe("test-failover", () => {
   // The drills, which are the same engine, freeze it and stop it politely.
-  it.for<Failure>(["kill", "hang"])(
+  it.for<ProcessFault>(["kill", "hang"])(
     "moves the master after a %s, loses nothing but what was on its way, and cleans up",
     async (fault, { skip }) => {
-      skip(fault === "hang" && !IS_ALL);
-      const { master, voters } = await beforeFailoverTest(cluster.ctx);
-      expect([...voters.values()].toSorted()).toEqual(cluster.sentinels());
-      const heard: DrillEvent[] = [];
-      const test = await testFailover(cluster.ctx, { fault, master }, (event) => heard.push(event), never);
+      skip(fault === "hang" && !IS_EXTENDED_RUN);
+      const { master, voters } = await prepareFailoverTest(cluster.ctx);
+      expect([...voters.values()].toSorted()).toEqual(cluster.listSentinelIds());
+      const receivedEvents: DrillEvent[] = [];
+      const test = await testFailover(
+        cluster.ctx,
+        { fault, master },
+        (event) => receivedEvents.push(event),
+        neverAborted,
+      );
 
       expect(test).toMatchObject({ ok: true, before: master, missing: [], fault });
       expect(test.after).not.toBe(master);
@@ -154,24 +159,24 @@ describe("test-failover", () => {
         switchedMs,
         reconfiguredMs,
         backMs,
-      } = test.marks;
+      } = test.timings;
       const inOrder = [detectedMs, agreedMs, electedMs, promotedMs, reconfiguredMs, backMs].map(Number);
       expect(inOrder).toEqual(inOrder.toSorted((a, b) => a - b));
       expect(detectedMs).toBeGreaterThan(0);
       expect(firstWriteMs).toBeGreaterThan(electedMs ?? Infinity);
       expect(switchedMs).toBeGreaterThan(electedMs ?? Infinity);
       expect(test.writes.gapMs).toBeGreaterThan(electedMs ?? Infinity);
-      expect(new Set(heard.map((each) => each.channel))).toContain("+switch-master");
-      expect(test.events.length).toBe(heard.length);
+      expect(new Set(receivedEvents.map((event) => event.channel))).toContain("+switch-master");
+      expect(test.events.length).toBe(receivedEvents.length);
 
-      const snapshot = await cluster.settled();
+      const snapshot = await cluster.waitForConvergence();
       expect(snapshot.master?.node).toBe(test.after);
       expect(snapshot.nodes.find((node) => node.node === master)?.role).toBe("replica");
       expect(snapshot.operation).toBeNull();
       expect(snapshot.nodes.every((node) => node.wanted)).toBe(true);
       expect(existsSync(cluster.runtime.paths.hold(master))).toBe(false);
-      await expectOnly(10);
-      const last = readHistory(cluster.runtime.paths.history).at(-1);
+      await expectOnlyUserKeys(10);
+      const last = readHistoryFile(cluster.runtime.paths.history).at(-1);
       expect(last).toMatchObject({
         kind: "failover",
         from: master,
@@ -179,68 +184,71 @@ describe("test-failover", () => {
         by: "vedette test-failover",
       });
       expect(last?.durationsMs).toMatchObject({ detected: detectedMs, back: backMs });
-      await expectPeriods();
+      await expectPeriodsRestored();
     },
   );
 
   it("waits for nobody who was not well before", async () => {
-    const { master } = await beforeFailoverTest(cluster.ctx);
-    const dead = [cluster.redis().find((node) => node !== master) ?? "", cluster.sentinels()[0] ?? ""];
+    const { master } = await prepareFailoverTest(cluster.ctx);
+    const dead = [
+      cluster.listDataNodeIds().find((node) => node !== master) ?? "",
+      cluster.listSentinelIds()[0] ?? "",
+    ];
     for (const node of dead) await cluster.kill(node);
-    const test = await testFailover(cluster.ctx, { fault: "kill", master }, () => {}, never);
+    const test = await testFailover(cluster.ctx, { fault: "kill", master }, () => {}, neverAborted);
     for (const node of dead) await cluster.start(node);
     expect(test).toMatchObject({ ok: true, before: master, missing: [] });
-    expect(test.marks.reconfiguredMs).not.toBeNull();
+    expect(test.timings.reconfiguredMs).not.toBeNull();
   });
 
   it("brings the master back when it is interrupted", async () => {
-    const { master } = await beforeFailoverTest(cluster.ctx);
-    const end = new AbortController();
+    const { master } = await prepareFailoverTest(cluster.ctx);
+    const controller = new AbortController();
     const running = testFailover(
       cluster.ctx,
       { fault: "kill", master },
-      () => end.abort(new VedetteError("enough")),
-      end.signal,
+      () => controller.abort(new VedetteError("enough")),
+      controller.signal,
     );
     await expect(running).rejects.toThrow("enough");
-    expect(await cluster.runtime.store.operation()).toBeNull();
-    expect(await isGoingOn(master)).toBe(true);
-    await cluster.settled();
-    await expectOnly(10);
+    expect(await cluster.runtime.store.getOperation()).toBeNull();
+    expect(await isProcessRunning(master)).toBe(true);
+    await cluster.waitForConvergence();
+    await expectOnlyUserKeys(10);
   });
 
   it("touches nothing when the master is not the one that was shown, or nobody could take over", async () => {
-    const { master } = await beforeFailoverTest(cluster.ctx);
+    const { master } = await prepareFailoverTest(cluster.ctx);
     const pids = JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid));
-    const other = cluster.redis().find((node) => node !== master) ?? "";
+    const other = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
     await expect(
-      testFailover(cluster.ctx, { fault: "kill", master: other }, () => {}, never),
+      testFailover(cluster.ctx, { fault: "kill", master: other }, () => {}, neverAborted),
     ).rejects.toThrow(`the master was ${other} and is now ${master}; nothing was touched`);
     expect(JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid))).toBe(pids);
-    const replicas = cluster.redis().filter((node) => node !== master);
+    const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
     for (const node of replicas) await cluster.call(node, "CONFIG", "SET", "replica-priority", "0");
     try {
-      await expect(beforeFailoverTest(cluster.ctx)).rejects.toThrow(/no replica may be promoted/);
+      await expect(prepareFailoverTest(cluster.ctx)).rejects.toThrow(/no replica may be promoted/);
     } finally {
       for (const node of replicas) await cluster.call(node, "CONFIG", "SET", "replica-priority", "100");
     }
   });
 
   it("says so when no failover comes, and brings the master back as master", async () => {
-    const { master } = await beforeFailoverTest(cluster.ctx);
+    const { master } = await prepareFailoverTest(cluster.ctx);
     const setDownAfter = async (ms: string) => {
-      for (const sentinel of cluster.sentinels()) {
+      for (const sentinel of cluster.listSentinelIds()) {
         await cluster.call(sentinel, "SENTINEL", "SET", cluster.topology.name, "down-after-milliseconds", ms);
       }
     };
     await setDownAfter("600000");
-    let test: FailoverTest;
+    let test: FailoverTestResult;
     try {
       // Its patience follows the topology's failover timeout.
       const { topology } = cluster.ctx;
       const sentinel = { ...topology.sentinel, failoverTimeoutMs: 500 };
       const ctx = { ...cluster.ctx, topology: { ...topology, sentinel } };
-      test = await testFailover(ctx, { fault: "kill", master }, () => {}, never);
+      test = await testFailover(ctx, { fault: "kill", master }, () => {}, neverAborted);
     } finally {
       await setDownAfter(String(cluster.topology.sentinel.downAfterMs));
     }
@@ -248,83 +256,89 @@ describe("test-failover", () => {
       ok: false,
       before: master,
       after: null,
-      marks: { electedMs: null, switchedMs: null },
+      timings: { electedMs: null, switchedMs: null },
     });
-    expect(await cluster.master()).toBe(master);
-    await expectOnly(10);
+    expect(await cluster.getMaster()).toBe(master);
+    await expectOnlyUserKeys(10);
   });
 });
 
 /** The Sentinels' periods, which the test hurries, are the topology's again. */
-async function expectPeriods(): Promise<void> {
-  const wanted = periodWords(cluster.topology.sentinel.periods);
-  for (const sentinel of cluster.sentinels()) {
+async function expectPeriodsRestored(): Promise<void> {
+  const expected = toSentinelDebugArgs(cluster.topology.sentinel.periods);
+  for (const sentinel of cluster.listSentinelIds()) {
     const current = ((await cluster.call(sentinel, "SENTINEL", "DEBUG")) as unknown[]).map((word) =>
       String(word).toLowerCase(),
     );
-    const now = wanted.map((word, at) =>
-      at % 2 === 0 ? word : current[current.indexOf(wanted[at - 1] ?? "") + 1],
+    const actual = expected.map((word, index) =>
+      index % 2 === 0 ? word : current[current.indexOf(expected[index - 1] ?? "") + 1],
     );
-    expect(now).toEqual(wanted);
+    expect(actual).toEqual(expected);
   }
 }
 
 describe("benchmark", () => {
-  const small = { requests: "2000", clients: "5" };
+  const smallRun = { requests: "2000", clients: "5" };
 
   it("measures master and replicas, and leaves nothing but what was there", async () => {
     const tests = "set,get,incr,lpush,rpush,hset,sadd,ping";
-    const result = await benchmark(cluster.ctx, readSettings({ ...small, tests, replicas: true }), never);
-    const of = (role: string) => result.results.filter((each) => each.role === role);
-    expect(of("master").map((each) => each.test)).toEqual(tests.split(","));
-    expect(of("replica").map((each) => each.test)).toEqual(["get", "get", "get"]);
+    const result = await runBenchmark(
+      cluster.ctx,
+      parseBenchmarkSettings({ ...smallRun, tests, replicas: true }),
+      neverAborted,
+    );
+    const getResultsForRole = (role: string) => result.results.filter((each) => each.role === role);
+    expect(getResultsForRole("master").map((each) => each.test)).toEqual(tests.split(","));
+    expect(getResultsForRole("replica").map((each) => each.test)).toEqual(["get", "get", "get"]);
     expect(result.results.every((each) => each.requestsPerSecond > 100 && (each.maxMs ?? 0) > 0)).toBe(true);
     expect(result.cleaned).toBeGreaterThan(2_000);
-    await expectOnly(10);
-    for (const node of cluster.redis()) expect(await cluster.call(node, "ACL", "USERS")).toEqual(["default"]);
+    await expectOnlyUserKeys(10);
+    for (const node of cluster.listDataNodeIds())
+      expect(await cluster.call(node, "ACL", "USERS")).toEqual(["default"]);
   });
 
   it("never shows the password, and cleans up when it is interrupted", async () => {
-    const end = new AbortController();
-    const settings = readSettings({ requests: "10000000", clients: "2", tests: "set" });
-    const running = benchmark(cluster.ctx, settings, end.signal);
-    const ended = expect(running).rejects.toThrow("enough");
-    const master = await cluster.master();
-    const busy = async () =>
+    const controller = new AbortController();
+    const settings = parseBenchmarkSettings({ requests: "10000000", clients: "2", tests: "set" });
+    const running = runBenchmark(cluster.ctx, settings, controller.signal);
+    const rejection = expect(running).rejects.toThrow("enough");
+    const master = await cluster.getMaster();
+    const hasWrittenKeys = async () =>
       ((await cluster.call(master, "KEYS", "vedette:bench:*")) as unknown[]).length > 500;
-    expect(await until(busy, { deadlineMs: 10_000 })).not.toBeNull();
-    const arguments_ = benchmarkArguments();
-    expect(arguments_).toContain("redis-benchmark");
-    expect(arguments_).not.toContain(PASSWORD);
-    end.abort(new VedetteError("enough"));
-    await ended;
-    expect(benchmarkArguments()).toBe("");
-    await expectOnly(10);
-    for (const node of cluster.redis()) expect(await cluster.call(node, "ACL", "USERS")).toEqual(["default"]);
+    expect(await pollUntil(hasWrittenKeys, { timeoutMs: 10_000 })).not.toBeNull();
+    const commandLines = getBenchmarkCommandLines();
+    expect(commandLines).toContain("redis-benchmark");
+    expect(commandLines).not.toContain(PASSWORD);
+    controller.abort(new VedetteError("enough"));
+    await rejection;
+    expect(getBenchmarkCommandLines()).toBe("");
+    await expectOnlyUserKeys(10);
+    for (const node of cluster.listDataNodeIds())
+      expect(await cluster.call(node, "ACL", "USERS")).toEqual(["default"]);
   });
 
   it("refuses what could evict, with the numbers", async () => {
-    const large = readSettings({ requests: "200000", dataSize: "1000", tests: "lpush" });
-    await expect(benchmark(cluster.ctx, large, never)).rejects.toThrow(
+    const large = parseBenchmarkSettings({ requests: "200000", dataSize: "1000", tests: "lpush" });
+    await expect(runBenchmark(cluster.ctx, large, neverAborted)).rejects.toThrow(
       /it may write \d{3} MiB and .* of maxmemory 256 MiB are in use: allkeys-lru would evict keys of others/,
     );
-    await expectOnly(10);
+    await expectOnlyUserKeys(10);
   });
 
   it("is one at a time", async () => {
-    const claim = await cluster.runtime.store.exclusive("benchmark");
+    const lock = await cluster.runtime.store.acquireLock("benchmark");
     try {
-      await expect(benchmark(cluster.ctx, readSettings(small), never)).rejects.toThrow(
+      await expect(runBenchmark(cluster.ctx, parseBenchmarkSettings(smallRun), neverAborted)).rejects.toThrow(
         /another one .* is under way/,
       );
     } finally {
-      await claim.release();
+      await lock.release();
     }
   });
 });
 
 /** The command line of every process, in words. */
-function processes(): string[][] {
+function listProcessArgv(): string[][] {
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
     try {
@@ -336,38 +350,41 @@ function processes(): string[][] {
 }
 
 /** The command lines of the redis-benchmark processes that drive this cluster. */
-function benchmarkArguments(): string {
+function getBenchmarkCommandLines(): string {
   const ports = cluster.topology.redis.nodes.map((node) => String(node.port));
-  return processes()
-    .filter((words) => words[0]?.endsWith("redis-benchmark") && words.some((word) => ports.includes(word)))
-    .map((words) => words.join(" "))
+  return listProcessArgv()
+    .filter((argv) => argv[0]?.endsWith("redis-benchmark") && argv.some((word) => ports.includes(word)))
+    .map((argv) => argv.join(" "))
     .join("\n");
 }
 
 it("backup gets in with the password", async () => {
   const store = new DirectoryStore(cluster.topology.backupDir);
-  const manifest = await backup(cluster.ctx, { store, from: null, full: false }, never);
+  const manifest = await createBackup(cluster.ctx, { store, from: null, full: false }, neverAborted);
   expect(manifest.verified).toMatchObject({ ok: true, keys: { db0: 10 } });
 });
 
 describe("flush-all", () => {
   it("empties every database on every node, through the master", async () => {
-    const master = await cluster.master();
+    const master = await cluster.getMaster();
     await cluster.call(master, "EVAL", "redis.call('SELECT', 3) redis.call('SET', 'user:x', 1)", "0");
-    const sight = await beforeFlush(cluster.ctx);
-    expect(sight).toEqual({ master, keys: { db0: 10, db3: 1 } });
+    const preview = await previewFlush(cluster.ctx);
+    expect(preview).toEqual({ master, keys: { db0: 10, db3: 1 } });
     const flush = await flushAll(cluster.ctx, master);
     expect(flush.deleted).toEqual({ db0: 10, db3: 1 });
-    expect(flush.replicas.map((each) => each.empty)).toEqual([true, true, true]);
-    for (const { keys } of (await cluster.look()).nodes) expect(keys).toEqual({});
-    expect(readHistory(cluster.runtime.paths.history).at(-1)).toMatchObject({ kind: "flush", node: master });
-    expect((await beforeFlush(cluster.ctx)).keys).toEqual({});
+    expect(flush.replicas.map((replica) => replica.empty)).toEqual([true, true, true]);
+    for (const { keys } of (await cluster.observe()).nodes) expect(keys).toEqual({});
+    expect(readHistoryFile(cluster.runtime.paths.history).at(-1)).toMatchObject({
+      kind: "flush",
+      node: master,
+    });
+    expect((await previewFlush(cluster.ctx)).keys).toEqual({});
   });
 
   it("deletes nothing when the master has moved since it was shown", async () => {
-    const master = await cluster.master();
-    const other = cluster.redis().find((node) => node !== master) ?? "";
+    const master = await cluster.getMaster();
+    const other = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
     await expect(flushAll(cluster.ctx, other)).rejects.toThrow(/nothing was deleted/);
-    await expectOnly(10);
+    await expectOnlyUserKeys(10);
   });
 });

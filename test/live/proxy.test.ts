@@ -5,58 +5,64 @@ import { createConnection, createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { connect as tlsConnect } from "node:tls";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import type { Diagnosis } from "../../src/cluster/doctor/diagnosis.ts";
-import { behindProxy, leadsToMaster } from "../../src/operations/inspect/proxied.ts";
-import { explain } from "../../src/errors.ts";
-import { beforeSwitchover, switchover } from "../../src/operations/switchover.ts";
-import type { Access } from "../../src/redis/access.ts";
+import { identifyProxyBackend, isProxyRoutingToMaster } from "../../src/operations/inspect/proxied.ts";
+import { describeError } from "../../src/errors.ts";
+import { prepareSwitchover, switchover } from "../../src/operations/switchover.ts";
+import type { ConnectionCredentials } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
-import { checkPatienceMs, PROXY } from "../../src/topology/proxy.ts";
-import { vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { FEW_CLIENTS, freePorts, LiveCluster } from "../kit/live-cluster.ts";
-import { secretsOf } from "../kit/secured.ts";
-import { IS_ALL } from "../kit/seldom.ts";
-import { lacks } from "../kit/watched-cluster.ts";
+import { getProxyCheckTimeoutMs, PROXY_ID } from "../../src/topology/proxy.ts";
+import { runVedetteInProcess, spawnVedette } from "../kit/cli.ts";
+import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
+import { listClusterSecrets } from "../kit/secured.ts";
+import { IS_EXTENDED_RUN } from "../kit/seldom.ts";
+import { shouldSkipForMissingBinary } from "../kit/watched-cluster.ts";
 
-const DEADLINE = { deadlineMs: 30_000, everyMs: 50 };
+const POLL_OPTIONS = { timeoutMs: 30_000, intervalMs: 50 };
 
-const TLS = "{ auth: acl, tls: on, clientCertificates: required }";
+const TLS_SECURITY = "{ auth: acl, tls: on, clientCertificates: required }";
 
 let cluster: LiveCluster;
 let port: number;
 let masterId = "";
-const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
 /** Its tests share a cluster with this `security`, and begin when the proxy leads to the master. */
-function withProxy(security: string, moreYaml = ""): void {
+function setUpProxyCluster(security: string, moreYaml = ""): void {
   beforeAll(async () => {
-    port = await freePorts(2);
+    port = await reserveTestPorts(2);
     const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }`;
-    cluster = await LiveCluster.started(`${FEW_CLIENTS}security: ${security}\n${proxy}\n${moreYaml}`, {
-      steward: true,
-    });
+    cluster = await LiveCluster.createAndStart(
+      `${LOW_MAXCLIENTS_YAML}security: ${security}\n${proxy}\n${moreYaml}`,
+      {
+        supervisor: true,
+      },
+    );
   }, 60_000);
   afterAll(async () => cluster?.destroy());
   beforeEach(async () => {
-    await cluster.settled();
-    await leads();
-    masterId = await cluster.master();
+    await cluster.waitForConvergence();
+    await waitForProxyRouting();
+    masterId = await cluster.getMaster();
   });
 }
 
-async function leads(): Promise<void> {
-  expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
+async function waitForProxyRouting(): Promise<void> {
+  expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
 }
 
 /** As an application, which may do no more than it needs. */
-function through(at = port, access: Access = cluster.ctx.accessOf("application")): Promise<RedisConnection> {
-  return connect({ host: "127.0.0.1", port: at, ...access, deadlineMs: 2_000 });
+function connectTo(
+  targetPort = port,
+  access: ConnectionCredentials = cluster.ctx.getAccess("application"),
+): Promise<RedisConnection> {
+  return connect({ host: "127.0.0.1", port: targetPort, ...access, timeoutMs: 2_000 });
 }
 
 /** The port of whoever answers. */
-async function whoAnswers(at = port): Promise<number> {
-  const redis = await through(at, cluster.ctx.access);
+async function getBackendPort(proxyPort = port): Promise<number> {
+  const redis = await connectTo(proxyPort, cluster.ctx.access);
   try {
     return Number(/^tcp_port:(\d+)/m.exec(String(await redis.call("INFO", "server")))?.[1]);
   } finally {
@@ -64,76 +70,78 @@ async function whoAnswers(at = port): Promise<number> {
   }
 }
 
-async function masterPort(): Promise<number> {
+async function getMasterPort(): Promise<number> {
   return cluster.topology.redis.nodes.find(({ id }) => id === masterId)?.port ?? 0;
 }
 
-async function ended(redis: RedisConnection): Promise<boolean> {
-  let gone = false;
-  redis.onClose(() => (gone = true));
-  return (await until(async () => gone, DEADLINE)) === true;
+async function waitForClose(redis: RedisConnection): Promise<boolean> {
+  let isClosed = false;
+  redis.onClose(() => (isClosed = true));
+  return (await pollUntil(async () => isClosed, POLL_OPTIONS)) === true;
 }
 
-async function proxyPid(): Promise<number> {
-  const seen = (await cluster.runtime.companions.inspect()).find(({ node }) => node === PROXY);
-  return seen?.pid ?? 0;
+async function getProxyPid(): Promise<number> {
+  const status = (await cluster.runtime.companions.inspect()).find(({ node }) => node === PROXY_ID);
+  return status?.pid ?? 0;
 }
 
-describe.skipIf(lacks("proxy"))("the proxy of a cluster with users and TLS", () => {
-  withProxy(TLS);
+describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster with users and TLS", () => {
+  setUpProxyCluster(TLS_SECURITY);
 
   it("leads to the master, and for reading to a replica", async () => {
-    expect(await whoAnswers()).toBe(await masterPort());
-    expect(await until(async () => (await whoAnswers(port + 1)) !== (await masterPort()), DEADLINE)).toBe(
-      true,
-    );
-    const redis = await through();
+    expect(await getBackendPort()).toBe(await getMasterPort());
+    expect(
+      await pollUntil(async () => (await getBackendPort(port + 1)) !== (await getMasterPort()), POLL_OPTIONS),
+    ).toBe(true);
+    const redis = await connectTo();
     expect(await redis.call("SET", "through", "the proxy")).toBe("OK");
     redis.close();
     expect(await cluster.call(masterId, "GET", "through")).toBe("the proxy");
   });
 
   it("lets nobody in whom the nodes would not", async () => {
-    const { tls, username } = cluster.ctx.accessOf("application");
-    const ping = async (access: Access) => {
-      const redis = await through(port, access);
+    const { tls, username } = cluster.ctx.getAccess("application");
+    const ping = async (access: ConnectionCredentials) => {
+      const redis = await connectTo(port, access);
       try {
         return String(await redis.call("PING"));
       } finally {
         redis.close();
       }
     };
-    expect(await ping(cluster.ctx.accessOf("application"))).toBe("PONG");
+    expect(await ping(cluster.ctx.getAccess("application"))).toBe("PONG");
     await expect(ping({ username, password: "x", tls })).rejects.toThrow(/WRONGPASS/);
-    const { cert: _, key: __, ...unnamed } = tls ?? {};
-    await expect(ping({ ...cluster.ctx.accessOf("application"), tls: unnamed })).rejects.toThrow();
-    await expect(ping({ ...cluster.ctx.accessOf("application"), tls: null })).rejects.toThrow();
+    const { cert: _, key: __, ...tlsWithoutCertificate } = tls ?? {};
+    await expect(
+      ping({ ...cluster.ctx.getAccess("application"), tls: tlsWithoutCertificate }),
+    ).rejects.toThrow();
+    await expect(ping({ ...cluster.ctx.getAccess("application"), tls: null })).rejects.toThrow();
   });
 
   it("keeps no place for those who do not say who they are", async () => {
-    const idle = await through();
-    const silent = createConnection(port, "127.0.0.1").on("error", () => {});
+    const idle = await connectTo();
+    const plainSocket = createConnection(port, "127.0.0.1").on("error", () => {});
     // Through the handshake, and then nothing: a certificate is no name.
     const { tls } = cluster.ctx.access;
-    const greeted = tlsConnect({ port, host: "127.0.0.1", ...tls, checkServerIdentity: () => undefined });
-    greeted.on("error", () => {});
-    expect(await until(async () => silent.closed && greeted.closed, DEADLINE)).toBe(true);
+    const tlsSocket = tlsConnect({ port, host: "127.0.0.1", ...tls, checkServerIdentity: () => undefined });
+    tlsSocket.on("error", () => {});
+    expect(await pollUntil(async () => plainSocket.closed && tlsSocket.closed, POLL_OPTIONS)).toBe(true);
     // A client that has said who it is may be silent for as long as it likes.
     expect(await idle.call("PING")).toBe("PONG");
     idle.close();
   });
 
   it("comes back when strangers have had all places of the master and of a Sentinel, which the steward ends", async () => {
-    const { port: to = 0 } = cluster.topology.redis.nodes.find(({ id }) => id === masterId) ?? {};
+    const { port: redisPort = 0 } = cluster.topology.redis.nodes.find(({ id }) => id === masterId) ?? {};
     const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];
     await cluster.call(masterId, "CONFIG", "SET", "maxclients", "60");
     const [sentinel] = cluster.topology.sentinel.nodes;
-    const silent = [to, sentinel.port].flatMap((each) =>
-      Array.from({ length: 60 }, () => createConnection(each, "127.0.0.1").on("error", () => {})),
+    const idleSockets = [redisPort, sentinel.port].flatMap((targetPort) =>
+      Array.from({ length: 60 }, () => createConnection(targetPort, "127.0.0.1").on("error", () => {})),
     );
-    expect(await until(async () => silent.every(({ closed }) => closed), DEADLINE)).toBe(true);
+    expect(await pollUntil(async () => idleSockets.every(({ closed }) => closed), POLL_OPTIONS)).toBe(true);
     await cluster.call(masterId, "CONFIG", "SET", "maxclients", before);
-    await leads();
+    await waitForProxyRouting();
   });
 
   it("keeps secrets to its owner", async () => {
@@ -144,61 +152,61 @@ describe.skipIf(lacks("proxy"))("the proxy of a cluster with users and TLS", () 
     ]);
     expect(modes.length).toBeGreaterThan(4);
     expect(modes.filter(([, others]) => others !== "0")).toEqual([]);
-    const command = execFileSync("ps", ["-o", "args=", "-ww", "-p", String(await proxyPid())], {
+    const command = execFileSync("ps", ["-o", "args=", "-ww", "-p", String(await getProxyPid())], {
       encoding: "utf8",
     });
     expect(command).toContain("haproxy.cfg");
-    for (const secret of secretsOf(cluster)) {
+    for (const secret of listClusterSecrets(cluster)) {
       expect(command).not.toContain(secret);
       expect(command).not.toContain(Buffer.from(secret).toString("hex"));
     }
   });
 
   it("moves with the master, shows nobody a node that only reads, and leaves nobody behind", async () => {
-    const idle = await through();
+    const idle = await connectTo();
     const errors: string[] = [];
-    let written = 0;
-    const end = new AbortController();
-    const client = async () => {
+    let writeCount = 0;
+    const controller = new AbortController();
+    const runClient = async () => {
       let redis: RedisConnection | null = null;
-      while (!end.signal.aborted)
+      while (!controller.signal.aborted)
         try {
-          redis ??= await through();
+          redis ??= await connectTo();
           await redis.call("SET", "moving", "1");
-          written += 1;
+          writeCount += 1;
         } catch (error) {
-          errors.push(explain(error));
+          errors.push(describeError(error));
           redis?.close();
           redis = null;
         }
       redis?.close();
     };
-    const clients = Promise.all([client(), client(), client()]);
+    const clients = Promise.all([runClient(), runClient(), runClient()]);
     const moved = await switchover(
       cluster.ctx,
       { to: null, reason: "a test", by: "test" },
       AbortSignal.timeout(30_000),
     );
     expect(moved.to).not.toBe(masterId);
-    expect(await ended(idle)).toBe(true);
-    await leads();
-    expect(await whoAnswers()).not.toBe(await masterPort());
-    const before = written;
-    expect(await until(async () => written > before + 100, DEADLINE)).toBe(true);
-    end.abort();
+    expect(await waitForClose(idle)).toBe(true);
+    await waitForProxyRouting();
+    expect(await getBackendPort()).not.toBe(await getMasterPort());
+    const before = writeCount;
+    expect(await pollUntil(async () => writeCount > before + 100, POLL_OPTIONS)).toBe(true);
+    controller.abort();
     await clients;
     expect(errors.length).toBeGreaterThan(0);
-    expect(errors.filter((each) => /READONLY|NOREPLICAS/.test(each))).toEqual([]);
+    expect(errors.filter((message) => /READONLY|NOREPLICAS/.test(message))).toEqual([]);
   });
 
   it("ends the connections to a frozen master, and leads to its successor", async () => {
-    const [idle, reading] = [await through(), await through(port + 1)];
+    const [idle, reading] = [await connectTo(), await connectTo(port + 1)];
     const pid = (await cluster.runtime.inspect()).find(({ node }) => node === masterId)?.pid ?? 0;
     process.kill(pid, "SIGSTOP");
     try {
-      expect(await ended(idle)).toBe(true);
-      await leads();
-      expect(await whoAnswers()).not.toBe(await masterPort());
+      expect(await waitForClose(idle)).toBe(true);
+      await waitForProxyRouting();
+      expect(await getBackendPort()).not.toBe(await getMasterPort());
     } finally {
       process.kill(pid, "SIGCONT");
       reading.close();
@@ -207,108 +215,119 @@ describe.skipIf(lacks("proxy"))("the proxy of a cluster with users and TLS", () 
 });
 
 // These are not about TLS, with which each check is a handshake with every node and Sentinel: most of what they would cost.
-describe.skipIf(lacks("proxy"))("the proxy of a cluster with users", () => {
-  withProxy(IS_ALL ? TLS : "{ auth: acl }", "supervise: { restrictApplication: on }\n");
+describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster with users", () => {
+  setUpProxyCluster(
+    IS_EXTENDED_RUN ? TLS_SECURITY : "{ auth: acl }",
+    "supervise: { restrictApplication: on }\n",
+  );
 
   it("leaves places to whoever runs the cluster when an application takes all of a node", async () => {
     const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];
     await cluster.call(masterId, "CONFIG", "SET", "maxclients", "60");
-    const at = await masterPort();
-    const taken = await Promise.allSettled(Array.from({ length: 60 }, () => through(at)));
-    expect(taken.map(({ status }) => status)).toContain("rejected");
+    const redisPort = await getMasterPort();
+    const attempts = await Promise.allSettled(Array.from({ length: 60 }, () => connectTo(redisPort)));
+    expect(attempts.map(({ status }) => status)).toContain("rejected");
     // A check of the proxy that ends leaves a place, too, which is not what is promised.
-    const madeRoom = async () => /ended \d+ connections that took the places of others/.test(cluster.logs());
-    expect(await until(madeRoom, DEADLINE)).toBe(true);
-    const inside = await until(() => through(at, cluster.ctx.access).catch(() => null), DEADLINE);
-    expect(await inside?.call("CONFIG", "SET", "maxclients", before)).toBe("OK");
-    inside?.close();
-    for (const each of taken) if (each.status === "fulfilled") each.value.close();
+    const hasFreedSlots = async () =>
+      /ended \d+ connections that took the places of others/.test(cluster.collectLogs());
+    expect(await pollUntil(hasFreedSlots, POLL_OPTIONS)).toBe(true);
+    const operator = await pollUntil(
+      () => connectTo(redisPort, cluster.ctx.access).catch(() => null),
+      POLL_OPTIONS,
+    );
+    expect(await operator?.call("CONFIG", "SET", "maxclients", before)).toBe("OK");
+    operator?.close();
+    for (const attempt of attempts) if (attempt.status === "fulfilled") attempt.value.close();
   });
 
   it("turns away newcomers alone when it has no files left, and its checks go on", async () => {
-    const { pid: steward } = await cluster.runtime.steward();
+    const { pid: supervisorPid } = await cluster.runtime.getSupervisorStatus();
     // A process that the steward starts has the steward's limits.
-    expect(spawnSync("prlimit", ["--pid", String(steward), "--nofile=256:256"]).status).toBe(0);
-    const before = await proxyPid();
+    expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
+    const before = await getProxyPid();
     process.kill(before, "SIGKILL");
-    await until(async () => ![0, before].includes(await proxyPid()), DEADLINE);
-    await leads();
-    const inside: RedisConnection[] = [];
-    const refused = async () => {
-      const redis = await through().catch(() => null);
-      if (redis !== null) inside.push(redis);
-      return redis === null || inside.length > 130;
+    await pollUntil(async () => ![0, before].includes(await getProxyPid()), POLL_OPTIONS);
+    await waitForProxyRouting();
+    const connections: RedisConnection[] = [];
+    const isLimitReached = async () => {
+      const redis = await connectTo().catch(() => null);
+      if (redis !== null) connections.push(redis);
+      return redis === null || connections.length > 130;
     };
-    await until(refused, { ...DEADLINE, everyMs: 1 });
+    await pollUntil(isLimitReached, { ...POLL_OPTIONS, intervalMs: 1 });
     try {
-      expect(inside.length).toBeGreaterThan(40);
-      expect(inside.length).toBeLessThan(80);
-      let gone = 0;
-      for (const redis of inside) redis.onClose(() => (gone += 1));
+      expect(connections.length).toBeGreaterThan(40);
+      expect(connections.length).toBeLessThan(80);
+      let closedCount = 0;
+      for (const redis of connections) redis.onClose(() => (closedCount += 1));
       // Two checks that find no place, each as patient as a check may be.
-      const lost = async () => gone > 0;
-      expect(await until(lost, { deadlineMs: 3 * checkPatienceMs(cluster.topology.sentinel) })).toBeNull();
+      const hasLostConnection = async () => closedCount > 0;
+      expect(
+        await pollUntil(hasLostConnection, {
+          timeoutMs: 3 * getProxyCheckTimeoutMs(cluster.topology.sentinel),
+        }),
+      ).toBeNull();
     } finally {
-      for (const redis of inside) redis.close();
-      await cluster.runtime.killSteward();
-      await cluster.runtime.startSteward();
-      process.kill(await proxyPid(), "SIGKILL");
+      for (const redis of connections) redis.close();
+      await cluster.runtime.killSupervisor();
+      await cluster.runtime.startSupervisor();
+      process.kill(await getProxyPid(), "SIGKILL");
     }
   });
 
   it("leaves its clients where they are while nodes take other ports, and leads to those afterwards", async () => {
-    const idle = await through();
-    const base = await freePorts(10);
+    const idle = await connectTo();
+    const base = await reserveTestPorts(10);
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     writeFileSync(
       file,
       text.replaceAll(/\bport: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`),
     );
-    const up = vedetteRunning(cluster.dir, "up");
-    const done = once(up, "exit");
-    const said: string[] = [];
-    up.stderr?.on("data", (chunk: Buffer) => said.push(chunk.toString()));
-    const isReplaced = async () => said.join("").includes("redis-proxy started");
-    expect(await until(isReplaced, { ...DEADLINE, everyMs: 5 })).toBe(true);
+    const up = spawnVedette(cluster.dir, "up");
+    const exited = once(up, "exit");
+    const stderrChunks: string[] = [];
+    up.stderr?.on("data", (chunk: Buffer) => stderrChunks.push(chunk.toString()));
+    const isReplaced = async () => stderrChunks.join("").includes("redis-proxy started");
+    expect(await pollUntil(isReplaced, { ...POLL_OPTIONS, intervalMs: 5 })).toBe(true);
     expect(await idle.call("PING")).toBe("PONG");
-    expect(await done).toEqual([0, null]);
+    expect(await exited).toEqual([0, null]);
     cluster = LiveCluster.open(cluster.dir);
-    await cluster.settled();
-    await leads();
+    await cluster.waitForConvergence();
+    await waitForProxyRouting();
     idle.close();
   });
 
   it("does not keep a move from its end when a Sentinel has told the old master first", async () => {
     const request = { to: null, reason: "a test", by: "test" };
     const isAllowed = () =>
-      beforeSwitchover(cluster.ctx, null).then(
+      prepareSwitchover(cluster.ctx, null).then(
         () => true,
         () => false,
       );
-    expect(await until(isAllowed, DEADLINE)).toBe(true); // the last move may have been a moment ago
-    const moving = switchover(cluster.ctx, request, AbortSignal.timeout(30_000));
-    const others = cluster.redis().filter((id) => id !== masterId);
-    const promoted = async () =>
+    expect(await pollUntil(isAllowed, POLL_OPTIONS)).toBe(true); // the last move may have been a moment ago
+    const pendingSwitchover = switchover(cluster.ctx, request, AbortSignal.timeout(30_000));
+    const others = cluster.listDataNodeIds().filter((id) => id !== masterId);
+    const isReplicaPromoted = async () =>
       (await Promise.all(others.map((id) => cluster.call(id, "ROLE").catch(() => "")))).some((role) =>
         String(role).startsWith("master"),
       );
-    expect(await until(promoted, { ...DEADLINE, everyMs: 1 })).toBe(true);
+    expect(await pollUntil(isReplicaPromoted, { ...POLL_OPTIONS, intervalMs: 1 })).toBe(true);
     // As it does at the end of what it tells one (sentinelSendSlaveOf); the proxy needs longer than this for its next checks.
-    const ends = () =>
+    const tryKillClients = () =>
       cluster.call(masterId, "CLIENT", "KILL", "TYPE", "normal").then(
         () => true,
         () => false, // the move ends clients, too, us among them
       );
-    expect(await until(ends, { ...DEADLINE, everyMs: 1 })).toBe(true);
-    expect((await moving).to).not.toBe(masterId);
-    expect(await cluster.master()).not.toBe(masterId);
+    expect(await pollUntil(tryKillClients, { ...POLL_OPTIONS, intervalMs: 1 })).toBe(true);
+    expect((await pendingSwitchover).to).not.toBe(masterId);
+    expect(await cluster.getMaster()).not.toBe(masterId);
   });
 
   it("passes a drill", async () => {
-    const done = await run("drill", "kill", "--through", "proxy", "--yes", "--json", "-");
-    expect(done.code, done.err).toBe(0);
-    const suite = JSON.parse(done.out) as { through: string; scenarios: { runs: { writes: object }[] }[] };
+    const result = await run("drill", "kill", "--through", "proxy", "--yes", "--json", "-");
+    expect(result.code, result.err).toBe(0);
+    const suite = JSON.parse(result.out) as { through: string; scenarios: { runs: { writes: object }[] }[] };
     expect(suite.through).toBe("proxy");
     // A write that the dead master took and did not answer is written again: that may be twice, and is not lost.
     expect(suite.scenarios[0]?.runs[0]?.writes).toMatchObject({ lost: 0 });
@@ -317,110 +336,117 @@ describe.skipIf(lacks("proxy"))("the proxy of a cluster with users", () => {
   it("goes on as it was while somebody else has its new port", async () => {
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
-    const squatter = createServer().listen(0, "127.0.0.1");
-    await once(squatter, "listening");
-    const { port: taken } = squatter.address() as AddressInfo;
-    const before = await proxyPid();
-    writeFileSync(file, text.replace(`writePort: ${port}`, `writePort: ${taken}`));
+    const foreignListener = createServer().listen(0, "127.0.0.1");
+    await once(foreignListener, "listening");
+    const { port: busyPort } = foreignListener.address() as AddressInfo;
+    const before = await getProxyPid();
+    writeFileSync(file, text.replace(`writePort: ${port}`, `writePort: ${busyPort}`));
     const up = await run("up");
     const health = await run("health");
-    squatter.close();
+    foreignListener.close();
     writeFileSync(file, text); // what a person does who reads that
     expect((await run("up")).code).toBe(0);
     expect(up.code, up.err).toBe(0);
-    expect(up.err).toContain(`redis-proxy goes on as it was: port ${taken} is taken by`);
+    expect(up.err).toContain(`redis-proxy goes on as it was: port ${busyPort} is taken by`);
     expect(health).toMatchObject({
       code: 1,
-      out: expect.stringContaining(`is still at ${IS_ALL ? "rediss" : "redis"}://127.0.0.1:${port}, `),
+      out: expect.stringContaining(
+        `is still at ${IS_EXTENDED_RUN ? "rediss" : "redis"}://127.0.0.1:${port}, `,
+      ),
     });
-    expect(await proxyPid()).toBe(before);
-    await leads();
+    expect(await getProxyPid()).toBe(before);
+    await waitForProxyRouting();
   });
 
   it("is found out when it hangs, and started again once it is killed", async () => {
-    const pid = await proxyPid();
+    const pid = await getProxyPid();
     process.kill(pid, "SIGSTOP");
     const found = (
       JSON.parse((await run("doctor", "--json")).out) as { findings: Diagnosis[] }
     ).findings.find(({ code }) => code === "PROXY_LEADS_NOWHERE");
     process.kill(pid, "SIGKILL");
     expect(found).toMatchObject({ severity: "error", action: expect.stringContaining(`kill -9 ${pid}`) });
-    await leads();
+    await waitForProxyRouting();
     expect((await run("doctor", "--json")).out).not.toContain("PROXY_LEADS_NOWHERE");
   });
 
   it("is started again by the steward, and led nobody to a master that the Sentinels do not name", async () => {
-    const impostor = cluster.redis().find((id) => id !== masterId) ?? "";
-    const role = async () => ((await cluster.call(impostor, "ROLE")) as unknown[])[0];
+    const falseMaster = cluster.listDataNodeIds().find((id) => id !== masterId) ?? "";
+    const getRole = async () => ((await cluster.call(falseMaster, "ROLE")) as unknown[])[0];
     // Sentinels would make it follow again within seconds, which may be too soon.
-    await cluster.call(impostor, "ACL", "SETUSER", "sentinel", "-slaveof");
-    await cluster.call(impostor, "REPLICAOF", "NO", "ONE");
+    await cluster.call(falseMaster, "ACL", "SETUSER", "sentinel", "-slaveof");
+    await cluster.call(falseMaster, "REPLICAOF", "NO", "ONE");
     try {
-      expect(await role()).toBe("master");
-      const written = await throughRestart();
-      expect(await role()).toBe("master");
-      expect(await cluster.call(impostor, "EXISTS", ...written)).toBe(0);
+      expect(await getRole()).toBe("master");
+      const written = await writeDuringProxyRestart();
+      expect(await getRole()).toBe("master");
+      expect(await cluster.call(falseMaster, "EXISTS", ...written)).toBe(0);
       expect(await cluster.call(masterId, "EXISTS", ...written)).toBe(written.length);
     } finally {
-      await cluster.call(impostor, "REPLICAOF", "127.0.0.1", String(await masterPort()));
-      await cluster.call(impostor, "ACL", "SETUSER", "sentinel", "+slaveof");
+      await cluster.call(falseMaster, "REPLICAOF", "127.0.0.1", String(await getMasterPort()));
+      await cluster.call(falseMaster, "ACL", "SETUSER", "sentinel", "+slaveof");
     }
   });
 
   /** Kills the proxy, and writes through it until it is there again and some writes longer: which keys were written. */
-  async function throughRestart(): Promise<string[]> {
-    const before = await proxyPid();
+  async function writeDuringProxyRestart(): Promise<string[]> {
+    const before = await getProxyPid();
     process.kill(before, "SIGKILL");
     const written: string[] = [];
-    const enough = async () => {
-      const pid = await proxyPid();
-      const redis = await through().catch(() => null);
+    const writeAndCheckDone = async () => {
+      const pid = await getProxyPid();
+      const redis = await connectTo().catch(() => null);
       if (redis === null) return false;
       const key = `after ${before}: ${written.length}`;
       if ((await redis.call("SET", key, "x").catch(() => null)) === "OK") written.push(key);
       redis.close();
       return pid > 0 && pid !== before && written.length >= 40;
     };
-    expect(await until(enough, { ...DEADLINE, everyMs: 10 })).toBe(true);
+    expect(await pollUntil(writeAndCheckDone, { ...POLL_OPTIONS, intervalMs: 10 })).toBe(true);
     return written;
   }
 });
 
-it.skipIf(lacks("proxy"))("a proxy moves with the master without waiting for its next checks", async () => {
-  const port = await freePorts(1);
-  const yaml = "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl }\n";
-  const cluster = await LiveCluster.started(
-    `${yaml}proxy: { writePort: ${port}, readPort: off, check: 10s }\n`,
-  );
-  onTestFinished(() => cluster.destroy());
-  const runIdOf = async (id: string) =>
-    (await cluster.settled()).nodes.find(({ node }) => node === id)?.runId ?? "";
-  await cluster.settled();
-  expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
-  // Its first check finds no replica, as happens by chance where both are started at once.
-  await cluster.kill("redis-slave-1");
-  await cluster.kill(PROXY);
-  await cluster.runtime.companions.start(PROXY);
-  expect(await until(() => leadsToMaster(cluster.ctx), DEADLINE)).toBe(true);
-  await cluster.start("redis-slave-1");
-  await cluster.settled();
-  for (const next of ["redis-slave-1", "redis-master"]) {
-    const moved = await vedetteInline(cluster.dir, "switchover", "--to", next, "--yes");
-    expect(moved.code, moved.err).toBe(0);
-    // A Sentinel may end the connection of one who asks (sentinelSendSlaveOf), but the first answer is the new master's.
-    const first = await until(() => behindProxy(cluster.ctx), { deadlineMs: 1_500 });
-    expect(first?.runId).toBe(await runIdOf(next));
-  }
-});
+it.skipIf(shouldSkipForMissingBinary("proxy"))(
+  "a proxy moves with the master without waiting for its next checks",
+  async () => {
+    const port = await reserveTestPorts(1);
+    const yaml = "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl }\n";
+    const cluster = await LiveCluster.createAndStart(
+      `${yaml}proxy: { writePort: ${port}, readPort: off, check: 10s }\n`,
+    );
+    onTestFinished(() => cluster.destroy());
+    const getRunId = async (id: string) =>
+      (await cluster.waitForConvergence()).nodes.find(({ node }) => node === id)?.runId ?? "";
+    await cluster.waitForConvergence();
+    expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
+    // Its first check finds no replica, as happens by chance where both are started at once.
+    await cluster.kill("redis-slave-1");
+    await cluster.kill(PROXY_ID);
+    await cluster.runtime.companions.start(PROXY_ID);
+    expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
+    await cluster.start("redis-slave-1");
+    await cluster.waitForConvergence();
+    for (const next of ["redis-slave-1", "redis-master"]) {
+      const moved = await runVedetteInProcess(cluster.dir, "switchover", "--to", next, "--yes");
+      expect(moved.code, moved.err).toBe(0);
+      // A Sentinel may end the connection of one who asks (sentinelSendSlaveOf), but the first answer is the new master's.
+      const first = await pollUntil(() => identifyProxyBackend(cluster.ctx), { timeoutMs: 1_500 });
+      expect(first?.runId).toBe(await getRunId(next));
+    }
+  },
+);
 
-it.skipIf(lacks("proxy"))(
+it.skipIf(shouldSkipForMissingBinary("proxy"))(
   "of two who start the proxy at once, one does: nobody would ever end the other",
   async () => {
-    const cluster = await LiveCluster.create(`proxy: { writePort: ${await freePorts(1)}, readPort: off }\n`);
+    const cluster = await LiveCluster.create(
+      `proxy: { writePort: ${await reserveTestPorts(1)}, readPort: off }\n`,
+    );
     const { companions } = cluster.runtime;
     onTestFinished(() => cluster.destroy());
     await companions.prepare();
-    const started = await Promise.all([companions.start(PROXY), companions.start(PROXY)]);
+    const started = await Promise.all([companions.start(PROXY_ID), companions.start(PROXY_ID)]);
     expect(started.map(({ already }) => already)).toEqual([false, true]);
   },
 );

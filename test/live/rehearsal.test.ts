@@ -2,19 +2,19 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
-import { rehearse } from "../../src/operations/rehearsal/rehearse.ts";
-import { localStage } from "../../src/runtimes/local/local-stage.ts";
-import type { Stage } from "../../src/runtimes/stage.ts";
-import { findBinaries } from "../../src/runtimes/state/binaries.ts";
+import { runConfigDryRun } from "../../src/operations/rehearsal/rehearse.ts";
+import { createLocalSandbox } from "../../src/runtimes/local/local-stage.ts";
+import type { ValidationSandbox } from "../../src/runtimes/stage.ts";
+import { requireRedisBinaries } from "../../src/runtimes/state/binaries.ts";
 import { removeTree } from "../../src/runtimes/state/files.ts";
 import { readSecrets } from "../../src/runtimes/state/secrets.ts";
 import { parseTopology } from "../../src/topology/load.ts";
-import { formatProblem } from "../../src/topology/problems.ts";
+import { formatConfigProblem } from "../../src/topology/problems.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-rehearsal-"));
 afterAll(() => removeTree(dir));
 
-function file(name: string, text: string, mode = 0o600): string {
+function writeFixture(name: string, text: string, mode = 0o600): string {
   const path = join(dir, name);
   mkdirSync(join(path, ".."), { recursive: true });
   writeFileSync(path, text);
@@ -23,28 +23,31 @@ function file(name: string, text: string, mode = 0o600): string {
 }
 
 /** The problems that real servers find in a topology file, with DIR for the directory of `file`. */
-async function said(yaml: string, change: Partial<Stage> = { recall: () => null }): Promise<string[]> {
+async function findProblems(
+  yaml: string,
+  overrides: Partial<ValidationSandbox> = { readCache: () => null },
+): Promise<string[]> {
   const { topology } = parseTopology(yaml.replaceAll("DIR", dir), join(dir, "vedette.yaml"), "vedette.yaml");
-  const stage = { ...localStage(topology, findBinaries(process.env)), ...change };
-  const problems = await rehearse({ topology, secrets: readSecrets(topology) }, stage);
+  const sandbox = { ...createLocalSandbox(topology, requireRedisBinaries(process.env)), ...overrides };
+  const problems = await runConfigDryRun({ topology, secrets: readSecrets(topology) }, sandbox);
   return problems.map((problem) =>
-    formatProblem(problem)
+    formatConfigProblem(problem)
       .replace(/^\S*vedette\.yaml(?::\d+:\d+)? /, "")
       .replaceAll(dir, "DIR"),
   );
 }
 
-file("password", "hunter2\n");
-file("on call/page.sh", "#!/bin/sh\necho called >>DIR/called\n".replace("DIR", dir), 0o700);
-file("page.sh", `#!/bin/sh\necho called >>${dir}/called\n`, 0o700);
-file("a user.conf", "# people\nmaxclients 500\nuser app on nopass ~* +@all\n");
-file("wrong.conf", "maxclients 500\nmaxmemory lots\n");
-file("harmless.conf", "maxclients 500\n");
-file("app.acl", "user app on nopass ~* +@all\n");
-file("weak.acl", "user default on >hunter2 ~* &* +@all -@dangerous\n");
-file("alone.acl", "user default on >hunter2 ~* &* +@all -psync\n");
-file("no-scripts.acl", "user default on >hunter2 ~* &* +@all -eval\n");
-file("whole.acl", "user default on >hunter2 ~* &* +@all\nuser app on nopass ~* +@all\n");
+writeFixture("password", "hunter2\n");
+writeFixture("on call/page.sh", "#!/bin/sh\necho called >>DIR/called\n".replace("DIR", dir), 0o700);
+writeFixture("page.sh", `#!/bin/sh\necho called >>${dir}/called\n`, 0o700);
+writeFixture("a user.conf", "# people\nmaxclients 500\nuser app on nopass ~* +@all\n");
+writeFixture("wrong.conf", "maxclients 500\nmaxmemory lots\n");
+writeFixture("harmless.conf", "maxclients 500\n");
+writeFixture("app.acl", "user app on nopass ~* +@all\n");
+writeFixture("weak.acl", "user default on >hunter2 ~* &* +@all -@dangerous\n");
+writeFixture("alone.acl", "user default on >hunter2 ~* &* +@all -psync\n");
+writeFixture("no-scripts.acl", "user default on >hunter2 ~* &* +@all -eval\n");
+writeFixture("whole.acl", "user default on >hunter2 ~* &* +@all\nuser app on nopass ~* +@all\n");
 
 describe("a configuration that servers bear", () => {
   it.each([
@@ -58,34 +61,34 @@ describe("a configuration that servers bear", () => {
     "sentinel: { config: { notification-script: DIR/page.sh, resolve-hostnames: yes } }\n",
     "redis: { nodes: { redis-slave-3: { config: { replica-announced: no, maxmemory: 1gb } } } }\n",
   ])("%s", async (yaml) => {
-    expect(await said(yaml)).toEqual([]);
+    expect(await findProblems(yaml)).toEqual([]);
   });
 
   it("is tried without the cluster's ports, without calling anybody's script, and leaves nothing behind", async () => {
     let files: readonly string[] = [];
     const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
-    const stage = localStage(topology, findBinaries(process.env));
-    const play: Stage["play"] = async (all) => {
-      files = [...all].filter(([name]) => name.endsWith("/conf")).map(([, text]) => text);
-      return stage.play(all);
+    const sandbox = createLocalSandbox(topology, requireRedisBinaries(process.env));
+    const play: ValidationSandbox["run"] = async (sandboxFiles) => {
+      files = [...sandboxFiles].filter(([name]) => name.endsWith("/conf")).map(([, text]) => text);
+      return sandbox.run(sandboxFiles);
     };
-    const tried = mkdtempSync(join(tmpdir(), "vedette-tried-"));
-    vi.stubEnv("TMPDIR", tried); // other tests try configurations at the same time
+    const sandboxTmpDir = mkdtempSync(join(tmpdir(), "vedette-tried-"));
+    vi.stubEnv("TMPDIR", sandboxTmpDir); // other tests try configurations at the same time
     onTestFinished(() => {
       vi.unstubAllEnvs();
-      rmSync(tried, { recursive: true });
+      rmSync(sandboxTmpDir, { recursive: true });
     });
     expect(
-      await said("sentinel: { config: { notification-script: DIR/page.sh } }\n", {
-        play,
-        recall: () => null,
+      await findProblems("sentinel: { config: { notification-script: DIR/page.sh } }\n", {
+        run: play,
+        readCache: () => null,
       }),
     ).toEqual([]);
     expect(files).toHaveLength(2); // one of Redis and one of Sentinel, for seven nodes
     for (const text of files) expect(text).toMatch(/^port 0$/m);
     expect(files.join("")).not.toMatch(/6379|page\.sh "?DIR/);
     expect(readdirSync(dir)).not.toContain("called");
-    expect(readdirSync(tried)).toEqual([]);
+    expect(readdirSync(sandboxTmpDir)).toEqual([]);
   });
 });
 
@@ -154,8 +157,8 @@ describe("a configuration that would fail later", () => {
       "redis.nodes.redis-slave-1.config.io-threads: the server does not start with it: argument must be between 1 and 128",
     ],
   ])("%s", async (yaml, ...expected) => {
-    const found = await said(yaml);
-    const pattern = (text: string) =>
+    const found = await findProblems(yaml);
+    const globToRegExp = (text: string) =>
       new RegExp(
         `^${text
           .split("*")
@@ -163,35 +166,35 @@ describe("a configuration that would fail later", () => {
           .join(".*")}`,
       );
     expect(found).toHaveLength(expected.length);
-    found.forEach((problem, i) => expect(problem).toMatch(pattern(expected[i] ?? "")));
+    found.forEach((problem, i) => expect(problem).toMatch(globToRegExp(expected[i] ?? "")));
     expect(found.join("")).not.toContain("hunter2");
   });
 });
 
 it("what went well is remembered until something changes, files that it names included", async () => {
-  const marks = new Map<string, string>();
-  let plays = 0;
+  const cache = new Map<string, string>();
+  let runCount = 0;
   const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
-  const own = localStage(topology, findBinaries(process.env));
-  const stage: Partial<Stage> = {
-    recall: (mark) => marks.get(mark) ?? null,
-    remember: (mark, what) => marks.set(mark, what),
-    play: async (files) => ((plays += 1), own.play(files)),
+  const localSandbox = createLocalSandbox(topology, requireRedisBinaries(process.env));
+  const sandbox: Partial<ValidationSandbox> = {
+    readCache: (key) => cache.get(key) ?? null,
+    writeCache: (key, value) => cache.set(key, value),
+    run: async (files) => ((runCount += 1), localSandbox.run(files)),
   };
   const yaml = "redis: { config: { include: DIR/changing.conf } }\n";
-  file("changing.conf", "maxclients 500\n");
-  expect(await said(yaml, stage)).toEqual([]);
-  expect(await said(`name: another\n${yaml}`, stage)).toEqual([]);
-  expect(plays).toBe(1);
-  file("changing.conf", "maxclients none\n");
-  expect(await said(yaml, stage)).toHaveLength(1);
-  expect(await said(yaml, stage)).toHaveLength(1); // a failure is not remembered
-  expect(plays).toBeGreaterThan(2);
+  writeFixture("changing.conf", "maxclients 500\n");
+  expect(await findProblems(yaml, sandbox)).toEqual([]);
+  expect(await findProblems(`name: another\n${yaml}`, sandbox)).toEqual([]);
+  expect(runCount).toBe(1);
+  writeFixture("changing.conf", "maxclients none\n");
+  expect(await findProblems(yaml, sandbox)).toHaveLength(1);
+  expect(await findProblems(yaml, sandbox)).toHaveLength(1); // a failure is not remembered
+  expect(runCount).toBeGreaterThan(2);
 
-  plays = 0;
-  const hidden = "redis: { config: { rename-command: 'MONITOR \"\"' } }\n";
-  const first = await said(hidden, stage);
-  const tries = plays;
+  runCount = 0;
+  const monitorDisabledYaml = "redis: { config: { rename-command: 'MONITOR \"\"' } }\n";
+  const first = await findProblems(monitorDisabledYaml, sandbox);
+  const firstRunCount = runCount;
   expect(first).toEqual([expect.stringContaining("keeps these from working: vedette monitor (MONITOR)")]);
-  expect([await said(`\n${hidden}`, stage), plays]).toEqual([first, tries]); // told again, and not tried
+  expect([await findProblems(`\n${monitorDisabledYaml}`, sandbox), runCount]).toEqual([first, firstRunCount]); // told again, and not tried
 });

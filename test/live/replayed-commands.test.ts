@@ -2,25 +2,25 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { archive } from "../../src/operations/backup/archive/archive.ts";
-import { moment } from "../../src/operations/backup/archive/chain.ts";
-import { chainsOf, writeChain } from "../../src/operations/backup/archive/chain-store.ts";
-import { ownerOf } from "../../src/operations/backup/kept/owner.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { archiveAof } from "../../src/operations/backup/archive/archive.ts";
+import { formatArchiveTime } from "../../src/operations/backup/archive/chain.ts";
+import { readChainCatalog, writeChain } from "../../src/operations/backup/archive/chain-store.ts";
+import { loadBackupOwner } from "../../src/operations/backup/kept/owner.ts";
 import { DirectoryStore } from "../../src/operations/backup/store/directory-store.ts";
 import { withNode } from "../../src/operations/context.ts";
 import type { RedisConnection } from "../../src/redis/client.ts";
-import { encoded } from "../../src/redis/replication-stream.ts";
-import { commandsOf, noteKeyStates, noteLostWrites } from "../../src/runtimes/lost-writes.ts";
+import { encodeRespCommand } from "../../src/redis/replication-stream.ts";
+import { getLostCommandsBlob, saveKeyDigests, saveLostWrites } from "../../src/runtimes/lost-writes.ts";
 import { writeAllTypes } from "../kit/all-types.ts";
-import { vedette, vedetteInline } from "../kit/cli.ts";
+import { runVedetteSync, runVedetteInProcess } from "../kit/cli.ts";
 import { CURRENT_SERVERS } from "../kit/current-servers.ts";
-import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 import { EXTENDED } from "../kit/seldom.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 /** Encodes commands, given as lines of space-separated arguments, in AOF format. */
-const toAof = (...lines: string[]) => Buffer.concat(lines.map((line) => encoded(line.split(" "))));
+const toAof = (...lines: string[]) => Buffer.concat(lines.map((line) => encodeRespCommand(line.split(" "))));
 
 const SCRIPT = "EVAL redis.call('SET','planted',1) 0";
 const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
@@ -29,16 +29,18 @@ const SERVERS = [{ name: "the server on PATH", yaml: "", isSkipped: false }, ...
 describe.each(SERVERS)("stored commands on $name", (server) => {
   const settings = "redis: { port: BASE, replicas: 1 }\nbackup: { pointInTime: true, compression: none }\n";
   const test = it.skipIf(server.isSkipped);
-  const shared = sharedCluster(() => LiveCluster.started(ONE_SENTINEL + settings + server.yaml));
+  const shared = useSharedCluster(() =>
+    LiveCluster.createAndStart(ONE_SENTINEL_YAML + settings + server.yaml),
+  );
   let cluster: LiveCluster;
-  const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+  const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const onMaster = async <T>(use: (redis: RedisConnection) => Promise<T>) =>
-    withNode(cluster.ctx, await cluster.master(), use, 20_000);
+    withNode(cluster.ctx, await cluster.getMaster(), use, 20_000);
   const call = (command: string, ...args: string[]) => onMaster((redis) => redis.call(command, ...args));
 
   beforeEach(async () => {
     cluster = shared();
-    await cluster.settled();
+    await cluster.waitForConvergence();
     await call("FLUSHALL");
     rmSync(join(cluster.topology.stateDir, "lost-writes"), { recursive: true, force: true });
   });
@@ -60,13 +62,13 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
       ...counts,
     };
     const { store } = cluster.runtime;
-    await commandsOf(store, entry).write(
+    await getLostCommandsBlob(store, entry).write(
       (async function* () {
         yield aof;
       })(),
     );
-    await noteKeyStates(store, entry, Object.fromEntries(absentKeys.map((key) => [key, "absent"])));
-    await noteLostWrites(store, entry);
+    await saveKeyDigests(store, entry, Object.fromEntries(absentKeys.map((key) => [key, "absent"])));
+    await saveLostWrites(store, entry);
   }
 
   test("lost-writes --apply skips a transaction that contains a command other than a write to keys", async () => {
@@ -100,12 +102,15 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
   test("lost-writes --apply checks the destination of COPY and MOVE in another database", async () => {
     const aof = toAof("SET k lost", "COPY k k DB 1 REPLACE", "SET m lost", "MOVE m 2", "COPY k k DB 3");
     await plantLostWrites(aof, ["0:k", "1:k", "0:m", "2:m", "3:k"]);
-    const inDatabase = (db: number, ...command: [string, ...string[]]) =>
-      onMaster(async (redis) => (await redis.callAll([["SELECT", db], command]))[1]);
-    await inDatabase(1, "SET", "k", "newer");
-    await inDatabase(2, "SET", "m", "newer");
+    const callInDatabase = (db: number, ...command: [string, ...string[]]) =>
+      onMaster(async (redis) => (await redis.callPipelined([["SELECT", db], command]))[1]);
+    await callInDatabase(1, "SET", "k", "newer");
+    await callInDatabase(2, "SET", "m", "newer");
     const { out } = await run("lost-writes", "--apply", "--yes");
-    expect([await inDatabase(1, "GET", "k"), await inDatabase(3, "GET", "k")]).toEqual(["newer", "lost"]);
+    expect([await callInDatabase(1, "GET", "k"), await callInDatabase(3, "GET", "k")]).toEqual([
+      "newer",
+      "lost",
+    ]);
     expect(out).toMatch(/3 writes are back, 2 stay kept\n.*: k \(db 1\), m \(db 2\)/);
   });
 
@@ -134,9 +139,9 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
       aof,
       [...fillers, "trigger", "list"].map((key) => `0:${key}`),
     );
-    const client = onMaster((redis) => redis.callWithin(120_000, "BRPOPLPUSH", "trigger", "list", 0));
+    const client = onMaster((redis) => redis.callWithTimeout(120_000, "BRPOPLPUSH", "trigger", "list", 0));
     const isBlocked = async () => /^blocked_clients:1/m.test(String(await call("INFO", "clients")));
-    expect(await until(isBlocked, { deadlineMs: 10_000 })).toBe(true);
+    expect(await pollUntil(isBlocked, { timeoutMs: 10_000 })).toBe(true);
     const { out } = await run("lost-writes", "--apply", "--yes");
     await client;
     expect(await call("LRANGE", "list", "0", "-1")).toEqual(["newer", "lost"]);
@@ -146,8 +151,8 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
 
   test("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {
     const store = new DirectoryStore(cluster.topology.backupDir);
-    await archive(cluster.ctx, store, new AbortController().signal);
-    const [chain] = (await chainsOf(store, await ownerOf(cluster.ctx))).own;
+    await archiveAof(cluster.ctx, store, new AbortController().signal);
+    const [chain] = (await readChainCatalog(store, await loadBackupOwner(cluster.ctx))).own;
     if (chain === undefined) throw new Error("the archive has no chain");
     const content = toAof(SCRIPT);
     const [file, bytes] = [`${chain.id}.999999.aof`, content.length];
@@ -155,7 +160,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     const sha256 = createHash("sha256").update(content).digest("hex");
     const segment = { file, aof: "x", start: 0, end: bytes, bytes, sha256, firstTime: null, lastTime: null };
     await writeChain(store, { ...chain, segments: [segment], until: chain.from + 1_000 });
-    expect(await run("restore", "--to-time", moment(chain.from), "--dry-run")).toMatchObject({
+    expect(await run("restore", "--to-time", formatArchiveTime(chain.from), "--dry-run")).toMatchObject({
       code: 1,
       err: expect.stringContaining("contains the command EVAL"),
     });
@@ -173,7 +178,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
   test("restore from a directory refuses commands other than writes in an AOF base and after an RDB preamble", async () => {
     await call("SAVE");
     const rdb = readFileSync(join(cluster.topology.redis.nodes[0].dataDir, "dump.rdb"));
-    const library = encoded(["FUNCTION", "LOAD", LIBRARY]);
+    const library = encodeRespCommand(["FUNCTION", "LOAD", LIBRARY]);
     const bases = {
       EVAL: Buffer.concat([rdb, toAof("MULTI", SCRIPT, "EXEC")]),
       FCALL: Buffer.concat([library, toAof("FCALL one 0")]),
@@ -194,19 +199,19 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     await call("FUNCTION", "LOAD", "REPLACE", LIBRARY);
     await call("CONFIG", "SET", "aof-use-rdb-preamble", "no");
     await call("BGREWRITEAOF");
-    const hasInfo = (pattern: RegExp) =>
-      until(async () => pattern.test(String(await call("INFO", "persistence"))), { deadlineMs: 20_000 });
-    expect(await hasInfo(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/)).toBe(true);
+    const waitForPersistenceInfo = (pattern: RegExp) =>
+      pollUntil(async () => pattern.test(String(await call("INFO", "persistence"))), { timeoutMs: 20_000 });
+    expect(await waitForPersistenceInfo(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/)).toBe(true);
     keys.push(...(await onMaster((redis) => writeAllTypes(redis, "one", "increment:"))));
     await call("PFCOUNT", "increment:hyperloglog");
     await call("SCRIPT", "LOAD", "return 1");
     await call("SCRIPT", "FLUSH");
     await call("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "scripted");
-    expect(await hasInfo(/aof_buffer_length:0/)).toBe(true);
+    expect(await waitForPersistenceInfo(/aof_buffer_length:0/)).toBe(true);
     const dir = join(cluster.dir, "copied");
     cpSync(join(cluster.topology.redis.nodes[0].dataDir, "appendonlydir"), dir, { recursive: true });
     expect(readFileSync(join(dir, "appendonly.aof.manifest"), "utf8")).toContain("base.aof");
-    const { out, err } = vedette(cluster.dir, "restore", dir, "--look", "--", "DBSIZE");
+    const { out, err } = runVedetteSync(cluster.dir, "restore", dir, "--look", "--", "DBSIZE");
     expect(out.trim(), err).toBe(String(keys.length - deleted + 1));
   });
 });

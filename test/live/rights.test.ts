@@ -4,14 +4,19 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
+import { pollUntil } from "../../src/clock.ts";
 import { connect, type RedisConnection } from "../../src/redis/client.ts";
-import { formatLine } from "../../src/render/conf-syntax.ts";
-import { authLines } from "../../src/runtimes/auth-lines.ts";
+import { formatConfLine } from "../../src/render/conf-syntax.ts";
+import { renderAuthLines } from "../../src/runtimes/auth-lines.ts";
 import { parseTopology } from "../../src/topology/load.ts";
-import { nodeRules, sentinelRules, USERS, userName } from "../../src/topology/users.ts";
-import { RIGHTS, type Rights } from "../kit/rights.ts";
-import { shared } from "../kit/secrets.ts";
+import {
+  getDataNodeAclRules,
+  getSentinelAclRules,
+  ACL_USERS,
+  getAclUserName,
+} from "../../src/topology/users.ts";
+import { EXPECTED_PERMISSIONS, type CommandPermissions } from "../kit/rights.ts";
+import { createUniformPasswords } from "../kit/secrets.ts";
 
 /** Every command of a real server, tried as every user, against the list that people have thought about. */
 
@@ -20,92 +25,109 @@ const { application } = topology.security;
 const SECRET = "a-secret";
 
 /** Where the first argument decides: one of those that a user is given. */
-const ARGUMENTS: Record<string, string[]> = { replconf: ["capa", "eof"] };
+const ALLOWED_ARGUMENTS: Record<string, string[]> = { replconf: ["capa", "eof"] };
 
 const dirs: string[] = [];
 const running: ChildProcess[] = [];
 
 afterEach(async () => {
   for (const child of running.splice(0)) {
-    const ended = once(child, "exit");
+    const exited = once(child, "exit");
     child.kill("SIGKILL");
-    await ended;
+    await exited;
   }
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true });
 });
 
 /** A server of its own with the users of the topology, behind a socket. */
-async function serverFor(kind: Rights["at"]): Promise<RedisConnection> {
+async function startServer(kind: CommandPermissions["serverKind"]): Promise<RedisConnection> {
   const [node] = topology[kind].nodes;
   if (node === undefined) throw new Error("a topology has nodes");
   const dir = mkdtempSync(join(tmpdir(), "rights-"));
   dirs.push(dir);
-  const users = authLines(topology, node, { passwords: shared(SECRET), also: {} });
-  const lines = users.filter(({ name }) => name === "user").map(formatLine);
+  const users = renderAuthLines(topology, node, { passwords: createUniformPasswords(SECRET), also: {} });
+  const lines = users.filter(({ name }) => name === "user").map(formatConfLine);
   writeFileSync(join(dir, "conf"), ["port 0", "unixsocket s", 'save ""', ...lines, ""].join("\n"));
   const args = ["conf", ...(kind === "sentinel" ? ["--sentinel"] : [])];
   running.push(spawn("redis-server", args, { cwd: dir, stdio: "ignore" }));
-  const way = { host: "s", port: 0, path: join(dir, "s"), username: "operator", password: SECRET, tls: null };
-  const open = () => connect({ ...way, deadlineMs: 5_000 }).catch(() => null);
-  const connection = await until(open, { deadlineMs: 20_000, everyMs: 20 });
+  const connectOptions = {
+    host: "s",
+    port: 0,
+    path: join(dir, "s"),
+    username: "operator",
+    password: SECRET,
+    tls: null,
+  };
+  const tryConnect = () => connect({ ...connectOptions, timeoutMs: 5_000 }).catch(() => null);
+  const connection = await pollUntil(tryConnect, { timeoutMs: 20_000, intervalMs: 20 });
   if (connection === null) throw new Error("the server does not start with these users");
   return connection;
 }
 
 /** Names of all commands that can be sent, and how many words each takes at least. */
-async function commandsOf(server: RedisConnection): Promise<Map<string, number>> {
-  const found = new Map<string, number>();
+async function listCommandArities(server: RedisConnection): Promise<Map<string, number>> {
+  const arities = new Map<string, number>();
   const walk = (command: unknown): void => {
     const [name, arity, , , , , , , , subcommands] = command as [string, number, ...unknown[]] & unknown[];
     if (Array.isArray(subcommands) && subcommands.length > 0) subcommands.forEach(walk);
-    else found.set(name, Math.abs(arity));
+    else arities.set(name, Math.abs(arity));
   };
   ((await server.call("COMMAND")) as unknown[]).forEach(walk);
-  return found;
+  return arities;
 }
 
 /** The users who may send each command, as the server itself says it. */
-async function rightsOf(server: RedisConnection, kind: Rights["at"]): Promise<Map<string, string>> {
-  const users = USERS.filter(
+async function listAllowedUsers(
+  server: RedisConnection,
+  kind: CommandPermissions["serverKind"],
+): Promise<Map<string, string>> {
+  const users = ACL_USERS.filter(
     (user) =>
-      user !== "operator" && (kind === "redis" ? nodeRules(user, application) : sentinelRules(user)) !== null,
+      user !== "operator" &&
+      (kind === "redis" ? getDataNodeAclRules(user, application) : getSentinelAclRules(user)) !== null,
   );
-  const commands = await commandsOf(server);
-  const found = new Map<string, string>();
-  for (const [name, words] of commands) {
-    const sent = [...name.split("|"), ...(ARGUMENTS[name] ?? [])];
-    const all = [...sent, ...Array.from({ length: Math.max(0, words - sent.length) }, () => "1")];
-    const answers = await server.callAll(
-      users.map((user) => ["ACL", "DRYRUN", userName(user, application), ...all] as const),
+  const commands = await listCommandArities(server);
+  const usersByCommand = new Map<string, string>();
+  for (const [name, arity] of commands) {
+    const leadingArgs = [...name.split("|"), ...(ALLOWED_ARGUMENTS[name] ?? [])];
+    const argv = [
+      ...leadingArgs,
+      ...Array.from({ length: Math.max(0, arity - leadingArgs.length) }, () => "1"),
+    ];
+    const rawReplies = await server.callPipelined(
+      users.map((user) => ["ACL", "DRYRUN", getAclUserName(user, application), ...argv] as const),
     );
-    const said = answers.map(String);
+    const replies = rawReplies.map(String);
     expect(
-      said.filter((each) => !/^OK$|no permissions/.test(each)),
+      replies.filter((reply) => !/^OK$|no permissions/.test(reply)),
       name,
     ).toEqual([]);
-    found.set(name, users.filter((_, at) => !said[at]?.includes("permissions to run")).join(" "));
+    usersByCommand.set(
+      name,
+      users.filter((_, index) => !replies[index]?.includes("permissions to run")).join(" "),
+    );
   }
-  return found;
+  return usersByCommand;
 }
 
 describe.each(["redis", "sentinel"] as const)("at a %s node", (kind) => {
   it("each user may send the commands that its task takes, and no other", async () => {
-    const server = await serverFor(kind);
+    const server = await startServer(kind);
     const version = /redis_version:(\S+)/.exec(String(await server.call("INFO", "server")))?.[1];
-    const may = await rightsOf(server, kind);
+    const actualUsers = await listAllowedUsers(server, kind);
     server.close();
-    const list = new Map(
-      RIGHTS.filter(({ at }) => at === kind).flatMap(({ who, commands }) =>
-        commands.split(/\s+/).map((name) => [name, who.join(" ")] as const),
+    const expectedUsers = new Map(
+      EXPECTED_PERMISSIONS.filter(({ serverKind }) => serverKind === kind).flatMap(({ users, commands }) =>
+        commands.split(/\s+/).map((name) => [name, users.join(" ")] as const),
       ),
     );
-    const wrong = [...may].flatMap(([name, who]) => {
-      const wanted = list.get(name);
-      if (wanted === who) return [];
-      return wanted === undefined
-        ? `Redis ${version} has ${name}, which nobody has thought about: say in test/kit/rights.ts who needs it for his task (now: ${who || "nobody"}), and let topology/users.ts agree`
-        : `${name}: may be sent by ${who || "nobody"}, and should be by ${wanted || "nobody"}`;
+    const mismatches = [...actualUsers].flatMap(([name, actual]) => {
+      const expected = expectedUsers.get(name);
+      if (expected === actual) return [];
+      return expected === undefined
+        ? `Redis ${version} has ${name}, which nobody has thought about: say in test/kit/rights.ts who needs it for his task (now: ${actual || "nobody"}), and let topology/users.ts agree`
+        : `${name}: may be sent by ${actual || "nobody"}, and should be by ${expected || "nobody"}`;
     });
-    expect(wrong).toEqual([]);
+    expect(mismatches).toEqual([]);
   });
 });

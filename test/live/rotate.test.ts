@@ -4,68 +4,74 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { ROTATION, type RotationRecord } from "../../src/runtimes/rotation-record.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { ROTATION_RECORD, type RotationRecord } from "../../src/runtimes/rotation-record.ts";
 import { connect } from "../../src/redis/client.ts";
-import type { Access } from "../../src/redis/access.ts";
-import { allNodes, dial, type ClusterNode } from "../../src/topology/model.ts";
-import { USERS, type User } from "../../src/topology/users.ts";
-import { becomesHealthy, vedette, vedetteRunning } from "../kit/cli.ts";
+import type { ConnectionCredentials } from "../../src/redis/access.ts";
+import { listAllNodes, getConnectTarget, type ClusterNode } from "../../src/topology/model.ts";
+import { ACL_USERS, type AclUser } from "../../src/topology/users.ts";
+import { waitForHealthSuccess, runVedetteSync, spawnVedette } from "../kit/cli.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { answerTo } from "../kit/secured.ts";
-import { seldom } from "../kit/seldom.ts";
-import { Writer } from "../kit/writer.ts";
+import { tryNodeCommand } from "../kit/secured.ts";
+import { itExtended } from "../kit/seldom.ts";
+import { TrackingWriter } from "../kit/writer.ts";
 
 let cluster: LiveCluster;
 afterEach(async () => cluster?.destroy());
 
-const run = (...args: string[]) => vedette(cluster.dir, ...args);
+const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
 /** The cluster as somebody sees it who reads the secrets now. */
-const anew = () => LiveCluster.open(cluster.dir);
-const accesses = () => {
-  const { ctx } = anew();
-  return Object.fromEntries(USERS.map((user) => [user, ctx.accessOf(user)])) as Record<User, Access>;
+const reopenCluster = () => LiveCluster.open(cluster.dir);
+const readAccessByUser = () => {
+  const { ctx } = reopenCluster();
+  return Object.fromEntries(ACL_USERS.map((user) => [user, ctx.getAccess(user)])) as Record<
+    AclUser,
+    ConnectionCredentials
+  >;
 };
-const nodes = () => allNodes(cluster.topology);
+const listNodes = () => listAllNodes(cluster.topology);
 
-async function started(security: string): Promise<void> {
-  const made = await LiveCluster.create(`security: ${security}`);
-  cluster = made;
+async function startSecuredCluster(security: string): Promise<void> {
+  const created = await LiveCluster.create(`security: ${security}`);
+  cluster = created;
   const up = run("up");
   expect(up.code, up.err).toBe(0);
-  cluster = anew();
-  await cluster.settled();
+  cluster = reopenCluster();
+  await cluster.waitForConvergence();
 }
 
 /** Whether each node lets somebody in: with the user's own first command, for a PING is not everybody's. */
-async function letsIn(access: Access, among: readonly ClusterNode[] = nodes()): Promise<boolean[]> {
-  const answers = await Promise.all(among.map((node) => answerTo(node, access)));
-  return answers.map((answer) => !/WRONGPASS/.test(answer));
+async function tryAuthenticate(
+  access: ConnectionCredentials,
+  targets: readonly ClusterNode[] = listNodes(),
+): Promise<boolean[]> {
+  const replies = await Promise.all(targets.map((node) => tryNodeCommand(node, access)));
+  return replies.map((reply) => !/WRONGPASS/.test(reply));
 }
 
 /** Kills a rotation as soon as it has come so far, and has it finished. */
-async function killedAt(phase: RotationRecord["phase"]): Promise<void> {
-  await started("{ auth: acl }");
-  const old = accesses();
+async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<void> {
+  await startSecuredCluster("{ auth: acl }");
+  const old = readAccessByUser();
   const child = spawn(process.execPath, [resolve("dist/vedette.js"), "rotate", "password"], {
     cwd: cluster.dir,
     stdio: "ignore",
   });
-  const ended = once(child, "exit");
-  const there = async () =>
-    (await cluster.runtime.store.read(ROTATION))?.phase === phase || child.exitCode !== null;
-  expect(await until(there, { deadlineMs: 20_000, everyMs: 1 })).toBe(true);
+  const exited = once(child, "exit");
+  const hasReachedPhaseOrExited = async () =>
+    (await cluster.runtime.store.read(ROTATION_RECORD))?.phase === phase || child.exitCode !== null;
+  expect(await pollUntil(hasReachedPhaseOrExited, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
   child.kill("SIGKILL");
-  await ended;
-  expect((await cluster.runtime.store.read(ROTATION))?.phase).toBe(phase);
+  await exited;
+  expect((await cluster.runtime.store.read(ROTATION_RECORD))?.phase).toBe(phase);
   // The steward is the one from before: what it brings back now has to know both passwords, as all others do.
-  cluster = anew();
+  cluster = reopenCluster();
   const { operator } = cluster.ctx.secrets.also;
   await cluster.kill("redis-slave-1");
-  await cluster.settled();
-  const restarted = nodes().filter(({ id }) => id === "redis-slave-1");
+  await cluster.waitForConvergence();
+  const restarted = listNodes().filter(({ id }) => id === "redis-slave-1");
   for (const password of [cluster.ctx.access.password, operator ?? null])
-    expect(await letsIn({ ...cluster.ctx.access, password }, restarted)).toEqual([true]);
+    expect(await tryAuthenticate({ ...cluster.ctx.access, password }, restarted)).toEqual([true]);
   // A node that is down now comes back before it goes on, or it never could.
   expect(run("stop", "redis-slave-2").code).toBe(0);
   const up = run("up");
@@ -74,68 +80,79 @@ async function killedAt(phase: RotationRecord["phase"]): Promise<void> {
     code: 1,
     err: expect.stringContaining("rotate finish"),
   });
-  const done = run("rotate", "finish");
-  expect(done.code, done.err).toBe(0);
-  const fresh = accesses();
+  const result = run("rotate", "finish");
+  expect(result.code, result.err).toBe(0);
+  const fresh = readAccessByUser();
   expect(fresh.operator.password).not.toBe(old.operator.password);
-  expect((await letsIn(old.operator)).some(Boolean)).toBe(false);
-  expect((await letsIn(fresh.operator)).every(Boolean)).toBe(true);
-  cluster = anew();
+  expect((await tryAuthenticate(old.operator)).some(Boolean)).toBe(false);
+  expect((await tryAuthenticate(fresh.operator)).every(Boolean)).toBe(true);
+  cluster = reopenCluster();
   // The steward brings a node back with what it knows: the old password must not come back with it.
   await cluster.kill("redis-slave-1");
-  await cluster.settled();
-  expect((await letsIn(old.operator)).some(Boolean)).toBe(false);
-  await cluster.kill(await cluster.master());
-  const { epoch } = await cluster.settled();
+  await cluster.waitForConvergence();
+  expect((await tryAuthenticate(old.operator)).some(Boolean)).toBe(false);
+  await cluster.kill(await cluster.getMaster());
+  const { epoch } = await cluster.waitForConvergence();
   expect(epoch).toBeGreaterThan(0);
 }
 
 describe("new passwords of Vedette's own users", () => {
-  seldom("are in force everywhere, the old ones nowhere, and a writing client notices nothing", async () => {
-    await started("{ auth: acl, tls: on }");
-    const old = accesses();
-    const writer = new Writer(cluster).start();
-    await writer.wroteAgain();
-    const failures = writer.failed;
-    const done = run("rotate", "password");
-    expect(done.code, done.err).toBe(0);
-    expect(done.out).toContain("in force everywhere");
-    await writer.wroteAgain();
-    expect(writer.failed).toBe(failures);
-    const fresh = accesses();
-    for (const user of USERS) {
-      const same = user === "application";
-      expect(fresh[user].password === old[user].password, user).toBe(same);
-      expect(await letsIn(old[user], cluster.topology.redis.nodes), user).toEqual(
-        cluster.topology.redis.nodes.map(() => same),
-      );
-      expect((await letsIn(fresh[user], cluster.topology.redis.nodes)).every(Boolean), user).toBe(true);
-    }
-    cluster = anew();
-    await becomesHealthy(cluster.dir);
-    expect(existsSync(join(cluster.topology.stateDir, "secrets", "operator.previous"))).toBe(false);
-    // Links that are made from now on: a failover, the old master as a replica, and a start of everything.
-    const failover = run("test-failover", "--yes");
-    expect(failover.code, failover.out + failover.err).toBe(0);
-    await cluster.settled();
-    await writer.stop();
-    expect(await writer.lost(false, cluster)).toEqual([]);
-    expect(run("down").code).toBe(0);
-    const up = run("up");
-    expect(up.code, up.err).toBe(0);
-    await cluster.settled();
-  });
+  itExtended(
+    "are in force everywhere, the old ones nowhere, and a writing client notices nothing",
+    async () => {
+      await startSecuredCluster("{ auth: acl, tls: on }");
+      const old = readAccessByUser();
+      const writer = new TrackingWriter(cluster).start();
+      await writer.waitForWrite();
+      const failures = writer.failureCount;
+      const result = run("rotate", "password");
+      expect(result.code, result.err).toBe(0);
+      expect(result.out).toContain("in force everywhere");
+      await writer.waitForWrite();
+      expect(writer.failureCount).toBe(failures);
+      const fresh = readAccessByUser();
+      for (const user of ACL_USERS) {
+        const isUnchanged = user === "application";
+        expect(fresh[user].password === old[user].password, user).toBe(isUnchanged);
+        expect(await tryAuthenticate(old[user], cluster.topology.redis.nodes), user).toEqual(
+          cluster.topology.redis.nodes.map(() => isUnchanged),
+        );
+        expect((await tryAuthenticate(fresh[user], cluster.topology.redis.nodes)).every(Boolean), user).toBe(
+          true,
+        );
+      }
+      cluster = reopenCluster();
+      await waitForHealthSuccess(cluster.dir);
+      expect(existsSync(join(cluster.topology.stateDir, "secrets", "operator.previous"))).toBe(false);
+      // Links that are made from now on: a failover, the old master as a replica, and a start of everything.
+      const failover = run("test-failover", "--yes");
+      expect(failover.code, failover.out + failover.err).toBe(0);
+      await cluster.waitForConvergence();
+      await writer.stop();
+      expect(await writer.findLostWrites(false, cluster)).toEqual([]);
+      expect(run("down").code).toBe(0);
+      const up = run("up");
+      expect(up.code, up.err).toBe(0);
+      await cluster.waitForConvergence();
+    },
+  );
 
-  seldom("come to their end after a kill -9 while nodes go over to them", () => killedAt("use"));
-  seldom("come to their end after a kill -9 while nodes learn them", () => killedAt("accept"));
-  seldom("come to their end after a kill -9 while the old ones are taken away", () => killedAt("retire"));
+  itExtended("come to their end after a kill -9 while nodes go over to them", () =>
+    expectFinishAfterKill("use"),
+  );
+  itExtended("come to their end after a kill -9 while nodes learn them", () =>
+    expectFinishAfterKill("accept"),
+  );
+  itExtended("come to their end after a kill -9 while the old ones are taken away", () =>
+    expectFinishAfterKill("retire"),
+  );
 
-  seldom("are refused while a node is down, which would come back with the old ones", async () => {
-    await started("{ auth: acl }");
+  itExtended("are refused while a node is down, which would come back with the old ones", async () => {
+    await startSecuredCluster("{ auth: acl }");
     expect(run("stop", "redis-slave-1").code).toBe(0);
     const refused = run("rotate", "password");
     expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("redis-slave-1 does not answer") });
-    expect(await cluster.runtime.store.read(ROTATION)).toBeNull();
+    expect(await cluster.runtime.store.read(ROTATION_RECORD)).toBeNull();
     expect(run("rotate", "password", "--user", "somebody")).toMatchObject({
       code: 2,
       err: expect.stringContaining("the users are app, operator"),
@@ -151,81 +168,83 @@ describe("new passwords of Vedette's own users", () => {
   });
 });
 
-async function bothValid(security: string): Promise<void> {
-  await started(security);
-  const old = accesses().application;
-  const master = nodes().find(({ id }) => id === "redis-master") as ClusterNode;
-  const client = await connect({ ...dial(master), ...old, deadlineMs: 5_000 });
+async function expectOverlappingPasswords(security: string): Promise<void> {
+  await startSecuredCluster(security);
+  const old = readAccessByUser().application;
+  const master = listNodes().find(({ id }) => id === "redis-master") as ClusterNode;
+  const client = await connect({ ...getConnectTarget(master), ...old, timeoutMs: 5_000 });
   await client.call("CLIENT", "SETNAME", "shop");
   const user = security.includes("acl") ? ["--user", "app"] : [];
-  const begun = run("rotate", "password", ...user);
-  expect(begun.code, begun.err).toBe(0);
-  expect(begun.out).toContain("then: vedette rotate finish");
-  const fresh = accesses().application;
+  const rotation = run("rotate", "password", ...user);
+  expect(rotation.code, rotation.err).toBe(0);
+  expect(rotation.out).toContain("then: vedette rotate finish");
+  const fresh = readAccessByUser().application;
   expect(fresh.password).not.toBe(old.password);
-  for (const access of [old, fresh]) expect((await letsIn(access)).every(Boolean)).toBe(true);
-  await becomesHealthy(cluster.dir);
+  for (const access of [old, fresh]) expect((await tryAuthenticate(access)).every(Boolean)).toBe(true);
+  await waitForHealthSuccess(cluster.dir);
   expect(run("status").out).toContain("ROTATION_UNFINISHED");
 
   const early = run("rotate", "finish");
   expect(early).toMatchObject({ code: 1, err: expect.stringContaining("(shop) at redis-master") });
-  expect((await letsIn(old)).every(Boolean)).toBe(true);
+  expect((await tryAuthenticate(old)).every(Boolean)).toBe(true);
   client.close();
   cluster.disconnect(); // with one password for all nobody can tell us from an application
 
-  const finishing = vedetteRunning(cluster.dir, "rotate", "finish");
-  let said = "";
-  finishing.stderr?.setEncoding("utf8").on("data", (text: string) => (said += text));
+  const finishing = spawnVedette(cluster.dir, "rotate", "finish");
+  let stderr = "";
+  finishing.stderr?.setEncoding("utf8").on("data", (text: string) => (stderr += text));
   // Not "exit": what it wrote last may still be on its way then.
   const closed = once(finishing, "close");
-  while (finishing.exitCode === null) await answerTo(master, old);
+  while (finishing.exitCode === null) await tryNodeCommand(master, old);
   await closed;
-  expect([finishing.exitCode, said]).toEqual([1, expect.stringContaining("it is valid again")]);
-  expect((await letsIn(old)).every(Boolean)).toBe(true);
+  expect([finishing.exitCode, stderr]).toEqual([1, expect.stringContaining("it is valid again")]);
+  expect((await tryAuthenticate(old)).every(Boolean)).toBe(true);
 
-  const done = run("rotate", "finish");
-  expect(done.code, done.err).toBe(0);
-  expect((await letsIn(old)).some(Boolean)).toBe(false);
-  expect((await letsIn(fresh)).every(Boolean)).toBe(true);
-  cluster = anew();
-  await cluster.settled();
+  const result = run("rotate", "finish");
+  expect(result.code, result.err).toBe(0);
+  expect((await tryAuthenticate(old)).some(Boolean)).toBe(false);
+  expect((await tryAuthenticate(fresh)).every(Boolean)).toBe(true);
+  cluster = reopenCluster();
+  await cluster.waitForConvergence();
   const failover = run("test-failover", "--yes");
   expect(failover.code, failover.out + failover.err).toBe(0);
   expect(run("down").code).toBe(0);
   const up = run("up");
   expect(up.code, up.err).toBe(0);
-  await cluster.settled();
-  expect((await letsIn(old)).some(Boolean)).toBe(false);
+  await cluster.waitForConvergence();
+  expect((await tryAuthenticate(old)).some(Boolean)).toBe(false);
 }
 
 describe("a new password of clients is valid beside the old one until nobody has that any more", () => {
-  it("of the application's user", () => bothValid("{ auth: acl, tls: on }"));
-  seldom("of everybody, with one password for all", () => bothValid("{ auth: password }"));
+  it("of the application's user", () => expectOverlappingPasswords("{ auth: acl, tls: on }"));
+  itExtended("of everybody, with one password for all", () =>
+    expectOverlappingPasswords("{ auth: password }"),
+  );
 });
 
-seldom("one that somebody has written into its file before the end is in force afterwards", async () => {
-  await started("{ auth: acl }");
+itExtended("one that somebody has written into its file before the end is in force afterwards", async () => {
+  await startSecuredCluster("{ auth: acl }");
   expect(run("rotate", "password", "--user", "app").code).toBe(0);
-  const rotated = accesses().application;
+  const rotated = readAccessByUser().application;
   writeFileSync(join(cluster.topology.stateDir, "secrets/app"), "another-password\n");
-  const done = run("rotate", "finish", "--force");
-  expect(done.code, done.err).toBe(0);
-  expect((await letsIn(rotated)).some(Boolean)).toBe(false);
-  expect((await letsIn(accesses().application)).every(Boolean)).toBe(true);
+  const result = run("rotate", "finish", "--force");
+  expect(result.code, result.err).toBe(0);
+  expect((await tryAuthenticate(rotated)).some(Boolean)).toBe(false);
+  expect((await tryAuthenticate(readAccessByUser().application)).every(Boolean)).toBe(true);
 });
 
-seldom("a password that somebody else keeps is not Vedette's to change; one in a file is", async () => {
+itExtended("a password that somebody else keeps is not Vedette's to change; one in a file is", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-own-"));
   try {
     writeFileSync(join(dir, "own"), "first-password\n", { mode: 0o600 });
     writeFileSync(join(dir, "new"), "second-password\n", { mode: 0o600 });
-    await started(`{ passwordFile: ${dir}/own }`);
+    await startSecuredCluster(`{ passwordFile: ${dir}/own }`);
     expect(run("rotate", "password", "--from", join(dir, "new")).code).toBe(0);
-    const done = run("rotate", "finish", "--force");
-    expect(done.code, done.err).toBe(0);
+    const result = run("rotate", "finish", "--force");
+    expect(result.code, result.err).toBe(0);
     expect(readFileSync(join(dir, "own"), "utf8")).toBe("second-password\n");
-    cluster = anew();
-    await cluster.settled();
+    cluster = reopenCluster();
+    await cluster.waitForConvergence();
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace(/passwordFile: \S+/, `passwordCommand: cat ${dir}/own`));

@@ -3,31 +3,37 @@ import { createHash, randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
-import { systemClock, until, type Clock } from "../../src/clock.ts";
-import { explain, VedetteError } from "../../src/errors.ts";
-import { s3Store } from "../../src/operations/backup/store/open-store.ts";
+import { systemClock, pollUntil, type Clock } from "../../src/clock.ts";
+import { describeError, VedetteError } from "../../src/errors.ts";
+import { openS3Store } from "../../src/operations/backup/store/open-store.ts";
 import type { BackupStore } from "../../src/operations/backup/store/store.ts";
 import type { S3Settings } from "../../src/topology/s3-url.ts";
-import { BUCKET, failure, never, settings, stubCredentials } from "../kit/s3.ts";
-import { lacksSwift, PAGE, startSwift, type Swift } from "../kit/swift.ts";
+import {
+  TEST_BUCKET,
+  expectVedetteError,
+  BACKUP_CREATE_OPTIONS,
+  createS3Settings,
+  stubAwsCredentials,
+} from "../kit/s3.ts";
+import { shouldSkipSwiftTests, SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../kit/swift.ts";
 
 const MIB = 1024 * 1024;
-const PART = 5 * MIB;
+const PART_BYTES = 5 * MIB;
 
 /** `mib` MiB, then what `then` does: by default it ends. */
-function stream(mib: number, then: () => Promise<unknown> = async () => {}): Readable {
+function createRandomStream(mib: number, beforeEnd: () => Promise<unknown> = async () => {}): Readable {
   async function* chunks() {
     for (let sent = 0; sent < mib * 16; sent++) yield randomBytes(MIB / 16);
-    await then();
+    await beforeEnd();
   }
   return Readable.from(chunks(), { objectMode: false });
 }
 
-beforeEach(stubCredentials);
+beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
 
-describe.skipIf(lacksSwift())("a bucket of Swift", () => {
-  let swift: Swift;
+describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
+  let swift: SwiftServer;
   let store: BackupStore;
 
   beforeAll(async () => {
@@ -37,32 +43,35 @@ describe.skipIf(lacksSwift())("a bucket of Swift", () => {
   afterAll(() => swift?.stop());
 
   beforeEach(async () => {
-    await swift.createBucket(BUCKET);
-    store = await open();
+    await swift.createBucket(TEST_BUCKET);
+    store = await openStore();
   });
 
-  afterEach(() => swift.deleteBucket(BUCKET));
+  afterEach(() => swift.deleteBucket(TEST_BUCKET));
 
-  const open = (more: Partial<S3Settings> = {}, seams: { clock?: Clock } = {}) =>
-    s3Store(settings({ endpoint: swift.endpoint, ...more }), { partBytes: PART, ...seams });
+  const openStore = (overrides: Partial<S3Settings> = {}, dependencies: { clock?: Clock } = {}) =>
+    openS3Store(createS3Settings({ endpoint: swift.endpoint, ...overrides }), {
+      partBytes: PART_BYTES,
+      ...dependencies,
+    });
 
-  const nothingIsLeft = async () =>
-    expect([await store.list(), await swift.uploads(BUCKET)]).toEqual([[], []]);
+  const expectEmptyBucket = async () =>
+    expect([await store.list(), await swift.listIncompleteUploads(TEST_BUCKET)]).toEqual([[], []]);
 
   test("stores, lists, reads, replaces and deletes", async () => {
     await store.prepare("shop");
-    await nothingIsLeft();
-    expect([store.place, await store.room()]).toEqual([`s3://${BUCKET}/redis/shop`, null]);
+    await expectEmptyBucket();
+    expect([store.place, await store.getFreeBytes()]).toEqual([`s3://${TEST_BUCKET}/redis/shop`, null]);
 
     const content = randomBytes(20 * MIB + 7);
     const [before, after] = [content.subarray(0, 3), content.subarray(3)];
-    expect(await store.create("b.rdb", Readable.from([before, after]), never)).toBe(true);
-    expect(await swift.uploads(BUCKET)).toEqual([]);
+    expect(await store.create("b.rdb", Readable.from([before, after]), BACKUP_CREATE_OPTIONS)).toBe(true);
+    expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual([]);
     await store.replace("a.json", '{"schema":1}');
     await store.replace("a.json", '{"schema":2}');
 
-    const sum = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
-    expect(sum(await buffer(await store.open("b.rdb")))).toBe(sum(content));
+    const sha256 = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
+    expect(sha256(await buffer(await store.open("b.rdb")))).toBe(sha256(content));
     expect(await store.read("a.json")).toBe('{"schema":2}');
     expect(await store.list()).toEqual([
       { name: "a.json", bytes: 12 },
@@ -73,73 +82,75 @@ describe.skipIf(lacksSwift())("a bucket of Swift", () => {
     await store.delete("b.rdb");
     expect(await store.list()).toEqual([{ name: "a.json", bytes: 12 }]);
     expect(await store.read("b.rdb")).toBeNull();
-    expect((await failure(store.open("b.rdb"))).message).toContain("there is no such file");
+    expect((await expectVedetteError(store.open("b.rdb"))).message).toContain("there is no such file");
   });
 
-  test.each([1, 1024, PART, 2 * PART])("a file of %i bytes", async (bytes) => {
+  test.each([1, 1024, PART_BYTES, 2 * PART_BYTES])("a file of %i bytes", async (bytes) => {
     const content = randomBytes(bytes);
-    expect(await store.create("dump.rdb", Readable.from([content]), never)).toBe(true);
+    expect(await store.create("dump.rdb", Readable.from([content]), BACKUP_CREATE_OPTIONS)).toBe(true);
     expect((await buffer(await store.open("dump.rdb"))).equals(content)).toBe(true);
   });
 
   test("sees its own folder only, and a bucket may be used without one", async () => {
-    const [above, below, beside] = [
-      await open({ prefix: "" }),
-      await open({ prefix: "redis/shop/old" }),
-      await open({ prefix: "redis/shop2" }),
+    const [parent, child, sibling] = [
+      await openStore({ prefix: "" }),
+      await openStore({ prefix: "redis/shop/old" }),
+      await openStore({ prefix: "redis/shop2" }),
     ];
-    for (const each of [above, below, beside]) await each.replace("theirs", "x");
+    for (const otherStore of [parent, child, sibling]) await otherStore.replace("theirs", "x");
     expect(await store.list()).toEqual([]);
-    expect(await above.list()).toEqual([{ name: "theirs", bytes: 1 }]);
+    expect(await parent.list()).toEqual([{ name: "theirs", bytes: 1 }]);
   });
 
   test("lists more than one page", async () => {
-    const names = Array.from({ length: 2 * PAGE + 3 }, (_, i) => `f${String(i).padStart(4, "0")}`);
+    const names = Array.from({ length: 2 * SWIFT_PAGE_SIZE + 3 }, (_, i) => `f${String(i).padStart(4, "0")}`);
     await Promise.all(names.map((name) => store.replace(name, "")));
     expect((await store.list()).map(({ name }) => name)).toEqual(names);
   });
 
   test("a name that is taken stays what it was", async () => {
     await store.replace("dump.rdb", "theirs");
-    const content = stream(1);
-    expect(await store.create("dump.rdb", content, never)).toBe(false);
+    const content = createRandomStream(1);
+    expect(await store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).toBe(false);
     expect(content.readableDidRead).toBe(false);
     expect(await store.read("dump.rdb")).toBe("theirs");
-    expect(await swift.uploads(BUCKET)).toEqual([]);
+    expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual([]);
   });
 
   test("a name that somebody takes meanwhile", async () => {
-    const content = stream(1, () => store.replace("dump.rdb", "theirs"));
-    expect(await store.create("dump.rdb", content, never)).toBe(false);
+    const content = createRandomStream(1, () => store.replace("dump.rdb", "theirs"));
+    expect(await store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).toBe(false);
     expect(await store.read("dump.rdb")).toBe("theirs");
-    expect(await swift.uploads(BUCKET)).toEqual([]);
+    expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual([]);
   });
 
   test("a file is there only when it is whole", async () => {
     let during: unknown;
-    const content = stream(12, async () => {
-      await until(async () => (await swift.uploads(BUCKET)).length > 0, { deadlineMs: 10_000 });
-      during = [await store.list(), await swift.uploads(BUCKET)];
+    const content = createRandomStream(12, async () => {
+      await pollUntil(async () => (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0, {
+        timeoutMs: 10_000,
+      });
+      during = [await store.list(), await swift.listIncompleteUploads(TEST_BUCKET)];
     });
-    expect(await store.create("dump.rdb", content, never)).toBe(true);
+    expect(await store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).toBe(true);
     expect(during).toEqual([[], ["redis/shop/dump.rdb"]]);
     expect(await store.list()).toEqual([{ name: "dump.rdb", bytes: 12 * MIB }]);
   });
 
   test("content that fails midway leaves nothing, and its error is passed on", async () => {
-    const broken = new VedetteError("the source is gone");
-    const content = stream(12, () => Promise.reject(broken));
-    await expect(store.create("dump.rdb", content, never)).rejects.toBe(broken);
-    await nothingIsLeft();
+    const sourceError = new VedetteError("the source is gone");
+    const content = createRandomStream(12, () => Promise.reject(sourceError));
+    await expect(store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).rejects.toBe(sourceError);
+    await expectEmptyBucket();
   });
 
   test("content that has failed before it is read", async () => {
-    const broken = new Error("gone before");
-    const content = stream(1);
+    const sourceError = new Error("gone before");
+    const content = createRandomStream(1);
     content.once("error", () => {});
-    content.destroy(broken);
-    await expect(store.create("dump.rdb", content, never)).rejects.toBe(broken);
-    await nothingIsLeft();
+    content.destroy(sourceError);
+    await expect(store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).rejects.toBe(sourceError);
+    await expectEmptyBucket();
   });
 
   test.each([
@@ -147,21 +158,22 @@ describe.skipIf(lacksSwift())("a bucket of Swift", () => {
     ["while parts are on their way", 200],
   ])("an abort %s leaves nothing", async (_, mib) => {
     const controller = new AbortController();
-    let silent = false;
-    const content = stream(mib, () => new Promise(() => (silent = true)));
-    const done = store.create("dump.rdb", content, { cluster: "shop", signal: controller.signal });
-    done.catch(() => {});
-    const isThere = async () => (mib < 10 ? silent : (await swift.uploads(BUCKET)).length > 0);
-    expect(await until(isThere, { deadlineMs: 10_000, everyMs: 5 })).toBe(true);
+    let isStalled = false;
+    const content = createRandomStream(mib, () => new Promise(() => (isStalled = true)));
+    const upload = store.create("dump.rdb", content, { cluster: "shop", signal: controller.signal });
+    upload.catch(() => {});
+    const isReadyToAbort = async () =>
+      mib < 10 ? isStalled : (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0;
+    expect(await pollUntil(isReadyToAbort, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
     controller.abort(new Error("Ctrl-C"));
-    await expect(done).rejects.toThrow("Ctrl-C");
+    await expect(upload).rejects.toThrow("Ctrl-C");
     expect(content.destroyed).toBe(true);
-    await nothingIsLeft();
+    await expectEmptyBucket();
   });
 
   test("a bucket that is deleted while it is written to", async () => {
-    const content = stream(12, () => swift.deleteBucket(BUCKET));
-    const error = await failure(store.create("dump.rdb", content, never));
+    const content = createRandomStream(12, () => swift.deleteBucket(TEST_BUCKET));
+    const error = await expectVedetteError(store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS));
     expect(error.message).toMatch(
       /(storing part \d of|completing) redis\/shop\/dump\.rdb \(s3:.*(there is no bucket|the upload is gone)/,
     );
@@ -172,21 +184,23 @@ describe.skipIf(lacksSwift())("a bucket of Swift", () => {
     const killed = new AbortController();
     const hanging = store.create(
       "killed.rdb",
-      stream(6, () => new Promise(() => {})),
+      createRandomStream(6, () => new Promise(() => {})),
       {
         cluster: "other",
         signal: killed.signal,
       },
     );
     hanging.catch(() => {});
-    await until(async () => (await swift.uploads(BUCKET)).length > 0, { deadlineMs: 10_000 });
+    await pollUntil(async () => (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0, {
+      timeoutMs: 10_000,
+    });
     await store.prepare("shop");
-    expect(await swift.uploads(BUCKET)).toEqual(["redis/shop/killed.rdb"]);
+    expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual(["redis/shop/killed.rdb"]);
     const clock = { ...systemClock, now: () => Date.now() + 25 * 3_600_000 };
-    await (await open({ prefix: "redis" }, { clock })).prepare("shop");
-    expect(await swift.uploads(BUCKET)).toEqual(["redis/shop/killed.rdb"]);
-    await (await open({}, { clock })).prepare("shop");
-    expect(await swift.uploads(BUCKET)).toEqual([]);
+    await (await openStore({ prefix: "redis" }, { clock })).prepare("shop");
+    expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual(["redis/shop/killed.rdb"]);
+    await (await openStore({}, { clock })).prepare("shop");
+    expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual([]);
     killed.abort();
     await expect(hanging).rejects.toThrow();
   });
@@ -196,16 +210,19 @@ describe.skipIf(lacksSwift())("a bucket of Swift", () => {
     ["key", "AWS_ACCESS_KEY_ID", "vedette:nobody"],
   ])("a wrong %s", async (_, variable, value) => {
     vi.stubEnv(variable, value);
-    const error = await failure((await open()).prepare("shop"));
-    expect(error.message).toBe(`listing (s3://${BUCKET}/redis/shop): the credentials were refused`);
+    const error = await expectVedetteError((await openStore()).prepare("shop"));
+    expect(error.message).toBe(`listing (s3://${TEST_BUCKET}/redis/shop): the credentials were refused`);
     expect(error.next).toContain(`AWS_SECRET_ACCESS_KEY, or the profile: they must be of ${swift.endpoint}`);
-    expect(explain(error) + String(error.next)).not.toMatch(/(wrong|vedette)-secret/);
+    expect(describeError(error) + String(error.next)).not.toMatch(/(wrong|vedette)-secret/);
   });
 
   test("a bucket that does not exist", async () => {
-    const missing = await open({ bucket: "nobodys" });
-    for (const what of [missing.prepare("shop"), missing.create("dump.rdb", stream(1), never)])
-      expect(await failure(what)).toMatchObject({
+    const missing = await openStore({ bucket: "nobodys" });
+    for (const operation of [
+      missing.prepare("shop"),
+      missing.create("dump.rdb", createRandomStream(1), BACKUP_CREATE_OPTIONS),
+    ])
+      expect(await expectVedetteError(operation)).toMatchObject({
         message: expect.stringContaining("there is no bucket nobodys"),
         next: expect.stringContaining("Vedette creates no buckets"),
       });

@@ -2,16 +2,16 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { withNode } from "../../src/operations/context.ts";
-import { rehearse } from "../../src/operations/rehearsal/rehearse.ts";
-import { localStage } from "../../src/runtimes/local/local-stage.ts";
-import type { Stage } from "../../src/runtimes/stage.ts";
-import { findBinaries, withPrograms } from "../../src/runtimes/state/binaries.ts";
+import { runConfigDryRun } from "../../src/operations/rehearsal/rehearse.ts";
+import { createLocalSandbox } from "../../src/runtimes/local/local-stage.ts";
+import type { ValidationSandbox } from "../../src/runtimes/stage.ts";
+import { requireRedisBinaries, getEnvWithBinariesPath } from "../../src/runtimes/state/binaries.ts";
 import { NO_SECRETS } from "../../src/runtimes/secrets.ts";
 import { parseTopology } from "../../src/topology/load.ts";
-import { readAllTypes, writeAllTypes, type Client } from "../kit/all-types.ts";
-import { vedetteInline } from "../kit/cli.ts";
+import { readAllTypes, writeAllTypes, type CommandClient } from "../kit/all-types.ts";
+import { runVedetteInProcess } from "../kit/cli.ts";
 import { CURRENT_SERVERS, REDIS_8, VALKEY_9 } from "../kit/current-servers.ts";
-import { LiveCluster, ONE_SENTINEL } from "../kit/live-cluster.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 
 const DUAL_CHANNEL = "dual-channel-replication-enabled: yes";
 
@@ -34,23 +34,23 @@ for (const server of CURRENT_SERVERS)
         server === REDIS_8
           ? `security: { auth: acl, tls: on, application: { commands: ${commands} } }`
           : "security: on";
-      cluster = await LiveCluster.started(server.yaml + yaml, { steward: true });
+      cluster = await LiveCluster.createAndStart(server.yaml + yaml, { supervisor: true });
     });
     afterAll(() => cluster?.destroy());
 
     const run = async (...args: string[]) => {
-      const { code, out, err } = await vedetteInline(cluster.dir, ...args);
+      const { code, out, err } = await runVedetteInProcess(cluster.dir, ...args);
       expect(code, out + err).toBe(0);
       return out;
     };
 
-    const asApplication = <T>(node: string, use: (client: Client) => Promise<T>) =>
-      withNode({ ...cluster.ctx, access: cluster.ctx.accessOf("application") }, node, use, 10_000);
+    const asApplication = <T>(node: string, use: (client: CommandClient) => Promise<T>) =>
+      withNode({ ...cluster.ctx, access: cluster.ctx.getAccess("application") }, node, use, 10_000);
 
     /** Writes every type on the master, and returns the content once all replicas have it. */
     const writeAndReplicate = async (prefix: string) => {
-      await cluster.settled();
-      return asApplication(await cluster.master(), async (client) => {
+      await cluster.waitForConvergence();
+      return asApplication(await cluster.getMaster(), async (client) => {
         expect(await writeAllTypes(client, "one", prefix)).toContain(`${prefix}hash-field-ttl`);
         expect(await client.call("WAIT", 2, 8_000)).toBe(2);
         return readAllTypes(client, prefix);
@@ -58,20 +58,20 @@ for (const server of CURRENT_SERVERS)
     };
 
     const expectOnAllNodes = async (prefix: string, content: unknown) => {
-      await cluster.settled();
-      for (const node of cluster.redis())
+      await cluster.waitForConvergence();
+      for (const node of cluster.listDataNodeIds())
         expect(await asApplication(node, (client) => readAllTypes(client, prefix)), node).toEqual(content);
     };
 
     const expectNoAclDenials = async () => {
-      for (const node of [...cluster.redis(), ...cluster.sentinels()])
+      for (const node of [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()])
         expect(await cluster.call(node, "ACL", "LOG"), node).toEqual([]);
     };
 
     it("replicates every data type that the application writes, and passes the security checks", async () => {
       await expectOnAllNodes("replicated:", await writeAndReplicate("replicated:"));
       await run("health");
-      const { out } = await vedetteInline(cluster.dir, "doctor", "--production", "--json");
+      const { out } = await runVedetteInProcess(cluster.dir, "doctor", "--production", "--json");
       expect(JSON.parse(out).items).toEqual(
         expect.arrayContaining(
           ["authentication", "encryption"].map((item) => expect.objectContaining({ item, result: "pass" })),
@@ -82,18 +82,18 @@ for (const server of CURRENT_SERVERS)
 
     it("keeps every data type through a switchover", async () => {
       const content = await writeAndReplicate("switchover:");
-      const before = await cluster.master();
+      const before = await cluster.getMaster();
       await run("switchover", "--yes");
-      expect(await cluster.master()).not.toBe(before);
+      expect(await cluster.getMaster()).not.toBe(before);
       await expectOnAllNodes("switchover:", content);
       await expectNoAclDenials();
     });
 
     it("keeps every data type through a failover, and the old master rejoins", async () => {
       const content = await writeAndReplicate("failover:");
-      const before = await cluster.master();
+      const before = await cluster.getMaster();
       await cluster.kill(before);
-      await cluster.movedFrom(before);
+      await cluster.waitForNewMaster(before);
       await expectOnAllNodes("failover:", content);
       await expectNoAclDenials();
     });
@@ -102,7 +102,7 @@ for (const server of CURRENT_SERVERS)
       const content = await writeAndReplicate("backup:");
       await run("backup");
       await expectNoAclDenials();
-      await asApplication(await cluster.master(), (client) => writeAllTypes(client, "two", "backup:"));
+      await asApplication(await cluster.getMaster(), (client) => writeAllTypes(client, "two", "backup:"));
       await run("restore", "latest", "--yes");
       await expectOnAllNodes("backup:", content);
     });
@@ -112,9 +112,11 @@ it.skipIf(VALKEY_9.isSkipped)(
   "Valkey replicas sync with security: on and dual-channel replication",
   async () => {
     const redis = `redis: { port: BASE, replicas: 1, config: { ${DUAL_CHANNEL} } }`;
-    const cluster = await LiveCluster.started(`${VALKEY_9.yaml}${ONE_SENTINEL}security: on\n${redis}`);
+    const cluster = await LiveCluster.createAndStart(
+      `${VALKEY_9.yaml}${ONE_SENTINEL_YAML}security: on\n${redis}`,
+    );
     onTestFinished(() => cluster.destroy());
-    const { nodes } = await cluster.settled();
+    const { nodes } = await cluster.waitForConvergence();
     expect(nodes.filter(({ link }) => link === "up")).toHaveLength(1);
   },
 );
@@ -122,17 +124,17 @@ it.skipIf(VALKEY_9.isSkipped)(
 it.skipIf(VALKEY_9.isSkipped)("the config dry run fails when a replica cannot sync", async () => {
   const yaml = `${VALKEY_9.yaml}security: { auth: acl }\nredis: { config: { ${DUAL_CHANNEL} } }`;
   const { topology } = parseTopology(yaml, join(process.cwd(), "vedette.yaml"), "vedette.yaml");
-  const stage = {
-    ...localStage(topology, findBinaries(withPrograms(topology))),
-    recall: () => null,
-    remember: () => {},
+  const sandbox = {
+    ...createLocalSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology))),
+    readCache: () => null,
+    writeCache: () => {},
   };
-  expect(await rehearse({ topology, secrets: NO_SECRETS }, stage)).toEqual([]);
+  expect(await runConfigDryRun({ topology, secrets: NO_SECRETS }, sandbox)).toEqual([]);
 
-  const playWithoutSync: Stage["play"] = (files) =>
-    stage.play(new Map([...files].map(([name, text]) => [name, text.replaceAll(" +sync", "")])));
+  const runWithoutSync: ValidationSandbox["run"] = (files) =>
+    sandbox.run(new Map([...files].map(([name, text]) => [name, text.replaceAll(" +sync", "")])));
   expect(
-    await rehearse({ topology, secrets: NO_SECRETS }, { ...stage, play: playWithoutSync }),
+    await runConfigDryRun({ topology, secrets: NO_SECRETS }, { ...sandbox, run: runWithoutSync }),
   ).toMatchObject([
     {
       level: "error",

@@ -13,57 +13,61 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { BundleManifest } from "../../src/operations/support/manifest.ts";
+import type { SupportBundleManifest } from "../../src/operations/support/manifest.ts";
 import { connect } from "../../src/redis/client.ts";
-import { allNodes, dial } from "../../src/topology/model.ts";
-import { passwordHash } from "../../src/runtimes/auth-lines.ts";
-import { commandsOf, noteKeyStates } from "../../src/runtimes/lost-writes.ts";
-import { vedette, vedetteRunning } from "../kit/cli.ts";
-import { freePorts, LiveCluster } from "../kit/live-cluster.ts";
-import { answerTo, secretsOf } from "../kit/secured.ts";
-import { unpacked } from "../kit/unpacked.ts";
+import { listAllNodes, getConnectTarget } from "../../src/topology/model.ts";
+import { formatPasswordHashRule } from "../../src/runtimes/auth-lines.ts";
+import { getLostCommandsBlob, saveKeyDigests } from "../../src/runtimes/lost-writes.ts";
+import { runVedetteSync, spawnVedette } from "../kit/cli.ts";
+import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
+import { tryNodeCommand, listClusterSecrets } from "../kit/secured.ts";
+import { unpackArchive } from "../kit/unpacked.ts";
 
 const KEY = "customer:4711:email";
 const VALUE = "ann@somewhere.example";
-const TYPED_FOR_A_NAME = "password-in-the-wrong-place";
+const PASSWORD_AS_USERNAME = "password-in-the-wrong-place";
 const WEBHOOK = "https://alerts.somewhere.example/hook/0123456789abcdef";
 
-type Said = BundleManifest & { file: string; bytes: number };
+type BundleResult = SupportBundleManifest & { file: string; bytes: number };
 
 describe("a bundle of a cluster with users and TLS of which one node is dead and another hangs", () => {
   let cluster: LiveCluster;
-  let out: string;
-  let said: Said;
+  let outputDir: string;
+  let bundle: BundleResult;
   let files: Map<string, string>;
-  const run = (...args: string[]) => vedette(cluster.dir, "support-bundle", ...args);
+  const runSupportBundle = (...args: string[]) => runVedetteSync(cluster.dir, "support-bundle", ...args);
 
   beforeAll(async () => {
-    cluster = await LiveCluster.started(
-      `security: { auth: acl, tls: on } # ${TYPED_FOR_A_NAME}\nlogs: { maxSize: 10mb }\n`,
+    cluster = await LiveCluster.createAndStart(
+      `security: { auth: acl, tls: on } # ${PASSWORD_AS_USERNAME}\nlogs: { maxSize: 10mb }\n`,
     );
-    await cluster.settled();
-    out = join(cluster.dir, "out");
-    mkdirSync(out);
-    await leaveTraces();
+    await cluster.waitForConvergence();
+    outputDir = join(cluster.dir, "out");
+    mkdirSync(outputDir);
+    await plantSensitiveData();
     await cluster.kill("redis-slave-2");
-    await cluster.runtime.fault("redis-sentinel-3", "hang");
-    const { code, out: text, err } = run("--output", out, "--json");
+    await cluster.runtime.injectFault("redis-sentinel-3", "hang");
+    const { code, out: text, err } = runSupportBundle("--output", outputDir, "--json");
     expect(code, err).toBe(0);
-    said = JSON.parse(text) as Said;
-    files = unpacked(said.file, cluster.dir);
+    bundle = JSON.parse(text) as BundleResult;
+    files = unpackArchive(bundle.file, cluster.dir);
   }, 90_000);
 
   afterAll(async () => {
-    await cluster?.runtime.fault("redis-sentinel-3", "continue");
+    await cluster?.runtime.injectFault("redis-sentinel-3", "continue");
     await cluster?.destroy();
   });
 
   /** Users' data and secrets in all places where a bundle looks. */
-  async function leaveTraces(): Promise<void> {
-    const master = allNodes(cluster.topology).find(({ id }) => id === "redis-master");
+  async function plantSensitiveData(): Promise<void> {
+    const master = listAllNodes(cluster.topology).find(({ id }) => id === "redis-master");
     if (master === undefined) throw new Error("no redis-master");
     await cluster.call(master.id, "CONFIG", "SET", "slowlog-log-slower-than", "0");
-    const app = await connect({ ...dial(master), ...cluster.ctx.accessOf("application"), deadlineMs: 3_000 });
+    const app = await connect({
+      ...getConnectTarget(master),
+      ...cluster.ctx.getAccess("application"),
+      timeoutMs: 3_000,
+    });
     await app.call("SET", KEY, VALUE);
     await app.call("CONFIG", "SET", "requirepass", VALUE).catch(() => null);
     await app.call("EVAL", `return redis.error_reply('${VALUE} as its code')`, "0").catch(() => null);
@@ -71,26 +75,31 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     // Else what everybody else sends has pushed it out on a busy machine.
     await cluster.call(master.id, "CONFIG", "SET", "slowlog-log-slower-than", "10000");
     const { tls } = cluster.ctx.access;
-    expect(await answerTo(master, { tls, username: TYPED_FOR_A_NAME, password: "x" })).toMatch(/WRONGPASS/);
+    expect(await tryNodeCommand(master, { tls, username: PASSWORD_AS_USERNAME, password: "x" })).toMatch(
+      /WRONGPASS/,
+    );
     const log = join(cluster.topology.stateDir, "log", "redis-slave-1.log");
     // The writes that a failover has dropped are users' data, too.
     const lost = { id: "20260101-000000-a" };
-    await commandsOf(cluster.runtime.store, lost).write(Readable.from([Buffer.from(`${KEY} ${VALUE}`)]));
-    await noteKeyStates(cluster.runtime.store, lost, { [`0:${KEY}`]: VALUE });
+    await getLostCommandsBlob(cluster.runtime.store, lost).write(
+      Readable.from([Buffer.from(`${KEY} ${VALUE}`)]),
+    );
+    await saveKeyDigests(cluster.runtime.store, lost, { [`0:${KEY}`]: VALUE });
     const stamp = "7:S 23 Nov 2026 09:00:00.000 #";
     const quoted = `Query buffer during protocol error: 'SET ${KEY} ${VALUE}'`;
     appendFileSync(log, `${stamp} ${quoted}\n${KEY}\n`);
-    for (const secret of secretsOf(cluster)) appendFileSync(log, `${stamp} tried ${secret}, and went on\n`);
+    for (const secret of listClusterSecrets(cluster))
+      appendFileSync(log, `${stamp} tried ${secret}, and went on\n`);
   }
 
   it("has everything in it, and is its owner's alone", () => {
-    expect(said.file).toMatch(
-      new RegExp(`^${out}/vedette-support-${cluster.topology.name}-\\d{8}T\\d{6}Z\\.tar\\.gz$`),
+    expect(bundle.file).toMatch(
+      new RegExp(`^${outputDir}/vedette-support-${cluster.topology.name}-\\d{8}T\\d{6}Z\\.tar\\.gz$`),
     );
-    expect(statSync(said.file)).toMatchObject({ mode: 0o100600, size: said.bytes });
-    expect(readdirSync(out)).toHaveLength(1);
+    expect(statSync(bundle.file)).toMatchObject({ mode: 0o100600, size: bundle.bytes });
+    expect(readdirSync(outputDir)).toHaveLength(1);
     const names = [...files.keys()];
-    expect(new Set(names)).toEqual(new Set([...said.parts.map(({ name }) => name), "MANIFEST.json"]));
+    expect(new Set(names)).toEqual(new Set([...bundle.parts.map(({ name }) => name), "MANIFEST.json"]));
     expect(names).toEqual(
       expect.arrayContaining([
         "README.txt",
@@ -124,29 +133,29 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
   });
 
   it("tells what was seen, and what could not be", () => {
-    const json = (name: string) => JSON.parse(files.get(name) ?? "null") as Record<string, unknown>;
-    const dead = said.missing.find(({ part }) => part === "nodes/redis-slave-2");
+    const readJson = (name: string) => JSON.parse(files.get(name) ?? "null") as Record<string, unknown>;
+    const dead = bundle.missing.find(({ part }) => part === "nodes/redis-slave-2");
     expect(dead?.why).toMatch(/refused/);
-    expect(json("MANIFEST.json")["missing"]).toEqual(said.missing);
-    expect(said.missing.map(({ part }) => part)).toEqual([
+    expect(readJson("MANIFEST.json")["missing"]).toEqual(bundle.missing);
+    expect(bundle.missing.map(({ part }) => part)).toEqual([
       "nodes/redis-slave-2",
       "nodes/redis-sentinel-3",
       "logs/steward.log",
     ]);
-    expect(said.missing[1]?.why).toMatch(/timed out/);
-    expect(json("findings.json")["findings"]).toContainEqual(
+    expect(bundle.missing[1]?.why).toMatch(/timed out/);
+    expect(readJson("findings.json")["findings"]).toContainEqual(
       expect.objectContaining({ node: "redis-slave-2", severity: expect.stringMatching(/error|warning/) }),
     );
-    expect(json("doctor.json")["findings"]).toContainEqual(
+    expect(readJson("doctor.json")["findings"]).toContainEqual(
       expect.objectContaining({ code: "LOGINS_REFUSED", node: "redis-master" }),
     );
     expect(files.get("nodes/redis-master/info.txt")).toMatch(/^redis_version:/m);
-    expect(json("nodes/redis-master/config.json")).toMatchObject({
+    expect(readJson("nodes/redis-master/config.json")).toMatchObject({
       masterauth: "[redacted]",
       requirepass: "",
     });
     expect(files.get("nodes/redis-sentinel-1/ckquorum.txt")).toMatch(/^OK \d usable/);
-    expect(json("versions.json")).toMatchObject({ node: process.versions.node, docker: null });
+    expect(readJson("versions.json")).toMatchObject({ node: process.versions.node, docker: null });
   });
 
   it("holds no secret of the cluster, in no file and no form", () => {
@@ -158,50 +167,56 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
       .filter((name) => name.endsWith(".key"))
       .flatMap((name) => readFileSync(join(stateDir, "tls", name), "utf8").split("\n"))
       .filter((line) => line.length >= 16 && !line.startsWith("-----"));
-    expect(keys.length).toBeGreaterThan(2 * allNodes(cluster.topology).length);
-    const hidden = [...passwords, ...passwords.map((each) => passwordHash(each).slice(1)), ...keys];
+    expect(keys.length).toBeGreaterThan(2 * listAllNodes(cluster.topology).length);
+    const sensitive = [
+      ...passwords,
+      ...passwords.map((each) => formatPasswordHashRule(each).slice(1)),
+      ...keys,
+    ];
     for (const [name, text] of files)
-      expect(hidden.filter((secret) => text.includes(secret)).length, name).toBe(0);
+      expect(sensitive.filter((secret) => text.includes(secret)).length, name).toBe(0);
     // The secrets that the log was given have been there, and were replaced.
     const log = files.get("logs/redis-slave-1.log") ?? "";
-    expect(log.match(/tried \[redacted\], and went on/g)).toHaveLength(secretsOf(cluster).length);
-    expect(said.redaction).toMatchObject({ short: 0, unread: [] });
+    expect(log.match(/tried \[redacted\], and went on/g)).toHaveLength(listClusterSecrets(cluster).length);
+    expect(bundle.redaction).toMatchObject({ short: 0, unread: [] });
   });
 
   it("holds nothing of the users' data", () => {
     for (const [name, text] of files)
       expect(
-        [KEY, VALUE, TYPED_FOR_A_NAME].filter((each) => text.includes(each)),
+        [KEY, VALUE, PASSWORD_AS_USERNAME].filter((each) => text.includes(each)),
         name,
       ).toEqual([]);
-    const slow = JSON.parse(files.get("nodes/redis-master/slowlog.json") ?? "[]") as Record<
+    const slowLog = JSON.parse(files.get("nodes/redis-master/slowlog.json") ?? "[]") as Record<
       string,
       unknown
     >[];
-    expect(slow).toContainEqual(
+    expect(slowLog).toContainEqual(
       expect.objectContaining({ command: "SET", arguments: 3, argumentBytes: [3, KEY.length, VALUE.length] }),
     );
-    const refused = JSON.parse(files.get("nodes/redis-master/acl-log.json") ?? "[]") as Record<
+    const aclLog = JSON.parse(files.get("nodes/redis-master/acl-log.json") ?? "[]") as Record<
       string,
       unknown
     >[];
-    expect(refused.map(({ username }) => username)).toEqual(
+    expect(aclLog.map(({ username }) => username)).toEqual(
       expect.arrayContaining([cluster.topology.security.application.name, "(no user of this server)"]),
     );
-    expect(said.parts.find(({ name }) => name === "logs/redis-slave-1.log")?.cut).toMatch(/without 1 lines/);
+    expect(bundle.parts.find(({ name }) => name === "logs/redis-slave-1.log")?.cut).toMatch(
+      /without 1 lines/,
+    );
   });
 
   it("replaces no file", () => {
-    const before = statSync(said.file);
-    const again = run("--output", said.file);
+    const before = statSync(bundle.file);
+    const again = runSupportBundle("--output", bundle.file);
     expect([again.code, again.err]).toEqual([2, expect.stringContaining("something of that name")]);
-    expect(statSync(said.file).mtimeMs).toBe(before.mtimeMs);
+    expect(statSync(bundle.file).mtimeMs).toBe(before.mtimeMs);
   });
 
   it("leaves nothing behind when it is interrupted", async () => {
     const empty = join(cluster.dir, "interrupted");
     mkdirSync(empty);
-    const child = vedetteRunning(cluster.dir, "support-bundle", "--output", empty);
+    const child = spawnVedette(cluster.dir, "support-bundle", "--output", empty);
     let err = "";
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       const before = err;
@@ -220,7 +235,7 @@ describe("a bundle of what cannot be reached", () => {
   let dir: string;
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), "vedette-support-"));
-    const base = await freePorts(10);
+    const base = await reserveTestPorts(10);
     writeFileSync(
       join(dir, "vedette.yaml"),
       `redis: { port: ${base} }
@@ -236,7 +251,7 @@ monitoring: { alertmanager: { webhook: "${WEBHOOK}" } }
     const before = process.env["DOCKER_HOST"];
     process.env["DOCKER_HOST"] = `unix://${dir}/no-engine.sock`;
     try {
-      const made = vedette(
+      const result = runVedetteSync(
         dir,
         "support-bundle",
         "--runtime",
@@ -245,16 +260,16 @@ monitoring: { alertmanager: { webhook: "${WEBHOOK}" } }
         `${runtime}.tar.gz`,
         "--json",
       );
-      expect(made.code, made.err).toBe(0);
-      const { file, missing, redaction } = JSON.parse(made.out) as Said;
+      expect(result.code, result.err).toBe(0);
+      const { file, missing, redaction } = JSON.parse(result.out) as BundleResult;
       expect(redaction.unread).toEqual([
         { part: "passwords in use", why: expect.stringMatching(/NEVER_SET/) },
       ]);
       const parts = missing.map(({ part }) => part);
       expect(parts).toEqual(expect.arrayContaining(["nodes/redis-master", "nodes/redis-sentinel-1"]));
-      const why = missing.find(({ part }) => part === "logs/redis-master.log")?.why;
-      expect(why).toMatch(runtime === "docker" ? /no Docker engine/ : /there is no log/);
-      const files = unpacked(file, dir);
+      const reason = missing.find(({ part }) => part === "logs/redis-master.log")?.why;
+      expect(reason).toMatch(runtime === "docker" ? /no Docker engine/ : /there is no log/);
+      const files = unpackArchive(file, dir);
       const findings = JSON.parse(files.get("findings.json") ?? "{}") as { healthy: boolean };
       expect(findings.healthy).toBe(false);
       expect([...files].filter(([, text]) => text.includes(WEBHOOK)).map(([name]) => name)).toEqual([]);

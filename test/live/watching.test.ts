@@ -16,19 +16,19 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../src/clock.ts";
-import { vedette, vedetteInline, vedetteRunning } from "../kit/cli.ts";
-import { LiveCluster, THREE_REPLICAS } from "../kit/live-cluster.ts";
-import { sharedCluster } from "../kit/shared-cluster.ts";
+import { pollUntil } from "../../src/clock.ts";
+import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../kit/cli.ts";
+import { LiveCluster, THREE_REPLICAS_YAML } from "../kit/live-cluster.ts";
+import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 const PASSWORD = "correct-horse-battery-staple";
 let cluster: LiveCluster;
 /** As a user does; what neither starts programs nor speaks to its terminal is as good within this process. */
-const typed = (...args: string[]) => vedette(cluster.dir, ...args);
-const run = (...args: string[]) => vedetteInline(cluster.dir, ...args);
+const runInSubprocess = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
+const runInline = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
 /** The parts of the commands' JSON that these tests read. */
-interface Json {
+interface CommandJson {
   nodes: { node: string; role: string | null; info: Record<string, Record<string, string>> }[];
   processes: {
     node: string;
@@ -47,53 +47,57 @@ interface Json {
   milliseconds: number;
   restarted: boolean;
 }
-const parsed = (text: string): Json => JSON.parse(text) as Json;
+const parseJson = (text: string): CommandJson => JSON.parse(text) as CommandJson;
 
 /** One cluster for all, with a password: every command has to do its work in its presence. */
-const secrets = mkdtempSync(join(tmpdir(), "vedette-secret-"));
-const shared = sharedCluster(() => {
-  const file = join(secrets, "secret");
+const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
+const getSharedCluster = useSharedCluster(() => {
+  const file = join(secretsDir, "secret");
   writeFileSync(file, `${PASSWORD}\n`, { mode: 0o600 });
-  return LiveCluster.started(`${THREE_REPLICAS}security: { passwordFile: ${file} }\n`, { steward: true });
+  return LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}security: { passwordFile: ${file} }\n`, {
+    supervisor: true,
+  });
 });
 beforeEach(() => {
-  cluster = shared();
+  cluster = getSharedCluster();
 });
-afterAll(() => rmSync(secrets, { recursive: true, force: true }));
+afterAll(() => rmSync(secretsDir, { recursive: true, force: true }));
 
 /** A command that goes on: its lines as they come. */
-class Watching {
+class StreamingCommand {
   readonly lines: string[] = [];
   private readonly child;
-  private errors = "";
-  private ended = false;
+  private stderr = "";
+  private exited = false;
 
   constructor(...args: string[]) {
-    this.child = vedetteRunning(cluster.dir, ...args);
-    this.child.once("exit", () => (this.ended = true));
-    this.child.stderr?.on("data", (chunk: Buffer) => (this.errors += chunk.toString()));
+    this.child = spawnVedette(cluster.dir, ...args);
+    this.child.once("exit", () => (this.exited = true));
+    this.child.stderr?.on("data", (chunk: Buffer) => (this.stderr += chunk.toString()));
     if (this.child.stdout)
       createInterface({ input: this.child.stdout }).on("line", (line) => this.lines.push(line));
-    open.push(this);
+    runningCommands.push(this);
   }
 
-  async line(what: string | RegExp, deadlineMs = 10_000): Promise<string> {
-    const found = await until(
+  async waitForLine(pattern: string | RegExp, timeoutMs = 10_000): Promise<string> {
+    const found = await pollUntil(
       async () =>
-        this.lines.find((line) => (typeof what === "string" ? line.includes(what) : what.test(line))),
-      { deadlineMs },
+        this.lines.find((line) =>
+          typeof pattern === "string" ? line.includes(pattern) : pattern.test(line),
+        ),
+      { timeoutMs },
     );
-    if (!found) throw new Error(`no line ${what} in:\n${this.lines.join("\n")}\n${this.errors}`);
+    if (!found) throw new Error(`no line ${pattern} in:\n${this.lines.join("\n")}\n${this.stderr}`);
     return found;
   }
 
-  count(what: string): number {
-    return this.lines.filter((line) => line.includes(what)).length;
+  countLines(text: string): number {
+    return this.lines.filter((line) => line.includes(text)).length;
   }
 
   /** Ctrl-C; the exit code. */
   async interrupt(): Promise<number | null> {
-    if (this.ended) return this.child.exitCode;
+    if (this.exited) return this.child.exitCode;
     const exit = once(this.child, "exit");
     this.child.kill("SIGINT");
     await exit;
@@ -101,24 +105,24 @@ class Watching {
   }
 }
 
-const open: Watching[] = [];
+const runningCommands: StreamingCommand[] = [];
 afterEach(async () => {
-  for (const each of open.splice(0)) await each.interrupt();
+  for (const command of runningCommands.splice(0)) await command.interrupt();
 });
 
 describe("status", () => {
   it("goes on with --watch until nobody reads", async () => {
-    const watching = vedetteRunning(cluster.dir, "status", "--watch", "0.1");
-    const ended = once(watching, "exit");
-    await once(watching.stdout as Readable, "data");
-    watching.stdout?.destroy();
-    expect(await ended).toEqual([0, null]);
+    const command = spawnVedette(cluster.dir, "status", "--watch", "0.1");
+    const exited = once(command, "exit");
+    await once(command.stdout as Readable, "data");
+    command.stdout?.destroy();
+    expect(await exited).toEqual([0, null]);
   });
 });
 
 describe("info", () => {
   it("gives every node with the role it has now, Sentinels included", async () => {
-    const { nodes } = parsed((await run("info", "--section", "replication", "--json")).out);
+    const { nodes } = parseJson((await runInline("info", "--section", "replication", "--json")).out);
     expect(nodes.map(({ node, role }) => [node, role])).toEqual([
       ["redis-master", "master"],
       ["redis-slave-1", "replica"],
@@ -132,16 +136,16 @@ describe("info", () => {
   });
 
   it("gives one node and one section, and knows an empty section from none", async () => {
-    const one = await run("info", "redis-sentinel-2", "--section", "sentinel");
+    const one = await runInline("info", "redis-sentinel-2", "--section", "sentinel");
     expect(one.out).toMatch(/^=== redis-sentinel-2 {2}sentinel now.*\n# sentinel\nsentinel_masters:1\n/);
-    expect(await run("info", "redis-master", "--section", "keyspace")).toMatchObject({ code: 0 });
-    expect(await run("info", "redis-master", "--section", "nonsense")).toMatchObject({ code: 1 });
+    expect(await runInline("info", "redis-master", "--section", "keyspace")).toMatchObject({ code: 0 });
+    expect(await runInline("info", "redis-master", "--section", "nonsense")).toMatchObject({ code: 1 });
   });
 });
 
 describe("ps", () => {
   it("knows every process by what the kernel says of it", async () => {
-    const { processes } = parsed((await run("ps", "--json")).out);
+    const { processes } = parseJson((await runInline("ps", "--json")).out);
     expect(processes).toHaveLength(8);
     for (const { node, pid, state, wanted, rssBytes, uptimeSeconds } of processes) {
       expect({ node, state, wanted }).toEqual({ node, state: "running", wanted: true });
@@ -156,7 +160,7 @@ describe("ps", () => {
 
 describe("logs", () => {
   it("are merged by time over all nodes and the steward, as JSON for shippers", async () => {
-    const all = (await run("logs", "--json", "-n", "all")).out.trimEnd().split("\n").map(parsed);
+    const all = (await runInline("logs", "--json", "-n", "all")).out.trimEnd().split("\n").map(parseJson);
     const times = all.flatMap(({ time }) => (time === null ? [] : [Date.parse(time)]));
     // A line of the start script has whole seconds and stands behind those of its node.
     for (const [i, time] of times.entries()) expect(time - (times[i + 1] ?? Infinity)).toBeLessThan(1000);
@@ -165,49 +169,54 @@ describe("logs", () => {
       level: "notice",
       pid: expect.any(Number),
     });
-    expect((await run("logs", "-n", "3")).out.trimEnd().split("\n")).toHaveLength(3);
-    expect((await run("logs", "redis-sentinel-1", "-n", "all")).out).toMatch(/^(redis-sentinel-1 .*\n)+$/);
+    expect((await runInline("logs", "-n", "3")).out.trimEnd().split("\n")).toHaveLength(3);
+    expect((await runInline("logs", "redis-sentinel-1", "-n", "all")).out).toMatch(
+      /^(redis-sentinel-1 .*\n)+$/,
+    );
   });
 
   it("of a node that there is not list those there are", async () => {
-    const { code, err } = await run("logs", "redis-slave-9");
+    const { code, err } = await runInline("logs", "redis-slave-9");
     expect(code).toBe(1);
     expect(err).toContain("redis-slave-3, redis-sentinel-1, redis-sentinel-2, redis-sentinel-3, steward");
   });
 
   it("are followed over a rotation, without a line lost or twice, until Ctrl-C", async () => {
     const log = join(cluster.topology.stateDir, "log", "redis-slave-3.log");
-    const following = new Watching("logs", "-F", "-n", "1", "redis-slave-3", "steward");
-    await following.line(/./);
-    const say = (text: string) => appendFileSync(log, `1:S 23 Nov 2026 09:02:05.123 * ${text}\n`);
-    say("before the rotation");
-    await following.line("before the rotation");
-    say("unread at the rotation");
+    const command = new StreamingCommand("logs", "-F", "-n", "1", "redis-slave-3", "steward");
+    await command.waitForLine(/./);
+    const appendLogLine = (text: string) => appendFileSync(log, `1:S 23 Nov 2026 09:02:05.123 * ${text}\n`);
+    appendLogLine("before the rotation");
+    await command.waitForLine("before the rotation");
+    appendLogLine("unread at the rotation");
     renameSync(log, `${log}.1`);
     appendFileSync(`${log}.1`, "1:S 23 Nov 2026 09:02:05.123 * written to the old one\n");
-    await following.line("written to the old one");
-    say("after the rotation");
-    await following.line("after the rotation");
+    await command.waitForLine("written to the old one");
+    appendLogLine("after the rotation");
+    await command.waitForLine("after the rotation");
     for (const text of ["before the", "unread at", "written to", "after the"])
-      expect(following.count(text), text).toBe(1);
-    expect(await following.interrupt()).toBe(0);
+      expect(command.countLines(text), text).toBe(1);
+    expect(await command.interrupt()).toBe(0);
   });
 });
 
 describe("connect", () => {
   it("goes to the node that the Sentinels name, and says so on stderr alone", () => {
-    expect(typed("connect-master", "--", "SET", "who", "master")).toMatchObject({ code: 0, out: "OK\n" });
-    const { out, err } = typed("connect", "--role", "master", "--", "GET", "who");
+    expect(runInSubprocess("connect-master", "--", "SET", "who", "master")).toMatchObject({
+      code: 0,
+      out: "OK\n",
+    });
+    const { out, err } = runInSubprocess("connect", "--role", "master", "--", "GET", "who");
     expect(out).toBe("master\n");
     expect(err).toMatch(/^redis-master is master now, at 127\.0\.0\.1:\d+\n$/);
   });
 
   it("goes to a replica, a node, a Sentinel, by any of their names", async () => {
-    expect(typed("connect", "--role", "replica", "--", "ROLE").out).toMatch(/^slave\n/);
-    expect(typed("connect-slave-2", "--", "ROLE").err).toMatch(
+    expect(runInSubprocess("connect", "--role", "replica", "--", "ROLE").out).toMatch(/^slave\n/);
+    expect(runInSubprocess("connect-slave-2", "--", "ROLE").err).toMatch(
       /^redis-slave-2 is a replica now of redis-master \(\d+ bytes behind\)/,
     );
-    const sentinel = typed(
+    const sentinel = runInSubprocess(
       "connect-sentinel-3",
       "--",
       "SENTINEL",
@@ -219,32 +228,35 @@ describe("connect", () => {
   });
 
   it("passes redis-cli's exit code on, and refuses what it cannot know", async () => {
-    expect(typed("connect-master", "--", "-e", "NONSENSE").code).toBe(1);
-    expect(typed("connect-master", "--", "-e", "PING").code).toBe(0);
-    expect(await run("connect")).toMatchObject({ code: 2, err: expect.stringContaining("redis-slave-1") });
-    expect((await run("connect", "redis-master", "--role", "replica")).code).toBe(2);
-    expect((await run("connect", "redis-slave-9")).code).toBe(2);
+    expect(runInSubprocess("connect-master", "--", "-e", "NONSENSE").code).toBe(1);
+    expect(runInSubprocess("connect-master", "--", "-e", "PING").code).toBe(0);
+    expect(await runInline("connect")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("redis-slave-1"),
+    });
+    expect((await runInline("connect", "redis-master", "--role", "replica")).code).toBe(2);
+    expect((await runInline("connect", "redis-slave-9")).code).toBe(2);
   });
 
   it("never shows the password in an argument list", async () => {
-    const blocked = new Watching("connect-master", "--", "BLPOP", "a-queue-for-this-test", "20");
-    const lists = await until(
+    const blocked = new StreamingCommand("connect-master", "--", "BLPOP", "a-queue-for-this-test", "20");
+    const commandLines = await pollUntil(
       async () => {
         const all = readdirSync("/proc")
           .filter((name) => /^\d+$/.test(name))
-          .map(argumentsOf);
+          .map(readCommandLine);
         return all.some((list) => /redis-cli.*a-queue-for-this-test/.test(list)) ? all : null;
       },
-      { deadlineMs: 10_000 },
+      { timeoutMs: 10_000 },
     );
-    expect(lists).not.toBeNull();
-    expect(lists?.filter((list) => list.includes(PASSWORD))).toEqual([]);
-    await cluster.call(await cluster.master(), "LPUSH", "a-queue-for-this-test", "done");
-    await blocked.line("done");
+    expect(commandLines).not.toBeNull();
+    expect(commandLines?.filter((list) => list.includes(PASSWORD))).toEqual([]);
+    await cluster.call(await cluster.getMaster(), "LPUSH", "a-queue-for-this-test", "done");
+    await blocked.waitForLine("done");
   });
 });
 
-function argumentsOf(pid: string): string {
+function readCommandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
   } catch {
@@ -253,93 +265,97 @@ function argumentsOf(pid: string): string {
 }
 
 describe("monitor", () => {
-  const SLOW = "local x = 0 for i = 1, 4000000 do x = x + i end return x";
+  const SLOW_SCRIPT = "local x = 0 for i = 1, 4000000 do x = x + i end return x";
 
   it("shows a slow command once, and goes on after the node's death", async () => {
-    await cluster.call("redis-slave-2", "EVAL", SLOW, "0"); // old news
+    await cluster.call("redis-slave-2", "EVAL", SLOW_SCRIPT, "0"); // old news
     // On a busy machine others are slow now and then.
-    const ours = '"command":["EVAL"';
-    const watching = new Watching("monitor", "--json");
-    for (const node of cluster.redis()) {
-      const notes = parsed(await watching.line(new RegExp(`"node":"${node}","kind":"thresholds"`)));
-      expect(notes.slowlogLogSlowerThanMicroseconds).toBe(10_000);
+    const evalMarker = '"command":["EVAL"';
+    const command = new StreamingCommand("monitor", "--json");
+    for (const node of cluster.listDataNodeIds()) {
+      const thresholds = parseJson(
+        await command.waitForLine(new RegExp(`"node":"${node}","kind":"thresholds"`)),
+      );
+      expect(thresholds.slowlogLogSlowerThanMicroseconds).toBe(10_000);
     }
-    await cluster.call("redis-slave-1", "EVAL", SLOW, "0");
-    const slow = parsed(await watching.line(ours));
-    expect(slow).toMatchObject({ node: "redis-slave-1", command: ["EVAL", SLOW, "0"] });
+    await cluster.call("redis-slave-1", "EVAL", SLOW_SCRIPT, "0");
+    const slow = parseJson(await command.waitForLine(evalMarker));
+    expect(slow).toMatchObject({ node: "redis-slave-1", command: ["EVAL", SLOW_SCRIPT, "0"] });
     expect(slow.milliseconds).toBeGreaterThan(10);
 
     await cluster.kill("redis-slave-1"); // the steward brings it back
-    await watching.line(/"node":"redis-slave-1","kind":"lost"/);
-    expect(parsed(await watching.line(/"node":"redis-slave-1","kind":"back"/, 30_000)).restarted).toBe(true);
-    const before = watching.count(ours);
-    await cluster.call("redis-slave-1", "EVAL", `${SLOW} + 1`, "0");
-    await watching.line(" + 1");
+    await command.waitForLine(/"node":"redis-slave-1","kind":"lost"/);
+    expect(
+      parseJson(await command.waitForLine(/"node":"redis-slave-1","kind":"back"/, 30_000)).restarted,
+    ).toBe(true);
+    const before = command.countLines(evalMarker);
+    await cluster.call("redis-slave-1", "EVAL", `${SLOW_SCRIPT} + 1`, "0");
+    await command.waitForLine(" + 1");
     expect(before).toBe(1);
-    expect(watching.count(ours)).toBe(2);
-    expect(await watching.interrupt()).toBe(0);
+    expect(command.countLines(evalMarker)).toBe(2);
+    expect(await command.interrupt()).toBe(0);
   });
 
   it("shows latency events from the threshold on", async () => {
     await cluster.call("redis-slave-3", "CONFIG", "SET", "latency-monitor-threshold", "5");
-    const watching = new Watching("monitor", "redis-slave-3", "--json");
-    expect(parsed(await watching.line("thresholds")).latencyMonitorThresholdMilliseconds).toBe(5);
-    await cluster.call("redis-slave-3", "EVAL", SLOW, "0");
+    const command = new StreamingCommand("monitor", "redis-slave-3", "--json");
+    expect(parseJson(await command.waitForLine("thresholds")).latencyMonitorThresholdMilliseconds).toBe(5);
+    await cluster.call("redis-slave-3", "EVAL", SLOW_SCRIPT, "0");
     // Others may be late on a busy machine: a fork, a write to the disk.
-    expect(parsed(await watching.line(/"kind":"latency".*"event":"[\w-]*command/))).toMatchObject({
+    expect(parseJson(await command.waitForLine(/"kind":"latency".*"event":"[\w-]*command/))).toMatchObject({
       node: "redis-slave-3",
     });
   });
 
   it("does not show its own questions, even when every command counts as slow", async () => {
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "0");
-    const watching = new Watching("monitor", "redis-slave-3", "--json");
-    await watching.line("thresholds");
+    const command = new StreamingCommand("monitor", "redis-slave-3", "--json");
+    await command.waitForLine("thresholds");
     for (const key of ["first", "second", "third"]) {
       await cluster.call("redis-slave-3", "GET", key);
-      await watching.line(key);
+      await command.waitForLine(key);
     }
-    expect(watching.count("vedette-monitor")).toBe(0); // the steward asks, too, and is shown
+    expect(command.countLines("vedette-monitor")).toBe(0); // the steward asks, too, and is shown
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "10000");
   });
 
   it("shows every command of one node with --raw, also after its death", async () => {
-    expect(await run("monitor", "--raw")).toMatchObject({
+    expect(await runInline("monitor", "--raw")).toMatchObject({
       code: 2,
       err: expect.stringContaining("of which node"),
     });
-    expect((await run("monitor", "redis-sentinel-1")).code).toBe(2);
-    const watching = new Watching("monitor", "--raw", "redis-slave-3", "--json");
-    await watching.line('"kind":"command"');
+    expect((await runInline("monitor", "redis-sentinel-1")).code).toBe(2);
+    const command = new StreamingCommand("monitor", "--raw", "redis-slave-3", "--json");
+    await command.waitForLine('"kind":"command"');
     await cluster.call("redis-slave-3", "GET", 'a "strange" key');
-    expect(parsed(await watching.line("strange"))).toMatchObject({
+    expect(parseJson(await command.waitForLine("strange"))).toMatchObject({
       database: 0,
       command: ["GET", 'a "strange" key'],
     });
     await cluster.kill("redis-slave-3");
-    await watching.line('"kind":"lost"');
-    await watching.line('"kind":"back"', 30_000);
+    await command.waitForLine('"kind":"lost"');
+    await command.waitForLine('"kind":"back"', 30_000);
     await cluster.call("redis-slave-3", "GET", "afterwards");
-    await watching.line("afterwards");
-    expect(await watching.interrupt()).toBe(0);
+    await command.waitForLine("afterwards");
+    expect(await command.interrupt()).toBe(0);
   });
 });
 
 describe("a node that is down", () => {
   it("is told by ps, info and connect, and its log can be followed from birth", async () => {
-    expect((await run("stop", "redis-slave-2")).code).toBe(0);
+    expect((await runInline("stop", "redis-slave-2")).code).toBe(0);
     expect(
-      parsed((await run("ps", "--json")).out).processes.find(({ node }) => node === "redis-slave-2"),
+      parseJson((await runInline("ps", "--json")).out).processes.find(({ node }) => node === "redis-slave-2"),
     ).toMatchObject({
       state: "stopped",
       pid: null,
       wanted: false,
     });
-    expect(await run("info", "redis-slave-2")).toMatchObject({
+    expect(await runInline("info", "redis-slave-2")).toMatchObject({
       code: 1,
       out: expect.stringContaining("no answer"),
     });
-    expect(await run("connect-slave-2")).toMatchObject({
+    expect(await runInline("connect-slave-2")).toMatchObject({
       code: 1,
       err: expect.stringContaining("vedette start redis-slave-2"),
     });
@@ -347,68 +363,75 @@ describe("a node that is down", () => {
       join(cluster.topology.stateDir, "log", "redis-slave-2.log"),
       join(cluster.dir, "elsewhere.log"),
     );
-    const following = new Watching("logs", "-F", "redis-slave-2");
-    expect((await run("start", "redis-slave-2")).code).toBe(0);
-    await following.line("starts as a replica");
-    await following.line("Ready to accept connections");
-    expect(await following.interrupt()).toBe(0);
+    const command = new StreamingCommand("logs", "-F", "redis-slave-2");
+    expect((await runInline("start", "redis-slave-2")).code).toBe(0);
+    await command.waitForLine("starts as a replica");
+    await command.waitForLine("Ready to accept connections");
+    expect(await command.interrupt()).toBe(0);
   });
 });
 
 describe("configuration", () => {
-  const place = (name: string) => {
+  const createTempDir = (name: string) => {
     const dir = mkdtempSync(join(cluster.dir, `${name}-`));
     return dir;
   };
 
   it("init, validate, render: from nothing to files, and never over what is there", async () => {
-    const dir = place("fresh");
-    expect(vedette(dir, "init")).toMatchObject({ code: 0, out: expect.stringContaining("vedette up") });
-    expect(vedette(dir, "init")).toMatchObject({ code: 2, err: expect.stringContaining("--force") });
-    expect(await vedetteInline(dir, "init", "--force", "--security", "yes")).toMatchObject({
+    const dir = createTempDir("fresh");
+    expect(runVedetteSync(dir, "init")).toMatchObject({
+      code: 0,
+      out: expect.stringContaining("vedette up"),
+    });
+    expect(runVedetteSync(dir, "init")).toMatchObject({ code: 2, err: expect.stringContaining("--force") });
+    expect(await runVedetteInProcess(dir, "init", "--force", "--security", "yes")).toMatchObject({
       code: 2,
       err: expect.stringContaining("on or off"),
     });
-    expect((await vedetteInline(dir, "init", "--force", "--security", "on")).out).toContain(
+    expect((await runVedetteInProcess(dir, "init", "--force", "--security", "on")).out).toContain(
       "vedette connect-info",
     );
-    expect((await vedetteInline(dir, "config", "show")).out).toMatch(
+    expect((await runVedetteInProcess(dir, "config", "show")).out).toMatch(
       /security\.auth +acl[^]*security\.tls +on/,
     );
-    expect((await vedetteInline(dir, "init", "--force")).code).toBe(0);
-    expect((await vedetteInline(dir, "validate")).out).toMatch(
+    expect((await runVedetteInProcess(dir, "init", "--force")).code).toBe(0);
+    expect((await runVedetteInProcess(dir, "validate")).out).toMatch(
       /^ok {2}vedette\.yaml: cluster mymaster, 1 master, 3 replicas/,
     );
-    expect((await vedetteInline(dir, "render", "--dry-run")).code).toBe(0);
+    expect((await runVedetteInProcess(dir, "render", "--dry-run")).code).toBe(0);
     expect(existsSync(join(dir, "config"))).toBe(false);
-    expect((await vedetteInline(dir, "render")).out).toMatch(
+    expect((await runVedetteInProcess(dir, "render")).out).toMatch(
       /^(new +config\/(redis|sentinel)-[\w-]+\.conf\n){7}(new +config\/[\w/-]+\.(yml|json)\n){7}$/,
     );
-    expect((await vedetteInline(dir, "render")).out).toMatch(/^(unchanged .*\n){14}$/);
-    const rows = parsed((await vedetteInline(dir, "config", "show", "--json")).out).config;
+    expect((await runVedetteInProcess(dir, "render")).out).toMatch(/^(unchanged .*\n){14}$/);
+    const rows = parseJson((await runVedetteInProcess(dir, "config", "show", "--json")).out).config;
     expect(rows).toContainEqual({ key: "sentinel.quorum", value: "2", origin: "derived: a majority of 3" });
   });
 
   it("validate tells all problems at once, with their places", async () => {
-    const dir = place("broken");
+    const dir = createTempDir("broken");
     writeFileSync(join(dir, "vedette.yaml"), "nmae: x\nredis: { replicas: many }\n");
-    const { code, out } = vedette(dir, "validate"); // the first file that a process reads is judged by its own keys
+    const { code, out } = runVedetteSync(dir, "validate"); // the first file that a process reads is judged by its own keys
     expect(code).toBe(2);
     expect(out).toMatch(/^vedette\.yaml:1:1 nmae: .*\nvedette\.yaml:2:20 redis\.replicas: .*\n$/);
-    const json = parsed((await vedetteInline(dir, "validate", "--json")).out);
+    const json = parseJson((await runVedetteInProcess(dir, "validate", "--json")).out);
     expect(json).toMatchObject({ schema: 1, ok: false, problems: [{ line: 1 }, { line: 2, column: 20 }] });
   });
 
   it("version names the programs, and does without them", () => {
-    expect(parsed(typed("version", "--json").out)).toMatchObject({
+    expect(parseJson(runInSubprocess("version", "--json").out)).toMatchObject({
       node: process.versions.node,
       redisServer: { version: expect.stringMatching(/^\d+\.\d+\.\d+/) },
     });
-    const bare = execFileSync(process.execPath, [join(process.cwd(), "dist/vedette.js"), "version"], {
-      env: { PATH: "/nowhere" },
-      encoding: "utf8",
-    });
-    expect(bare).toMatch(/redis-server +not found on PATH/);
+    const outputWithoutRedis = execFileSync(
+      process.execPath,
+      [join(process.cwd(), "dist/vedette.js"), "version"],
+      {
+        env: { PATH: "/nowhere" },
+        encoding: "utf8",
+      },
+    );
+    expect(outputWithoutRedis).toMatch(/redis-server +not found on PATH/);
   });
 });
 
@@ -417,13 +440,13 @@ describe("completion", () => {
     const dir = join(cluster.dir, "small");
     mkdirSync(dir);
     writeFileSync(join(dir, "vedette.yaml"), "redis: { replicas: 1 }\nsentinel: { count: 1 }\n");
-    const { code, out } = vedette(dir, "complete", "--", "connect", "");
+    const { code, out } = runVedetteSync(dir, "complete", "--", "connect", "");
     expect(code).toBe(0);
     expect(out).toBe("redis-master\t\nredis-slave-1\t\nredis-sentinel-1\t\n:4\n");
     expect(
-      vedette(cluster.dir, "complete", "--", "-f", "small/vedette.yaml", "start", "redis-slave-").out,
+      runVedetteSync(cluster.dir, "complete", "--", "-f", "small/vedette.yaml", "start", "redis-slave-").out,
     ).toBe("redis-slave-1\t\n:4\n");
-    expect(vedette(dir, "complete", "--", "-f", "broken.yaml", "connect", "").out).toBe(":4\n");
+    expect(runVedetteSync(dir, "complete", "--", "-f", "broken.yaml", "connect", "").out).toBe(":4\n");
   });
 
   it("works in bash, with or without the bash-completion package", () => {
@@ -440,15 +463,15 @@ describe("completion", () => {
       env: { PATH: process.env["PATH"] },
     });
     expect(out).toBe("redis-sentinel-1\nredis-sentinel-2\nredis-sentinel-3\n");
-    expect(typed("completion", "tcsh").code).toBe(2);
+    expect(runInSubprocess("completion", "tcsh").code).toBe(2);
   });
 });
 
 describe("service install", () => {
-  const hasVerify = existsSync("/usr/bin/systemd-analyze");
+  const hasSystemdAnalyze = existsSync("/usr/bin/systemd-analyze");
 
   it("prints the unit alone on stdout, and what to type on stderr", () => {
-    const { code, out, err } = typed("service", "install", "--print");
+    const { code, out, err } = runInSubprocess("service", "install", "--print");
     expect(code).toBe(0);
     expect(out).toContain(`ExecStart="${process.execPath}"`);
     expect(out).toMatch(/\[Install\]\nWantedBy=multi-user\.target\n$/);
@@ -456,11 +479,11 @@ describe("service install", () => {
   });
 
   // Where systemd is not installed nothing can judge the unit.
-  it.skipIf(!hasVerify)("writes a unit that systemd understands, also for a strange path", () => {
+  it.skipIf(!hasSystemdAnalyze)("writes a unit that systemd understands, also for a strange path", () => {
     const dir = join(cluster.dir, 'it\'s 100% "strange" $x');
     mkdirSync(dir);
     writeFileSync(join(dir, "vedette.yaml"), "name: strange\n");
-    expect(vedette(dir, "service", "install", "--out", cluster.dir).code).toBe(0);
+    expect(runVedetteSync(dir, "service", "install", "--out", cluster.dir).code).toBe(0);
     const unit = join(cluster.dir, "vedette-strange.service");
     const verify = execFileSync("sh", ["-c", 'systemd-analyze verify "$1" 2>&1', "sh", unit], {
       encoding: "utf8",

@@ -1,17 +1,17 @@
 import { beforeAll, expect, it } from "vitest";
-import { changingSoak } from "../kit/changing-soak.ts";
-import { importCompanionImages } from "../kit/docker-image.ts";
-import { dockerPlace } from "../kit/docker-place.ts";
+import { runReconfigSoak } from "../kit/changing-soak.ts";
+import { importAuxServiceImages } from "../kit/docker-image.ts";
+import { setUpDockerEngine } from "../kit/docker-place.ts";
 
 const rounds = Number(process.env["SOAK_CHANGES"] ?? 0);
 const roundMs = Number(process.env["SOAK_EVERY"] ?? 0) * 1_000;
-const kills = Number(process.env["SOAK_KILLS"] ?? 25) / 100;
+const killProbability = Number(process.env["SOAK_KILLS"] ?? 25) / 100;
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
 const runtime = process.env["SOAK_RUNTIME"] === "docker" ? "docker" : "local";
 if (rounds > 0 && runtime === "docker") {
-  const place = dockerPlace();
-  beforeAll(() => importCompanionImages(place.engine()));
+  const dockerEnv = setUpDockerEngine();
+  beforeAll(() => importAuxServiceImages(dockerEnv.engine()));
 }
 
 // Instead of the random kills of everything: `make soak SOAK_CHANGES=60`, in containers with SOAK_RUNTIME=docker, one a minute with
@@ -20,11 +20,19 @@ it.runIf(rounds > 0)(
   `loses no acknowledged write in ${rounds} changes of a running cluster (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
-    const say = (line: string) => void process.stdout.write(`${line}\n`);
-    const { acknowledged, changes } = await changingSoak({ seed, rounds, roundMs, kills, say, runtime });
-    const worst = (of: "gapMs" | "proxiedMs" | "redMs") => Math.max(...changes.map((each) => each[of]));
-    say(
-      `${acknowledged} writes acknowledged and none lost; no write for ${worst("gapMs")} ms, through the proxy ${worst("proxiedMs")} ms; not serving for ${worst("redMs")} ms`,
+    const log = (line: string) => void process.stdout.write(`${line}\n`);
+    const { acknowledged, changes } = await runReconfigSoak({
+      seed,
+      rounds,
+      roundMs,
+      killRate: killProbability,
+      log,
+      runtime,
+    });
+    const getMax = (field: "gapMs" | "proxiedMs" | "redMs") =>
+      Math.max(...changes.map((each) => each[field]));
+    log(
+      `${acknowledged} writes acknowledged and none lost; no write for ${getMax("gapMs")} ms, through the proxy ${getMax("proxiedMs")} ms; not serving for ${getMax("redMs")} ms`,
     );
     expect(acknowledged).toBeGreaterThan(0);
   },

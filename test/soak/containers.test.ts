@@ -1,6 +1,6 @@
 import { describe } from "vitest";
-import { CONTAINER_SCENARIOS, drillsInContainers } from "../kit/docker-drills.ts";
-import { isOnly } from "../kit/soak-mode.ts";
+import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../kit/docker-drills.ts";
+import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
 
 // `make test` practises those whose faults are made in another way in containers.
-describe.skipIf(isOnly)("every scenario", () => drillsInContainers(CONTAINER_SCENARIOS));
+describe.skipIf(isSpecificSoakSelected)("every scenario", () => defineDockerDrillTests(DOCKER_SCENARIO_IDS));

@@ -1,28 +1,28 @@
 import { expect, it } from "vitest";
-import { FAULTS, soakFailovers } from "../kit/failover-soak.ts";
+import { MASTER_FAULTS, runFailoverSoak } from "../kit/failover-soak.ts";
 
-const each = Number(process.env["SOAK_FAILOVERS"] ?? 0);
+const roundsPerFault = Number(process.env["SOAK_FAILOVERS"] ?? 0);
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
 // Instead of the random kills of everything: `make soak SOAK_FAILOVERS=50`.
-it.runIf(each > 0)(
-  `fails over once for each of ${each} kills, ${each} hangs and ${each} hang-then-kills (SOAK_SEED=${seed})`,
+it.runIf(roundsPerFault > 0)(
+  `fails over once for each of ${roundsPerFault} kills, ${roundsPerFault} hangs and ${roundsPerFault} hang-then-kills (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
-    const say = (line: string) => process.stdout.write(`${line}\n`);
-    const result = await soakFailovers({ seed, each, say });
-    for (const fault of FAULTS) {
-      const sorted = result.namedMs[fault].toSorted((a, b) => a - b);
+    const log = (line: string) => process.stdout.write(`${line}\n`);
+    const result = await runFailoverSoak({ seed, runsPerFault: roundsPerFault, log });
+    for (const fault of MASTER_FAULTS) {
+      const sorted = result.failoverMs[fault].toSorted((a, b) => a - b);
       const median = sorted[Math.floor(sorted.length / 2)];
-      say(
+      log(
         `${fault}: ${sorted.length} times, named after ${median} ms [${sorted[0]}-${sorted.at(-1)}] (median, least, most)`,
       );
-      expect(sorted).toHaveLength(each);
+      expect(sorted).toHaveLength(roundsPerFault);
     }
-    say(`0 double failovers; given up before: ${result.aborted.join(", ") || "none"}`);
-    say(JSON.stringify(result.causes, null, 1));
-    say(`spread after ${result.spreadMs.slice(0, 5).join(", ")} ms at most`);
-    say(`${result.confirmed} writes confirmed, none of them lost`);
+    log(`0 double failovers; given up before: ${result.aborted.join(", ") || "none"}`);
+    log(JSON.stringify(result.causes, null, 1));
+    log(`spread after ${result.propagationMs.slice(0, 5).join(", ")} ms at most`);
+    log(`${result.confirmed} writes confirmed, none of them lost`);
     expect(result.confirmed).toBeGreaterThan(0);
   },
 );

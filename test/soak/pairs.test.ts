@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { pairedCrashes } from "../kit/paired-crashes.ts";
+import { runDoubleCrashSoak } from "../kit/paired-crashes.ts";
 
 const rounds = Number(process.env["SOAK_PAIRS"] ?? 0);
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
@@ -12,15 +12,15 @@ it.runIf(rounds > 0)(
   `has a new master again after each of ${rounds} crashes of one that was just named (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
-    const say = (line: string) => process.stdout.write(`${line}\n`);
-    const pairs = await pairedCrashes({ seed, rounds, say, yaml: process.env["SOAK_YAML"] ?? "" });
+    const log = (line: string) => process.stdout.write(`${line}\n`);
+    const pairs = await runDoubleCrashSoak({ seed, rounds, log, yaml: process.env["SOAK_YAML"] ?? "" });
     const gaps = pairs.map(({ gapMs }) => gapMs).toSorted((a, b) => a - b);
-    say(`writes again after ${gaps[Math.floor(gaps.length / 2)]} ms [${gaps[0]}-${gaps.at(-1)}]`);
+    log(`writes again after ${gaps[Math.floor(gaps.length / 2)]} ms [${gaps[0]}-${gaps.at(-1)}]`);
     const slow = pairs.filter(({ gapMs }) => gapMs > 1_000);
-    for (const [at, { story }] of slow.entries()) {
-      const file = join(tmpdir(), `vedette-pair-${seed}-${at + 1}.txt`);
-      writeFileSync(file, story);
-      say(`longer than 1 s: ${file}`);
+    for (const [index, { timeline }] of slow.entries()) {
+      const file = join(tmpdir(), `vedette-pair-${seed}-${index + 1}.txt`);
+      writeFileSync(file, timeline);
+      log(`longer than 1 s: ${file}`);
     }
     expect(pairs).toHaveLength(rounds);
   },

@@ -1,33 +1,37 @@
 import { expect, it } from "vitest";
-import { SETTLE_DEADLINE_MS } from "../../src/operations/plans/plan-up.ts";
-import { STOP_DEADLINE_MS } from "../../src/operations/plans/plan-down.ts";
-import { down } from "../../src/operations/down.ts";
-import { reinit } from "../../src/operations/reinit.ts";
+import { SETTLE_TIMEOUT_MS } from "../../src/operations/plans/plan-up.ts";
+import { NODE_STOP_TIMEOUT_MS } from "../../src/operations/plans/plan-down.ts";
+import { bringClusterDown } from "../../src/operations/down.ts";
+import { reinitReplica } from "../../src/operations/reinit.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
-import { isOnly } from "../kit/soak-mode.ts";
+import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
 
 /** Of a key, read or written: µs. */
-const DELAY = 2_000;
+const KEY_DELAY_US = 2_000;
 /** Reading, copying or saving them all takes longer than anything may stand still. */
-const KEYS = Math.ceil((Math.max(SETTLE_DEADLINE_MS, STOP_DEADLINE_MS) * 1.2 * 1000) / DELAY);
+const KEY_COUNT = Math.ceil((Math.max(SETTLE_TIMEOUT_MS, NODE_STOP_TIMEOUT_MS) * 1.2 * 1000) / KEY_DELAY_US);
 
-it.skipIf(isOnly)(
+it.skipIf(isSpecificSoakSelected)(
   "saves, reads and copies that outlast every deadline come to their end",
   { timeout: 0 },
   async () => {
-    const slow = `appendonly: no, save: "", key-load-delay: ${DELAY}, rdb-key-save-delay: ${DELAY}`;
-    const cluster = await LiveCluster.started(`redis: { port: BASE, replicas: 1, config: { ${slow} } }\n`, {
-      steward: true,
-    });
+    const slowConfig = `appendonly: no, save: "", key-load-delay: ${KEY_DELAY_US}, rdb-key-save-delay: ${KEY_DELAY_US}`;
+    const cluster = await LiveCluster.createAndStart(
+      `redis: { port: BASE, replicas: 1, config: { ${slowConfig} } }\n`,
+      {
+        supervisor: true,
+      },
+    );
     try {
-      const fill = `for i = 1, ${KEYS} do redis.call('SET', i, i) end`;
+      const fill = `for i = 1, ${KEY_COUNT} do redis.call('SET', i, i) end`;
       await cluster.call("redis-master", "EVAL", fill, "0");
-      await down(cluster.ctx, false);
-      await cluster.up({ steward: true });
-      await reinit(cluster.ctx, { node: "redis-slave-1", keep: true });
-      await cluster.settled();
-      for (const node of cluster.redis()) expect(await cluster.call(node, "DBSIZE")).toBe(KEYS);
-      expect(cluster.notes.join("\n")).toMatch(
+      await bringClusterDown(cluster.ctx, false);
+      await cluster.up({ supervisor: true });
+      await reinitReplica(cluster.ctx, { node: "redis-slave-1", keepOldData: true });
+      await cluster.waitForConvergence();
+      for (const node of cluster.listDataNodeIds())
+        expect(await cluster.call(node, "DBSIZE")).toBe(KEY_COUNT);
+      expect(cluster.messages.join("\n")).toMatch(
         /redis-slave-1 saves its data: \d+ kB[\s\S]*reads its data: \d+ %/,
       );
     } finally {

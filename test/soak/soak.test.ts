@@ -1,24 +1,29 @@
 import { expect, it } from "vitest";
-import { isOnly } from "../kit/soak-mode.ts";
-import { soak } from "../kit/soak.ts";
+import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
+import { runFaultSoak } from "../kit/soak.ts";
 
 const minutes = Number(process.env["SOAK_MINUTES"] ?? 10);
 const rounds = Number(process.env["SOAK_ROUNDS"] ?? 0);
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
-it.skipIf(isOnly)(
+it.skipIf(isSpecificSoakSelected)(
   `survives random faults ${rounds > 0 ? `${rounds} times` : `for ${minutes} minutes`} (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
-    const say = (line: string) => void process.stdout.write(`${line}\n`);
+    const log = (line: string) => void process.stdout.write(`${line}\n`);
     const faults = process.env["SOAK_MASTERS_ONLY"] === undefined ? "hard" : "masters";
-    const result = await soak({ seed, until: rounds > 0 ? { faults: rounds } : { minutes }, faults, say });
-    const { acknowledged, confirmed, lostUnconfirmed, second, longestGapMs } = result;
-    say(
+    const result = await runFaultSoak({
+      seed,
+      limit: rounds > 0 ? { faults: rounds } : { minutes },
+      faults,
+      log,
+    });
+    const { acknowledged, confirmed, lostUnconfirmed, staleMaster, longestGapMs } = result;
+    log(
       `${result.faults.length} faults, ${acknowledged} writes acknowledged, ${confirmed} confirmed and none of them lost, ${lostUnconfirmed} unconfirmed lost`,
     );
-    say(`${second.writes} writes by a second master, within ${second.ms} ms at most`);
-    say(`writes came back by themselves each time, after ${longestGapMs} ms at most`);
+    log(`${staleMaster.writes} writes by a second master, within ${staleMaster.ms} ms at most`);
+    log(`writes came back by themselves each time, after ${longestGapMs} ms at most`);
     expect(result.faults.length).toBeGreaterThan(0);
     expect(result.confirmed).toBeGreaterThan(0);
   },

@@ -1,35 +1,39 @@
 import { VedetteError } from "../../errors.ts";
-import { allowScriptsVerb, userReports, type UserReport } from "../../operations/security/acl.ts";
-import { wayOut } from "../../topology/apply-way.ts";
-import type { User } from "../../topology/users.ts";
-import { carryOut } from "../carry-out.ts";
+import {
+  allowScriptsOperation,
+  buildAclUserReports,
+  type AclUserReport,
+} from "../../operations/security/acl.ts";
+import { getDriftAdvice } from "../../topology/apply-way.ts";
+import type { AclUser } from "../../topology/users.ts";
+import { runOperationInCli } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { json } from "../io.ts";
-import { open } from "../open.ts";
-import type { Colours } from "../print/colours.ts";
-import { table, WIDTH, wrap } from "../print/table.ts";
+import { printJson } from "../io.ts";
+import { openContext } from "../open.ts";
+import type { Colors } from "../print/colours.ts";
+import { renderTable, TERMINAL_WIDTH, wrapText } from "../print/table.ts";
 
-export async function run(invocation: Invocation): Promise<number> {
+export async function runAclCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const ctx = open(io, options);
+  const ctx = openContext(io, options);
   const { application } = ctx.topology.security;
   if (options.allowScripts === true)
-    return carryOut(invocation, ctx, allowScriptsVerb, null, {
+    return runOperationInCli(invocation, ctx, allowScriptsOperation, null, {
       result: ({ changed }) =>
         `${application.name} may run ${changed ? "scripts again" : "what vedette.yaml says already"}`,
     });
-  const elsewhere = await ctx.runtime.addressDrift();
-  if (elsewhere !== null)
-    throw new VedetteError(`asking who may do what at ${ctx.topology.name}: ${elsewhere}`, {
-      next: wayOut(elsewhere),
+  const addressDrift = await ctx.runtime.describeAddressDrift();
+  if (addressDrift !== null)
+    throw new VedetteError(`asking who may do what at ${ctx.topology.name}: ${addressDrift}`, {
+      next: getDriftAdvice(addressDrift),
     });
-  const users = await userReports(ctx);
-  if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, users });
-  else io.out(printUsers(users, io.colours));
+  const users = await buildAclUserReports(ctx);
+  if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, users });
+  else io.out(renderUsers(users, io.colors));
   return 0;
 }
 
-const WHO: Record<User, string> = {
+const USER_DESCRIPTIONS: Record<AclUser, string> = {
   operator: "Vedette itself: commands and its supervisor (steward)",
   application: "your application",
   replication: "replicas, at their master",
@@ -39,40 +43,40 @@ const WHO: Record<User, string> = {
 };
 
 /** The users, what the nodes let each of them do, and the rules behind it. */
-function printUsers(users: readonly UserReport[], colours: Colours): string {
-  const who = table(
+function renderUsers(users: readonly AclUserReport[], colors: Colors): string {
+  const userTable = renderTable(
     ["USER", "WHO"],
-    users.map(({ user, name }) => [colours.bold(name), WHO[user]]),
+    users.map(({ user, name }) => [colors.bold(name), USER_DESCRIPTIONS[user]]),
   );
   const rules = users.flatMap(({ name, rules, sentinelRules }) => [
     `user ${name} ${rules.join(" ")}`,
     ...(sentinelRules === null ? [] : [`  at Sentinels: ${sentinelRules.join(" ")}`]),
   ]);
   return [
-    ...who,
+    ...userTable,
     "Nobody comes in without a name: the user default is off.",
     "",
-    ...matrix(users),
+    ...renderPermissionMatrix(users),
     "",
-    ...rules.flatMap(wrapped).map((line) => colours.dim(line)),
+    ...rules.flatMap(wrapWithIndent).map((line) => colors.dim(line)),
     "",
   ].join("\n");
 }
 
 /** As a list: what does not fit goes on below, further in. */
-function wrapped(line: string): string[] {
-  const inset = /^ */.exec(line)?.[0] ?? "";
-  const [first = "", ...others] = wrap(line.trim(), WIDTH - inset.length - 4);
-  return [`${inset}${first}`, ...others.map((each) => `${inset}    ${each}`)];
+function wrapWithIndent(line: string): string[] {
+  const indent = /^ */.exec(line)?.[0] ?? "";
+  const [first = "", ...others] = wrapText(line.trim(), TERMINAL_WIDTH - indent.length - 4);
+  return [`${indent}${first}`, ...others.map((each) => `${indent}    ${each}`)];
 }
 
-function matrix(users: readonly UserReport[]): string[] {
+function renderPermissionMatrix(users: readonly AclUserReport[]): string[] {
   const [first] = users;
   if (first?.permissions == null) return ["Permissions are shown only when a node of Redis 7 is up."];
   const columns = ["MAY", ...users.map(({ name }) => name)];
-  const rows = first.permissions.map(({ command }, at) => [
+  const rows = first.permissions.map(({ command }, index) => [
     command,
-    ...users.map(({ permissions }) => (permissions?.[at]?.allowed === true ? "yes" : "-")),
+    ...users.map(({ permissions }) => (permissions?.[index]?.allowed === true ? "yes" : "-")),
   ]);
-  return table(columns, rows);
+  return renderTable(columns, rows);
 }

@@ -1,29 +1,29 @@
 import prettyBytes from "pretty-bytes";
-import { adoptVerb, type Adopted, type AdoptRequest } from "../../operations/adopt/adopt.ts";
-import { formatEndReport } from "../../operations/adopt/end-report.ts";
+import { adoptOperation, type AdoptResult, type AdoptRequest } from "../../operations/adopt/adopt.ts";
+import { formatAdoptionReport } from "../../operations/adopt/end-report.ts";
 import { parseAddressList } from "../../operations/adopt/peers.ts";
-import { keysOf } from "../../operations/adopt/why-not.ts";
+import { formatKeyCount } from "../../operations/adopt/why-not.ts";
 import type { AdoptPlan } from "../../operations/plans/plan-adopt.ts";
 import { UsageError } from "../../errors.ts";
-import { carryOut } from "../carry-out.ts";
+import { runOperationInCli } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { open } from "../open.ts";
-import { formatPreflight, parseAccepted, reportPreflightRefusal } from "../preflight.ts";
-import { printSteps } from "../print/steps.ts";
-import type { Colours } from "../print/colours.ts";
+import { openContext } from "../open.ts";
+import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "../preflight.ts";
+import { renderPlanSteps } from "../print/steps.ts";
+import type { Colors } from "../print/colours.ts";
 
-type Way = AdoptRequest["do"];
+type AdoptAction = AdoptRequest["do"];
 
-export async function run(invocation: Invocation): Promise<number> {
+export async function runAdoptCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [server = null] = args;
-  const ways: Way[] = [
+  const actions: AdoptAction[] = [
     ...(server === null ? [] : ["copy" as const]),
     ...(options.back === true ? ["back" as const] : []),
     ...(options.finish === true ? ["finish" as const] : []),
   ];
-  const [way, another] = ways;
-  if (way === undefined || another !== undefined)
+  const [action, extraAction] = actions;
+  if (action === undefined || extraAction !== undefined)
     throw new UsageError("adopt takes a server (HOST:PORT), or --back, or --finish");
   // As redis-cli takes it: an argument could be read by everybody on the machine.
   const password = process.env["REDISCLI_AUTH"] || null;
@@ -35,44 +35,53 @@ export async function run(invocation: Invocation): Promise<number> {
       typeof options.replicas === "string" ? options.replicas : undefined,
     ),
   };
-  if (way !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
+  if (action !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
     throw new UsageError("--sentinels and --replicas apply only to vedette adopt HOST:PORT");
-  const reopen = () => open(io, options);
+  const reopen = () => openContext(io, options);
   const request = {
-    do: way,
+    do: action,
     server,
     login: { username, password },
     peers,
     reopen,
-    accept: parseAccepted(options),
+    accept: parseAcceptedRisks(options),
   };
   const ctx = reopen();
-  const command = carryOut(invocation, ctx, adoptVerb, request, {
-    plan: (plan, colours) =>
+  const command = runOperationInCli(invocation, ctx, adoptOperation, request, {
+    plan: (plan, colors) =>
       [
         ...(plan.preflight === undefined ? [] : [formatPreflight(plan.preflight)]),
-        ...(options.dryRun === true ? [printPlan(plan, way, colours)] : []),
+        ...(options.dryRun === true ? [renderAdoptPlan(plan, action, colors)] : []),
       ].join("\n"),
-    result: (done) => [tell(done, way), ...formatEndReport(done)].join("\n"),
-    failed: ({ problems }) => problems.length > 0,
+    result: (result) => [renderAdoptResult(result, action), ...formatAdoptionReport(result)].join("\n"),
+    hasFailed: ({ problems }) => problems.length > 0,
   });
   return reportPreflightRefusal(invocation, ctx.topology.name, command);
 }
 
-function printPlan({ server, keys, bytes, steps }: AdoptPlan, way: Way, colours: Colours): string {
-  const holds =
+function renderAdoptPlan(
+  { server, keys, bytes, steps }: AdoptPlan,
+  action: AdoptAction,
+  colors: Colors,
+): string {
+  const sizeLine =
     keys === null
       ? ""
-      : `${server} holds ${keysOf(keys)}${bytes === null ? "" : ` in ${prettyBytes(bytes)}`}\n`;
-  return holds + printSteps(way === "copy" ? `adopt ${server}` : `adopt --${way}`, steps, colours);
+      : `${server} holds ${formatKeyCount(keys)}${bytes === null ? "" : ` in ${prettyBytes(bytes)}`}\n`;
+  return (
+    sizeLine + renderPlanSteps(action === "copy" ? `adopt ${server}` : `adopt --${action}`, steps, colors)
+  );
 }
 
-function tell({ server, master, keys, seconds, problems }: Adopted, way: Way): string {
-  if (way === "finish") return `${server} is forgotten`;
+function renderAdoptResult(
+  { server, master, keys, seconds, problems }: AdoptResult,
+  action: AdoptAction,
+): string {
+  if (action === "finish") return `${server} is forgotten`;
   if (master !== server && problems.length > 0) return `${server} is detached from the cluster`;
   if (master !== server) return `${server} is as it was, and ${master ?? "nobody"} is master here`;
   return [
-    `${server} is the master, and all nodes copy it, after ${seconds.toFixed(1)} s${keys === null ? "" : `: ${keysOf(keys.there)} there, ${keys.here} here`}`,
+    `${server} is the master, and all nodes copy it, after ${seconds.toFixed(1)} s${keys === null ? "" : `: ${formatKeyCount(keys.external)} there, ${keys.cluster} here`}`,
     "",
     "  vedette connect-info    what clients are to be told: the Sentinels lead them there, and follow the master when it moves",
     "  vedette switchover      makes a node of the cluster master; writes wait for less than a second",

@@ -1,27 +1,29 @@
-import { alertsJson, clusterAlerts } from "../../operations/monitoring/prometheus.ts";
-import { testAlert } from "../../operations/monitoring/test-alert.ts";
-import { alertmanagerPassword } from "../../runtimes/state/companion-files.ts";
-import { deliveriesJson } from "../../operations/monitoring/deliveries.ts";
+import { toAlertsJson, fetchClusterAlerts } from "../../operations/monitoring/prometheus.ts";
+import { sendTestAlert } from "../../operations/monitoring/test-alert.ts";
+import { getAlertmanagerPassword } from "../../runtimes/state/companion-files.ts";
+import { toDeliveriesJson } from "../../operations/monitoring/deliveries.ts";
 import type { Invocation } from "../command.ts";
-import { interruptible, json } from "../io.ts";
-import { openAnyway } from "../open.ts";
-import { printAlerts, printDeliveries } from "../print/alerts.ts";
+import { createInterruptSignal, printJson } from "../io.ts";
+import { openLenientContext } from "../open.ts";
+import { renderAlerts, renderAlertDeliveries } from "../print/alerts.ts";
 
 /** Fails while an alert that is more than information fires; with `--test`, when one does not reach everybody. */
-export async function run({ io, options }: Invocation): Promise<number> {
-  const ctx = openAnyway(io, options);
+export async function runAlertsCommand({ io, options }: Invocation): Promise<number> {
+  const ctx = openLenientContext(io, options);
   if (options.test) {
     const { name, stateDir } = ctx.topology;
-    const signal = interruptible(io, `sending a test alert of ${name}`);
-    const deliveries = await testAlert(ctx, () => alertmanagerPassword(stateDir), signal);
-    if (options.json) json(io, deliveriesJson(name, deliveries));
-    else io.out(printDeliveries(deliveries, io.colours));
+    const signal = createInterruptSignal(io, `sending a test alert of ${name}`);
+    const deliveries = await sendTestAlert(ctx, () => getAlertmanagerPassword(stateDir), signal);
+    if (options.json) printJson(io, toDeliveriesJson(name, deliveries));
+    else io.out(renderAlertDeliveries(deliveries, io.colors));
     return deliveries.every(({ state }) => state === "delivered") ? 0 : 1;
   }
-  const alerts = await clusterAlerts(ctx);
+  const alerts = await fetchClusterAlerts(ctx);
   const now = Date.now();
-  if (options.json) json(io, alertsJson(ctx.topology.name, alerts, now));
-  else io.out(printAlerts(alerts, now, io.colours));
-  const grave = alerts.some(({ state, labels }) => state === "firing" && labels["severity"] !== "info");
-  return grave ? 1 : 0;
+  if (options.json) printJson(io, toAlertsJson(ctx.topology.name, alerts, now));
+  else io.out(renderAlerts(alerts, now, io.colors));
+  const hasSeriousAlert = alerts.some(
+    ({ state, labels }) => state === "firing" && labels["severity"] !== "info",
+  );
+  return hasSeriousAlert ? 1 : 0;
 }

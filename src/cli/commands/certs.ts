@@ -1,85 +1,89 @@
-import { CERTIFICATE_NOTICE_MS } from "../../cluster/judge/certificates.ts";
+import { CERTIFICATE_EXPIRY_WARNING_MS } from "../../cluster/judge/certificates.ts";
 import {
-  certificateReports,
-  renewVerb,
+  buildCertificateReports,
+  renewCertificatesOperation,
   type CertificateReport,
 } from "../../operations/security/certificates.ts";
 import type { Topology } from "../../topology/model.ts";
-import { placeOf } from "../../topology/security.ts";
+import { describeTlsFileLocation } from "../../topology/security.ts";
 import { DAY_MS } from "../../topology/units.ts";
-import { carryOut } from "../carry-out.ts";
+import { runOperationInCli } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { json } from "../io.ts";
-import { open, openToStart } from "../open.ts";
-import type { Colours } from "../print/colours.ts";
-import { printSteps } from "../print/steps.ts";
-import { table, right } from "../print/table.ts";
+import { printJson } from "../io.ts";
+import { openContext, openContextForStart } from "../open.ts";
+import type { Colors } from "../print/colours.ts";
+import { renderPlanSteps } from "../print/steps.ts";
+import { renderTable, alignRight } from "../print/table.ts";
 
 /** Fails when one of them has to be renewed. */
-export async function show({ io, options }: Invocation): Promise<number> {
-  const ctx = open(io, options);
-  const all = await certificateReports(ctx);
+export async function runCertsShowCommand({ io, options }: Invocation): Promise<number> {
+  const ctx = openContext(io, options);
+  const reports = await buildCertificateReports(ctx);
   const now = ctx.clock.now();
-  const iso = (time: number) => new Date(time).toISOString();
-  const certificates = all.map(({ from, until, shownUntil, ...rest }) => ({
+  const toIso = (time: number) => new Date(time).toISOString();
+  const certificates = reports.map(({ notBefore, notAfter, servedUntil, ...rest }) => ({
     ...rest,
-    from: iso(from),
-    until: iso(until),
-    shownUntil: shownUntil === null ? null : iso(shownUntil),
+    from: toIso(notBefore),
+    until: toIso(notAfter),
+    shownUntil: servedUntil === null ? null : toIso(servedUntil),
   }));
-  if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, certificates });
-  else io.out(printCertificates(ctx.topology, all, now, io.colours));
-  return all.every(
-    ({ until, shownUntil }) => Math.min(until, shownUntil ?? until) - now > CERTIFICATE_NOTICE_MS,
+  if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, certificates });
+  else io.out(renderCertificates(ctx.topology, reports, now, io.colors));
+  return reports.every(
+    ({ notAfter, servedUntil }) =>
+      Math.min(notAfter, servedUntil ?? notAfter) - now > CERTIFICATE_EXPIRY_WARNING_MS,
   )
     ? 0
     : 1;
 }
 
-export async function renew(invocation: Invocation): Promise<number> {
+export async function runCertsRenewCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const ctx = options.dryRun ? open(io, options) : await openToStart(io, options);
-  return carryOut(invocation, ctx, renewVerb, null, {
-    plan: ({ steps }, colours) => printSteps("certs renew", steps, colours),
-    result: () => `every node shows ${shownNow(ctx.topology)}. See until when: vedette certs show`,
+  const ctx = options.dryRun ? openContext(io, options) : await openContextForStart(io, options);
+  return runOperationInCli(invocation, ctx, renewCertificatesOperation, null, {
+    plan: ({ steps }, colors) => renderPlanSteps("certs renew", steps, colors),
+    result: () =>
+      `every node shows ${describeServedCertificate(ctx.topology)}. See until when: vedette certs show`,
   });
 }
 
-function shownNow({ security: { tls } }: Topology): string {
-  return tls?.own == null ? "its new certificate" : `what is in ${placeOf(tls, tls.own.cert)} now`;
+function describeServedCertificate({ security: { tls } }: Topology): string {
+  return tls?.own == null
+    ? "its new certificate"
+    : `what is in ${describeTlsFileLocation(tls, tls.own.cert)} now`;
 }
 
 /** The holders of certificates, until when each is valid, and whether a node shows another one than it has. */
-function printCertificates(
+function renderCertificates(
   { security: { tls } }: Topology,
-  all: readonly CertificateReport[],
+  reports: readonly CertificateReport[],
   now: number,
-  colours: Colours,
+  colors: Colors,
 ): string {
-  const rows = all.map(({ who, until, shownUntil, hosts }) => {
-    const days = Math.floor((until - now) / DAY_MS);
-    const left = until - now > CERTIFICATE_NOTICE_MS ? `${days} d` : colours.red(`${days} d`);
+  const rows = reports.map(({ who, notAfter, servedUntil, hosts }) => {
+    const days = Math.floor((notAfter - now) / DAY_MS);
+    const daysLeft = notAfter - now > CERTIFICATE_EXPIRY_WARNING_MS ? `${days} d` : colors.red(`${days} d`);
     return [
       who,
-      new Date(until).toISOString().slice(0, 10),
-      left,
-      inForce(until, shownUntil),
+      new Date(notAfter).toISOString().slice(0, 10),
+      daysLeft,
+      formatServedState(notAfter, servedUntil),
       hosts.join(" "),
     ];
   });
-  const columns = ["WHOSE", "VALID UNTIL", right("LEFT"), "IN FORCE", { title: "FOR", optional: true }];
-  const [authority] = all;
-  const tail =
-    authority === undefined
+  const columns = ["WHOSE", "VALID UNTIL", alignRight("LEFT"), "IN FORCE", { title: "FOR", optional: true }];
+  const [ca] = reports;
+  const footer =
+    ca === undefined
       ? []
-      : ["", `clients trust ${tls === null ? authority.file : placeOf(tls, authority.file)}`, ""];
-  return [...table(columns, rows), ...tail].join("\n");
+      : ["", `clients trust ${tls === null ? ca.file : describeTlsFileLocation(tls, ca.file)}`, ""];
+  return [...renderTable(columns, rows), ...footer].join("\n");
 }
 
 /** Seconds are all that a certificate has. */
-function inForce(until: number, shownUntil: number | null): string {
-  if (shownUntil === null) return "-";
-  return Math.abs(until - shownUntil) < 1_000
+function formatServedState(fileExpiry: number, servedExpiry: number | null): string {
+  if (servedExpiry === null) return "-";
+  return Math.abs(fileExpiry - servedExpiry) < 1_000
     ? "yes"
-    : `another one, until ${new Date(shownUntil).toISOString().slice(0, 10)}`;
+    : `another one, until ${new Date(servedExpiry).toISOString().slice(0, 10)}`;
 }

@@ -1,28 +1,32 @@
 import { UsageError } from "../../errors.ts";
-import { connectInfoJson, connectInfo, type ConnectInfo } from "../../operations/inspect/connect-info.ts";
-import { CLIENTS } from "../../render/clients/catalog.ts";
+import {
+  toConnectInfoJson,
+  fetchConnectInfo,
+  type ConnectInfo,
+} from "../../operations/inspect/connect-info.ts";
+import { CLIENT_SNIPPETS } from "../../render/clients/catalog.ts";
 import type { Invocation } from "../command.ts";
-import { json } from "../io.ts";
-import { openAnyway } from "../open.ts";
-import { clientNotes, printConnectInfo } from "../print/connect-info.ts";
+import { printJson } from "../io.ts";
+import { openLenientContext } from "../open.ts";
+import { getConnectInfoWarnings, renderConnectInfo } from "../print/connect-info.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
-  const wanted = options.client === undefined ? null : clientNamed(options.client);
-  const info: ConnectInfo = await connectInfo(openAnyway(io, options));
+export async function runConnectInfoCommand({ io, options }: Invocation): Promise<number> {
+  const client = options.client === undefined ? null : requireClientGuide(options.client);
+  const info: ConnectInfo = await fetchConnectInfo(openLenientContext(io, options));
   if (options.json) {
-    json(io, connectInfoJson(info, wanted));
+    printJson(io, toConnectInfoJson(info, client));
     return 0;
   }
   // Beside the code, which goes into a file.
-  for (const note of clientNotes(info)) io.note(note);
-  io.out(wanted === null ? printConnectInfo(info, io.colours) : wanted.render(info.cluster));
+  for (const note of getConnectInfoWarnings(info)) io.log(note);
+  io.out(client === null ? renderConnectInfo(info, io.colors) : client.render(info.cluster));
   return 0;
 }
 
-function clientNamed(name: string) {
-  const client = CLIENTS.find((each) => each.name === name);
+function requireClientGuide(name: string) {
+  const client = CLIENT_SNIPPETS.find((each) => each.name === name);
   if (client !== undefined) return client;
   throw new UsageError(`reading --client ${name}: there is no such client`, {
-    next: `it takes ${CLIENTS.map((each) => each.name).join(", ")}`,
+    next: `it takes ${CLIENT_SNIPPETS.map((each) => each.name).join(", ")}`,
   });
 }

@@ -1,36 +1,44 @@
 import { UsageError } from "../../errors.ts";
-import { chooseNode, type NodeRequest } from "../../operations/inspect/choose-node.ts";
+import { selectConnectionTarget, type NodeSelector } from "../../operations/inspect/choose-node.ts";
 import { requireNode } from "../../operations/context.ts";
-import { look } from "../../operations/look.ts";
-import { allNodes, type Topology } from "../../topology/model.ts";
+import { observeCluster } from "../../operations/look.ts";
+import { listAllNodes, type Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
-import { open } from "../open.ts";
-import { handOver, redisCli } from "../redis-cli.ts";
+import { openContext } from "../open.ts";
+import { runRedisCli, buildRedisCliCommand } from "../redis-cli.ts";
 
-export async function connect(invocation: Invocation): Promise<number> {
-  return connectTo(invocation, (topology) => wishOf(topology, invocation.args[0], invocation.options.role));
+export async function runConnectCommand(invocation: Invocation): Promise<number> {
+  return connectToNode(invocation, (topology) =>
+    parseNodeRequest(topology, invocation.args[0], invocation.options.role),
+  );
 }
 
-export async function connectMaster(invocation: Invocation): Promise<number> {
-  return connectTo(invocation, () => ({ role: "master" }));
+export async function runConnectMasterCommand(invocation: Invocation): Promise<number> {
+  return connectToNode(invocation, () => ({ role: "master" }));
 }
 
 /** Says whom it connects to and what that node is now, and hands over to redis-cli. */
-async function connectTo(
-  { io, options, rest }: Invocation,
-  wishIn: (topology: Topology) => NodeRequest,
+async function connectToNode(
+  { io, options, passthroughArgs }: Invocation,
+  getRequest: (topology: Topology) => NodeSelector,
 ): Promise<number> {
-  const ctx = open(io, options);
-  const request = wishIn(ctx.topology);
-  const chosen = chooseNode(ctx.topology, await look(ctx), request);
-  io.note(chosen.sentence);
+  const ctx = openContext(io, options);
+  const request = getRequest(ctx.topology);
+  const selected = selectConnectionTarget(ctx.topology, await observeCluster(ctx), request);
+  io.log(selected.description);
   const terminal = process.stdin.isTTY && process.stdout.isTTY;
-  const program = await ctx.runtime.program("redis-cli", { terminal });
-  return handOver(redisCli(program, requireNode(ctx.topology, chosen.node), ctx.access, rest));
+  const binary = await ctx.runtime.resolveBinary("redis-cli", { terminal });
+  return runRedisCli(
+    buildRedisCliCommand(binary, requireNode(ctx.topology, selected.node), ctx.access, passthroughArgs),
+  );
 }
 
-function wishOf(topology: Topology, node: string | undefined, role: string | undefined): NodeRequest {
-  const names = allNodes(topology)
+function parseNodeRequest(
+  topology: Topology,
+  node: string | undefined,
+  role: string | undefined,
+): NodeSelector {
+  const names = listAllNodes(topology)
     .map(({ id }) => id)
     .join(", ");
   if (node !== undefined && role !== undefined) {

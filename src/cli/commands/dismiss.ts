@@ -1,18 +1,18 @@
-import { dismissVerb, type DismissRequest } from "../../operations/dismiss.ts";
-import { carryOut } from "../carry-out.ts";
+import { dismissOperation, type DismissRequest } from "../../operations/dismiss.ts";
+import { runOperationInCli } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { open } from "../open.ts";
-import { whoAmI } from "../who.ts";
+import { openContext } from "../open.ts";
+import { getCurrentUser } from "../who.ts";
 
-export async function run(invocation: Invocation): Promise<number> {
+export async function runDismissCommand(invocation: Invocation): Promise<number> {
   const { io, options, args } = invocation;
   const [code = ""] = args;
   const request: DismissRequest = {
     code: code.toUpperCase(),
     reason: options.undo === true ? null : (options.reason ?? "").replace(/\s+/g, " ").trim(),
-    by: whoAmI(),
+    by: getCurrentUser(),
   };
-  return carryOut(invocation, open(io, options), dismissVerb, request, {
+  return runOperationInCli(invocation, openContext(io, options), dismissOperation, request, {
     result: () =>
       request.reason === null
         ? `${request.code} is told again`

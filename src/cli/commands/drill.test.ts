@@ -2,55 +2,55 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { silentIo } from "../../../test/kit/cli.ts";
-import { SCENARIOS } from "../../operations/drill/scenarios.ts";
+import { createSilentIo } from "../../../test/kit/cli.ts";
+import { DRILL_SCENARIOS } from "../../operations/drill/scenarios.ts";
 import type { Io } from "../io.ts";
-import { main } from "../main.ts";
+import { runCli } from "../main.ts";
 
 let dir: string;
-let out: string;
-let notes: string;
+let stdout: string;
+let stderr: string;
 let io: Io;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "vedette-drill-"));
-  out = notes = "";
+  stdout = stderr = "";
   io = {
-    ...silentIo(),
-    out: (text) => void (out += text),
-    note: (text) => void (notes += `${text}\n`),
+    ...createSilentIo(),
+    out: (text) => void (stdout += text),
+    log: (text) => void (stderr += `${text}\n`),
   };
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-function drill(topology: string, ...args: string[]): Promise<number> {
+function runDrillCli(configText: string, ...args: string[]): Promise<number> {
   const file = join(dir, "vedette.yaml");
-  writeFileSync(file, topology);
-  return main(["drill", ...args, "-f", file], io);
+  writeFileSync(file, configText);
+  return runCli(["drill", ...args, "-f", file], io);
 }
 
 describe("vedette drill", () => {
   it("on production wants the name typed, whatever --yes says", async () => {
-    expect(await drill("production: true\n", "kill", "--yes")).toBe(2);
-    expect(notes).toMatch(
+    expect(await runDrillCli("production: true\n", "kill", "--yes")).toBe(2);
+    expect(stderr).toMatch(
       /mymaster is marked as production, and drill kill makes it fail; --sandbox practises on a/,
     );
-    expect(notes).toMatch(/--yes does not do here: type the command at a terminal; nothing was touched/);
+    expect(stderr).toMatch(/--yes does not do here: type the command at a terminal; nothing was touched/);
     expect(existsSync(join(dir, ".vedette"))).toBe(false);
   });
 
   it("asks elsewhere, and without anybody to ask wants --yes", async () => {
-    expect(await drill("", "all")).toBe(2);
-    expect(notes).toMatch(/there is no terminal to ask at/);
+    expect(await runDrillCli("", "all")).toBe(2);
+    expect(stderr).toMatch(/there is no terminal to ask at/);
   });
 
   it("lists what can be practised", async () => {
-    expect(await drill("", "--list")).toBe(0);
-    for (const { id, title } of SCENARIOS) expect(out).toMatch(new RegExp(`^${id} +${title}$`, "m"));
-    expect(Math.max(...out.split("\n").map((line) => line.length))).toBeLessThanOrEqual(100);
-    out = "";
-    expect(await drill("", "--list", "--json", "-")).toBe(0);
-    expect(JSON.parse(out).scenarios).toHaveLength(SCENARIOS.length);
+    expect(await runDrillCli("", "--list")).toBe(0);
+    for (const { id, title } of DRILL_SCENARIOS) expect(stdout).toMatch(new RegExp(`^${id} +${title}$`, "m"));
+    expect(Math.max(...stdout.split("\n").map((line) => line.length))).toBeLessThanOrEqual(100);
+    stdout = "";
+    expect(await runDrillCli("", "--list", "--json", "-")).toBe(0);
+    expect(JSON.parse(stdout).scenarios).toHaveLength(DRILL_SCENARIOS.length);
   });
 
   it.each([
@@ -59,7 +59,7 @@ describe("vedette drill", () => {
     [["kill", "--runs", "0"], /reading --runs 0/],
     [["kill", "--runs", "2.5"], /reading --runs 2.5/],
   ])("refuses %j", async (args, text) => {
-    expect(await drill("", ...args, "--yes")).toBe(2);
-    expect(notes).toMatch(text);
+    expect(await runDrillCli("", ...args, "--yes")).toBe(2);
+    expect(stderr).toMatch(text);
   });
 });

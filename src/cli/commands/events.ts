@@ -1,31 +1,31 @@
 import { EventStream } from "../../operations/events/event-stream.ts";
-import { eventJson, type ClusterEvent } from "../../operations/events/cluster-event.ts";
-import { votersOf } from "../../operations/events/sentinel-events.ts";
+import { formatEventJson, type ClusterEvent } from "../../operations/events/cluster-event.ts";
+import { fetchSentinelVoterIds } from "../../operations/events/sentinel-events.ts";
 import type { Invocation } from "../command.ts";
-import { noteForeign } from "../foreign-note.ts";
-import { openAnyway } from "../open.ts";
-import { eventPrinter, isWorthReading } from "../print/events.ts";
-import { readSpan } from "../span.ts";
-import { untilInterrupted } from "../io.ts";
+import { warnAboutForeignNodes } from "../foreign-note.ts";
+import { openLenientContext } from "../open.ts";
+import { createEventFormatter, createEventNoiseFilter } from "../print/events.ts";
+import { parseHistoryRange } from "../span.ts";
+import { createStopSignal } from "../io.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
+export async function runEventsCommand({ io, options }: Invocation): Promise<number> {
   const follow = options.follow === true;
-  const { count, since } = readSpan(options, Date.now());
-  const ctx = openAnyway(io, options);
-  await noteForeign(io, ctx);
-  const signal = follow ? untilInterrupted() : null;
+  const { count, since } = parseHistoryRange(options, Date.now());
+  const ctx = openLenientContext(io, options);
+  await warnAboutForeignNodes(io, ctx);
+  const signal = follow ? createStopSignal() : null;
   const stream = new EventStream(ctx);
-  const names = { topology: ctx.topology, voters: await votersOf(ctx) };
-  const print = options.json ? eventJson : eventPrinter(names, io.colours);
-  const worth = options.json ? () => true : isWorthReading();
-  const show = (event: ClusterEvent) => io.out(print(event));
-  const past = await stream.last(count, (event) => worth(event) && event.time >= since);
-  past.forEach(show);
+  const names = { topology: ctx.topology, voters: await fetchSentinelVoterIds(ctx) };
+  const format = options.json ? formatEventJson : createEventFormatter(names, io.colors);
+  const isRelevant = options.json ? () => true : createEventNoiseFilter();
+  const printEvent = (event: ClusterEvent) => io.out(format(event));
+  const past = await stream.readRecent(count, (event) => isRelevant(event) && event.time >= since);
+  past.forEach(printEvent);
   if (signal !== null) {
-    if (!options.json) io.note("events are shown as they happen; Ctrl-C ends");
+    if (!options.json) io.log("events are shown as they happen; Ctrl-C ends");
     await stream.follow(signal, (event) => {
-      if (worth(event)) show(event);
+      if (isRelevant(event)) printEvent(event);
     });
-  } else if (past.length === 0 && !options.json) io.note("nothing has happened");
+  } else if (past.length === 0 && !options.json) io.log("nothing has happened");
   return 0;
 }

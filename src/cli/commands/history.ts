@@ -1,25 +1,32 @@
-import { listed } from "../../cluster/view.ts";
-import { readFailovers, unreadableLogs } from "../../operations/history/read-failovers.ts";
-import { isMove } from "../../operations/history/failover-sources.ts";
+import { formatList } from "../../cluster/view.ts";
+import { readFailovers, findUnparsableSentinelLogs } from "../../operations/history/read-failovers.ts";
+import { isMasterChange } from "../../operations/history/failover-sources.ts";
 import type { Invocation } from "../command.ts";
-import { openAnyway } from "../open.ts";
-import { printFailovers, printHistory } from "../print/history.ts";
-import { happenings, historyJson, worthReading, failoversOf } from "../../operations/history/happenings.ts";
-import { readSpan } from "../span.ts";
+import { openLenientContext } from "../open.ts";
+import { renderFailoverHistory, renderHistoryTable } from "../print/history.ts";
+import {
+  mergeHistoryEntries,
+  formatHistoryJson,
+  filterNotableEvents,
+  extractFailovers,
+} from "../../operations/history/happenings.ts";
+import { parseHistoryRange } from "../span.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
-  const span = readSpan(options, Date.now());
-  const ctx = openAnyway(io, options);
-  const events = await ctx.runtime.store.history();
-  const failovers = await readFailovers(ctx, events, span.since);
-  const unread = failovers.length === 0 ? await unreadableLogs(ctx) : [];
-  if (unread.length > 0)
-    io.note(`failovers may be missing: the logs of ${listed(unread)} are in a form that cannot be read`);
-  const told = options.json ? events : worthReading(ctx.topology, events);
-  const others = options.failovers ? [] : told.filter((event) => !isMove(event));
-  const shown = happenings(failovers, others, span.since).slice(-span.count);
-  if (options.json) io.out(historyJson(ctx.topology.name, shown));
-  else if (options.failovers) io.out(printFailovers(failoversOf(shown), io.colours));
-  else io.out(printHistory(shown, io.colours));
+export async function runHistoryCommand({ io, options }: Invocation): Promise<number> {
+  const range = parseHistoryRange(options, Date.now());
+  const ctx = openLenientContext(io, options);
+  const events = await ctx.runtime.store.readHistory();
+  const failovers = await readFailovers(ctx, events, range.since);
+  const unreadable = failovers.length === 0 ? await findUnparsableSentinelLogs(ctx) : [];
+  if (unreadable.length > 0)
+    io.log(
+      `failovers may be missing: the logs of ${formatList(unreadable)} are in a form that cannot be read`,
+    );
+  const relevant = options.json ? events : filterNotableEvents(ctx.topology, events);
+  const others = options.failovers ? [] : relevant.filter((event) => !isMasterChange(event));
+  const entries = mergeHistoryEntries(failovers, others, range.since).slice(-range.count);
+  if (options.json) io.out(formatHistoryJson(ctx.topology.name, entries));
+  else if (options.failovers) io.out(renderFailoverHistory(extractFailovers(entries), io.colors));
+  else io.out(renderHistoryTable(entries, io.colors));
   return 0;
 }

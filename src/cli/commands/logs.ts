@@ -1,33 +1,39 @@
 import { UsageError } from "../../errors.ts";
-import { logJson, chooseLogs, follow, lastOf, openLogs } from "../../operations/logs/logs.ts";
+import {
+  formatLogLineJson,
+  selectLogs,
+  followLogs,
+  tailMergedLogs,
+  openLogs,
+} from "../../operations/logs/logs.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 import type { Invocation } from "../command.ts";
-import { openAnyway } from "../open.ts";
-import { logPrinter } from "../print/logs.ts";
-import { untilInterrupted } from "../io.ts";
+import { openLenientContext } from "../open.ts";
+import { createLogFormatter } from "../print/logs.ts";
+import { createStopSignal } from "../io.ts";
 
 const DEFAULT_LINES = 50;
 
-export async function run({ io, args, options }: Invocation): Promise<number> {
-  const count = lineCount(options.lines);
-  const ctx = openAnyway(io, options);
-  const names = chooseLogs(ctx.topology, args);
+export async function runLogsCommand({ io, args, options }: Invocation): Promise<number> {
+  const count = parseLineCount(options.lines);
+  const ctx = openLenientContext(io, options);
+  const names = selectLogs(ctx.topology, args);
   const readers = openLogs(ctx, names);
-  const print = options.json ? logJson : logPrinter(names, io.colours);
-  const show = (lines: readonly LogLine[]) => {
-    if (lines.length > 0) io.out(lines.map((line) => print(line)).join("\n"));
+  const format = options.json ? formatLogLineJson : createLogFormatter(names, io.colors);
+  const printLines = (lines: readonly LogLine[]) => {
+    if (lines.length > 0) io.out(lines.map((line) => format(line)).join("\n"));
   };
   // Before the first line: whoever has read enough with it may interrupt at once.
-  const interrupted = options.follow ? untilInterrupted() : null;
-  const lines = await lastOf(readers, count);
-  show(lines);
-  if (interrupted !== null) await follow(ctx, readers, interrupted, show);
+  const interrupted = options.follow ? createStopSignal() : null;
+  const lines = await tailMergedLogs(readers, count);
+  printLines(lines);
+  if (interrupted !== null) await followLogs(ctx, readers, interrupted, printLines);
   else if (lines.length === 0 && count > 0)
-    io.note(`nothing has been logged yet in ${ctx.topology.stateDir}/log`);
+    io.log(`nothing has been logged yet in ${ctx.topology.stateDir}/log`);
   return 0;
 }
 
-function lineCount(text: string | undefined): number {
+function parseLineCount(text: string | undefined): number {
   if (text === undefined) return DEFAULT_LINES;
   if (text === "all") return Number.MAX_SAFE_INTEGER;
   if (/^\d{1,9}$/.test(text)) return Number(text);

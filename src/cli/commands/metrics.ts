@@ -1,20 +1,20 @@
-import { keyPrefixes } from "../../operations/examine/key-sample.ts";
-import { keyFigures } from "../../operations/monitoring/key-figures.ts";
+import { analyzeKeyPrefixes } from "../../operations/examine/key-sample.ts";
+import { collectKeyMetrics } from "../../operations/monitoring/key-figures.ts";
 import type { Invocation } from "../command.ts";
-import { json } from "../io.ts";
-import { open } from "../open.ts";
-import { printKeyFigures, printPrefixes } from "../print/key-figures.ts";
+import { printJson } from "../io.ts";
+import { openContext } from "../open.ts";
+import { renderKeyMetrics, renderKeyPrefixes } from "../print/key-figures.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
-  const ctx = open(io, options, (line) => io.note(line));
+export async function runMetricsCommand({ io, options }: Invocation): Promise<number> {
+  const ctx = openContext(io, options, (line) => io.log(line));
   if (options.prefixes === true) {
-    const found = await keyPrefixes(ctx);
-    if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, ...found });
-    else io.out(printPrefixes(found, io.colours));
+    const prefixUsage = await analyzeKeyPrefixes(ctx);
+    if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, ...prefixUsage });
+    else io.out(renderKeyPrefixes(prefixUsage, io.colors));
     return 0;
   }
-  const figures = await keyFigures(ctx);
-  if (options.json) json(io, { schema: 1, cluster: ctx.topology.name, ...figures });
-  else io.out(printKeyFigures(figures, io.colours));
-  return figures.nodes.some(({ role }) => role !== null) ? 0 : 1;
+  const metrics = await collectKeyMetrics(ctx);
+  if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, ...metrics });
+  else io.out(renderKeyMetrics(metrics, io.colors));
+  return metrics.nodes.some(({ role }) => role !== null) ? 0 : 1;
 }

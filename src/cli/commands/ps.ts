@@ -1,19 +1,19 @@
-import { usageOf } from "../../runtimes/local/usage.ts";
-import { processesJson, processRows } from "../../operations/inspect/processes.ts";
+import { getProcessUsage } from "../../runtimes/local/usage.ts";
+import { toProcessListJson, buildProcessRows } from "../../operations/inspect/processes.ts";
 import type { Invocation } from "../command.ts";
-import { json } from "../io.ts";
-import { openAnyway } from "../open.ts";
-import { printProcesses } from "../print/processes.ts";
+import { printJson } from "../io.ts";
+import { openLenientContext } from "../open.ts";
+import { renderProcessTable } from "../print/processes.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
-  const { topology, runtime, clock } = openAnyway(io, options);
-  const [processes, companions, steward] = await Promise.all([
+export async function runPsCommand({ io, options }: Invocation): Promise<number> {
+  const { topology, runtime, clock } = openLenientContext(io, options);
+  const [processes, auxServices, supervisor] = await Promise.all([
     runtime.inspect(),
     runtime.companions.inspect(),
-    runtime.steward(),
+    runtime.getSupervisorStatus(),
   ]);
-  const rows = processRows(topology, [...processes, ...companions], steward, usageOf);
-  if (options.json) json(io, processesJson(topology.name, rows, clock.now()));
-  else io.out(printProcesses(rows, clock.now(), io.colours));
+  const rows = buildProcessRows(topology, [...processes, ...auxServices], supervisor, getProcessUsage);
+  if (options.json) printJson(io, toProcessListJson(topology.name, rows, clock.now()));
+  else io.out(renderProcessTable(rows, clock.now(), io.colors));
   return 0;
 }

@@ -1,30 +1,37 @@
 import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { compareFiles, writeFiles } from "../../operations/write-files.ts";
-import { renderHere } from "../../render/bundle.ts";
+import { renderLocalFiles } from "../../render/bundle.ts";
 import type { RenderedFile } from "../../render/companion-files.ts";
-import { renderDockerBundle } from "../../render/docker-bundle.ts";
-import { manifestOf } from "../../runtimes/kubernetes/deploy.ts";
+import { renderDockerFiles } from "../../render/docker-bundle.ts";
+import { renderClusterManifest } from "../../runtimes/kubernetes/deploy.ts";
 import { UsageError } from "../../errors.ts";
 import { ComposeProject } from "../../runtimes/docker/project.ts";
-import { makeSecrets, readSecrets } from "../../runtimes/state/secrets.ts";
-import { packageFile } from "../../runtimes/state/package-root.ts";
-import { statePaths } from "../../runtimes/state/paths.ts";
-import { assertOwnState } from "../../runtimes/state/state-dir.ts";
+import { ensureSecrets, readSecrets } from "../../runtimes/state/secrets.ts";
+import { resolvePackageFile } from "../../runtimes/state/package-root.ts";
+import { getStatePaths } from "../../runtimes/state/paths.ts";
+import { assertStateDirUsable } from "../../runtimes/state/state-dir.ts";
 import { assertStateDirReserved } from "../../runtimes/state/reserved-path.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
-import { notThere } from "../kubernetes/in-pod.ts";
-import { openTopology } from "../open.ts";
+import { createNotOnKubernetesError } from "../kubernetes/in-pod.ts";
+import { loadTopologyFromOptions } from "../open.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
-  const { topology } = openTopology(options);
+export async function runRenderCommand({ io, options }: Invocation): Promise<number> {
+  const { topology } = loadTopologyFromOptions(options);
   if (topology.runtime === "kubernetes") {
-    if (options.out !== undefined) throw notThere("render --out", "it prints one file: vedette render >FILE");
-    io.out(await manifestOf(topology, options.program === true, minorOf(options.kubeVersion)));
+    if (options.out !== undefined)
+      throw createNotOnKubernetesError("render --out", "it prints one file: vedette render >FILE");
+    io.out(
+      await renderClusterManifest(
+        topology,
+        options.program === true,
+        parseKubeMinorVersion(options.kubeVersion),
+      ),
+    );
     const secret = topology.security.tls?.secret;
     if (secret !== undefined && secret.from !== "user" && options.program !== true)
-      io.note(
+      io.log(
         `pods wait for the Secret ${secret.name}, which vedette up alone makes: name one of yours in kubernetes.tlsSecret`,
       );
     return 0;
@@ -40,20 +47,21 @@ export async function run({ io, options }: Invocation): Promise<number> {
     throw new UsageError(`rendering the program of ${topology.name}: only pods need it`, {
       next: "vedette render --program --runtime kubernetes",
     });
-  const { below, files } = await bundle(topology);
-  if (!options.dryRun) await writeMounted(topology);
-  const directory = options.out === undefined ? join(topology.baseDir, below) : resolve(options.out);
+  const { below: subdirectory, files } = await renderRuntimeFiles(topology);
+  if (!options.dryRun) await writeMountedSecrets(topology);
+  const directory = options.out === undefined ? join(topology.baseDir, subdirectory) : resolve(options.out);
   const written = options.dryRun ? compareFiles(directory, files) : writeFiles(directory, files);
-  const shown = relative(process.cwd(), directory) || ".";
-  for (const { path, what } of written) io.out(`${what.padEnd(9)}  ${join(shown, path)}`);
-  const differing = written.filter(({ what }) => what !== "unchanged").length;
-  if (options.dryRun) io.note(differing === 0 ? "nothing would be written" : `${differing} would be written`);
-  else if (topology.runtime === "docker") io.note("Start it without Vedette: docker compose up -d");
+  const displayPath = relative(process.cwd(), directory) || ".";
+  for (const { path, status } of written) io.out(`${status.padEnd(9)}  ${join(displayPath, path)}`);
+  const changedCount = written.filter(({ status }) => status !== "unchanged").length;
+  if (options.dryRun)
+    io.log(changedCount === 0 ? "nothing would be written" : `${changedCount} would be written`);
+  else if (topology.runtime === "docker") io.log("Start it without Vedette: docker compose up -d");
   return 0;
 }
 
 /** As `kubectl version` prints it, or shorter. */
-function minorOf(version: string | undefined): number | undefined {
+function parseKubeMinorVersion(version: string | undefined): number | undefined {
   if (version === undefined) return undefined;
   const minor = Number(/^v?1\.(\d+)(?:$|[.+-])/.exec(version)?.[1]);
   if (minor >= 20) return minor;
@@ -63,43 +71,43 @@ function minorOf(version: string | undefined): number | undefined {
 }
 
 /** Users and certificates, which containers mount: without Vedette nobody else makes them. */
-async function writeMounted(topology: Topology): Promise<void> {
+async function writeMountedSecrets(topology: Topology): Promise<void> {
   const { auth, password, tls } = topology.security;
-  const isMade =
+  const hasGeneratedSecrets =
     auth === "acl" ||
     password?.from === "generated" ||
     tls !== null ||
     topology.monitoring?.alertmanager != null;
-  if (topology.runtime !== "docker" || !isMade) return;
-  const paths = statePaths(topology);
+  if (topology.runtime !== "docker" || !hasGeneratedSecrets) return;
+  const paths = getStatePaths(topology);
   assertStateDirReserved(topology);
-  assertOwnState(topology, paths);
-  await makeSecrets(topology, Date.now());
+  assertStateDirUsable(topology, paths);
+  await ensureSecrets(topology, Date.now());
   new ComposeProject(topology, paths, readSecrets(topology), "").writeSecrets();
 }
 
 /** Compose looks for its file where people call it: beside the topology. */
-async function bundle(topology: Topology): Promise<{ below: string; files: RenderedFile[] }> {
-  if (topology.runtime !== "docker") return { below: "config", files: await renderHere(topology) };
-  const script = readFileSync(packageFile("assets/node-start.sh"), "utf8");
-  const dir = fromHere(relative(topology.baseDir, join(topology.stateDir, "docker")));
-  const secret = mountedPassword(topology, dir);
-  const parts = { script, secret, dir, stewardHost: null };
-  return { below: ".", files: await renderDockerBundle(topology, parts) };
+async function renderRuntimeFiles(topology: Topology): Promise<{ below: string; files: RenderedFile[] }> {
+  if (topology.runtime !== "docker") return { below: "config", files: await renderLocalFiles(topology) };
+  const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
+  const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
+  const secret = getMountedPasswordPath(topology, dir);
+  const parts = { script, passwordFile: secret, dir, supervisorHost: null };
+  return { below: ".", files: await renderDockerFiles(topology, parts) };
 }
 
 /** Where Docker finds the password with which Vedette's own programs come. */
-function mountedPassword({ security, baseDir }: Topology, dir: string): string | null {
+function getMountedPasswordPath({ security, baseDir }: Topology, dir: string): string | null {
   const { auth, password } = security;
   if (auth === "off") return null;
   if (auth === "acl" || password?.from === "generated") return `${dir}/secret`;
-  if (password?.from === "file") return fromHere(relative(baseDir, password.path));
+  if (password?.from === "file") return toComposePath(relative(baseDir, password.path));
   throw new UsageError("rendering the Compose file: Docker mounts the password from a file", {
     next: "set security.passwordFile, or leave the place of the password out: one is generated then",
   });
 }
 
 /** Compose takes a path without a dot for the name of a volume. */
-function fromHere(path: string): string {
+function toComposePath(path: string): string {
   return path.startsWith("/") || path.startsWith(".") ? path : `./${path}`;
 }

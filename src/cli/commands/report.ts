@@ -1,46 +1,46 @@
-import { monthReport } from "../../console/month-report.ts";
+import { renderMonthlyReport } from "../../console/month-report.ts";
 import { UsageError } from "../../errors.ts";
-import { gapsInWords } from "../../operations/history/gaps.ts";
+import { describeWriteGaps } from "../../operations/history/gaps.ts";
 import {
-  judgeMonth,
-  monthJson,
-  monthOf,
-  monthSpan,
-  percentOf,
-  type Month,
+  buildMonthlyReport,
+  toMonthlyReportJson,
+  formatMonth,
+  parseMonthSpan,
+  formatAvailability,
+  type MonthlyReport,
 } from "../../operations/history/month.ts";
 import { readFailovers } from "../../operations/history/read-failovers.ts";
-import { look } from "../../operations/look.ts";
+import { observeCluster } from "../../operations/look.ts";
 import type { Invocation } from "../command.ts";
-import { json, writeNamed } from "../io.ts";
-import { openAnyway } from "../open.ts";
-import { stamp } from "../../console/times.ts";
+import { printJson, writeOutputFile } from "../io.ts";
+import { openLenientContext } from "../open.ts";
+import { formatDateAndMinute } from "../../console/times.ts";
 
-export async function run({ io, args, options }: Invocation): Promise<number> {
-  const month = args[0] ?? monthOf(Date.now());
-  const span = monthSpan(month);
-  if (span === null)
+export async function runReportCommand({ io, args, options }: Invocation): Promise<number> {
+  const month = args[0] ?? formatMonth(Date.now());
+  const range = parseMonthSpan(month);
+  if (range === null)
     throw new UsageError(`reading ${month}: a month is written 2026-12, and none means this one`);
-  const ctx = openAnyway(io, options);
-  const [snapshot, history] = [await look(ctx), await ctx.runtime.store.history()];
-  const failovers = await readFailovers(ctx, history, span.fromMs);
-  const judged = judgeMonth(snapshot, history, failovers, span);
-  if (options.output !== undefined) writeNamed(io, options.output, await monthReport(judged));
-  if (options.json) json(io, monthJson(judged));
-  else if (options.output === undefined) io.out(printMonth(judged));
+  const ctx = openLenientContext(io, options);
+  const [snapshot, history] = [await observeCluster(ctx), await ctx.runtime.store.readHistory()];
+  const failovers = await readFailovers(ctx, history, range.fromMs);
+  const summary = buildMonthlyReport(snapshot, history, failovers, range);
+  if (options.output !== undefined) writeOutputFile(io, options.output, await renderMonthlyReport(summary));
+  if (options.json) printJson(io, toMonthlyReportJson(summary));
+  else if (options.output === undefined) io.out(renderMonthSummary(summary));
   return 0;
 }
 
 /** `vedette report`. */
-function printMonth(month: Month): string {
-  const { cluster, availability, gaps, failovers, drills, backups, lostWrites, known } = month;
+function renderMonthSummary(month: MonthlyReport): string {
+  const { cluster, availability, gaps, failovers, drills, backups, lostWrites, coveredSpan } = month;
   if (availability === null) return `nothing is known of ${cluster} in ${month.month}`;
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
   return [
-    `${cluster} in ${month.month}, from ${stamp(known.fromMs)} to ${stamp(known.toMs)}`,
+    `${cluster} in ${month.month}, from ${formatDateAndMinute(coveredSpan.fromMs)} to ${formatDateAndMinute(coveredSpan.toMs)}`,
     "",
-    `available    ${percentOf(availability)}`,
-    `writes       ${gapsInWords(gaps)}`,
+    `available    ${formatAvailability(availability)}`,
+    `writes       ${describeWriteGaps(gaps)}`,
     `moves        ${unplanned} failovers, ${failovers.length - unplanned} planned`,
     `dropped      ${lostWrites === 0 ? "no writes" : `writes, ${lostWrites} times: vedette lost-writes`}`,
     `drills       ${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`,

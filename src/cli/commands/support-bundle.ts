@@ -1,37 +1,37 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { UsageError } from "../../errors.ts";
-import { bundleJson, supportBundle } from "../../operations/support/bundle.ts";
+import { toSupportBundleJson, createSupportBundle } from "../../operations/support/bundle.ts";
 import { parseDuration } from "../../topology/units.ts";
 import type { Invocation } from "../command.ts";
-import { interruptible, json } from "../io.ts";
-import { chooseRuntime } from "../open-runtime.ts";
-import { openAnyway } from "../open.ts";
-import { printBundle } from "../print/support.ts";
+import { createInterruptSignal, printJson } from "../io.ts";
+import { loadTopologyWithRuntime } from "../open-runtime.ts";
+import { openLenientContext } from "../open.ts";
+import { renderSupportBundleResult } from "../print/support.ts";
 import { VERSION } from "../version.ts";
 
 /** Succeeds whenever there is a bundle: what is missing in it is an observation. */
-export async function run({ io, options }: Invocation): Promise<number> {
-  const since = readSince(options.since, Date.now());
-  let unread: string | null = null;
-  const ctx = openAnyway(io, options, undefined, (line) => (unread = line));
-  const signal = interruptible(io, `collecting a support bundle of ${ctx.topology.name}`);
+export async function runSupportBundleCommand({ io, options }: Invocation): Promise<number> {
+  const since = parseSinceDuration(options.since, Date.now());
+  let secretsWarning: string | null = null;
+  const ctx = openLenientContext(io, options, undefined, (line) => (secretsWarning = line));
+  const signal = createInterruptSignal(io, `collecting a support bundle of ${ctx.topology.name}`);
   const request = {
-    resolved: chooseRuntime(options.file ?? null, options.runtime, () => {}),
-    ...placeOf(options.output),
+    resolved: loadTopologyWithRuntime(options.file ?? null, options.runtime, () => {}),
+    ...resolveOutputPath(options.output),
     since,
     version: VERSION,
-    unread,
+    secretsError: secretsWarning,
     env: process.env,
   };
-  const bundle = await supportBundle(ctx, request, signal);
-  if (options.json) json(io, bundleJson(bundle));
-  else io.out(printBundle(bundle, io.colours));
+  const bundle = await createSupportBundle(ctx, request, signal);
+  if (options.json) printJson(io, toSupportBundleJson(bundle));
+  else io.out(renderSupportBundleResult(bundle, io.colors));
   return 0;
 }
 
 /** A directory is where the bundle goes under its own name. */
-function placeOf(output: string | undefined): { output: string | null; dir: string } {
+function resolveOutputPath(output: string | undefined): { output: string | null; dir: string } {
   if (output === undefined) return { output: null, dir: process.cwd() };
   const path = resolve(output);
   const isDir = output.endsWith("/") || (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false);
@@ -41,7 +41,7 @@ function placeOf(output: string | undefined): { output: string | null; dir: stri
   return { output: isDir ? null : path, dir };
 }
 
-function readSince(text: string | undefined, now: number): number | null {
+function parseSinceDuration(text: string | undefined, now: number): number | null {
   if (text === undefined) return null;
   const duration = parseDuration(text);
   if (duration !== null) return now - duration;

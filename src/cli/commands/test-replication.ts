@@ -1,12 +1,12 @@
 import { testReplication } from "../../operations/test-replication.ts";
 import type { Invocation } from "../command.ts";
-import { json } from "../io.ts";
-import { open } from "../open.ts";
-import { printReplicationTest } from "../print/replication-test.ts";
+import { printJson } from "../io.ts";
+import { openContext } from "../open.ts";
+import { renderReplicationTestResult } from "../print/replication-test.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
-  const test = await testReplication(open(io, options));
-  if (options.json) json(io, { schema: 1, ...test });
-  else io.out(printReplicationTest(test, io.colours));
+export async function runTestReplicationCommand({ io, options }: Invocation): Promise<number> {
+  const test = await testReplication(openContext(io, options));
+  if (options.json) printJson(io, { schema: 1, ...test });
+  else io.out(renderReplicationTestResult(test, io.colors));
   return test.ok ? 0 : 1;
 }

@@ -1,43 +1,46 @@
-import { upVerb } from "../../operations/up.ts";
-import { alertmanagerPasswordFile, grafanaPasswordFile } from "../../runtimes/state/companion-files.ts";
-import { hasPassingCredentials } from "../../runtimes/state/environment.ts";
+import { upOperation } from "../../operations/up.ts";
+import { getAlertmanagerPasswordFile, getGrafanaPasswordFile } from "../../runtimes/state/companion-files.ts";
+import { usesExpiringS3Credentials } from "../../runtimes/state/environment.ts";
 import type { Topology } from "../../topology/model.ts";
-import { carryOut } from "../carry-out.ts";
+import { runOperationInCli } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { open, openToStart } from "../open.ts";
+import { openContext, openContextForStart } from "../open.ts";
 import type { PasswordFiles } from "../print/companions.ts";
-import { printUpSummary } from "../print/up-summary.ts";
-import { printSteps } from "../print/steps.ts";
-import { viaMake } from "../with-make.ts";
+import { renderUpSummary } from "../print/up-summary.ts";
+import { renderPlanSteps } from "../print/steps.ts";
+import { isStartedByMake } from "../with-make.ts";
 
-export async function run(invocation: Invocation): Promise<number> {
+export async function runUpCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const note = (line: string) => io.note(line);
-  const { finish = false, standIn = false } = options;
-  const ctx = options.dryRun || standIn ? open(io, options, note) : await openToStart(io, options, note);
+  const warn = (line: string) => io.log(line);
+  const { finish = false, standIn: isRecovery = false } = options;
+  const ctx =
+    options.dryRun || isRecovery
+      ? openContext(io, options, warn)
+      : await openContextForStart(io, options, warn);
   const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
-  const request = { force, steward: options.steward !== false, finish, standIn };
-  if (!options.dryRun && request.steward && hasPassingCredentials(ctx.topology, process.env))
-    io.note(
+  const request = { force, steward: options.steward !== false, finish, isRecovery };
+  if (!options.dryRun && request.steward && usesExpiringS3Credentials(ctx.topology, process.env))
+    io.log(
       "the credentials with AWS_SESSION_TOKEN end within hours, and then each scheduled backup fails: give `vedette up` lasting ones, such as those of a user for backups alone, or the machine's role",
     );
-  return carryOut(invocation, ctx, upVerb, request, {
-    plan: ({ steps }, colours) => printSteps("up", steps, colours),
-    result: ({ steps, ms, snapshot }, colours) =>
-      printUpSummary(ctx.topology, snapshot, {
+  return runOperationInCli(invocation, ctx, upOperation, request, {
+    plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),
+    result: ({ steps, ms, snapshot }, colors) =>
+      renderUpSummary(ctx.topology, snapshot, {
         steps,
         ms,
-        colours,
-        via: viaMake() ? "make" : "vedette",
-        passwords: passwordsOf(ctx.topology),
+        colors,
+        via: isStartedByMake() ? "make" : "vedette",
+        passwords: getPasswordFiles(ctx.topology),
       }),
   });
 }
 
-function passwordsOf({ monitoring, stateDir }: Topology): PasswordFiles {
+function getPasswordFiles({ monitoring, stateDir }: Topology): PasswordFiles {
   const { grafana = null, alertmanager = null } = monitoring ?? {};
   return {
-    ...(grafana !== null && { grafana: grafana.passwordFile ?? grafanaPasswordFile(stateDir) }),
-    ...(alertmanager !== null && { alertmanager: alertmanagerPasswordFile(stateDir) }),
+    ...(grafana !== null && { grafana: grafana.passwordFile ?? getGrafanaPasswordFile(stateDir) }),
+    ...(alertmanager !== null && { alertmanager: getAlertmanagerPasswordFile(stateDir) }),
   };
 }

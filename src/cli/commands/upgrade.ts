@@ -1,97 +1,109 @@
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { buildName } from "../../cluster/build.ts";
+import { formatBuildName } from "../../cluster/build.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
 import type { Context } from "../../operations/context.ts";
-import { imageOf, VERSION, withServer } from "../../operations/named-server.ts";
-import { upgradeVerb, type Upgraded, type UpgradePlan } from "../../operations/upgrade.ts";
-import { RAN_BEFORE } from "../../runtimes/notes.ts";
-import { lookUp } from "../../runtimes/state/binaries.ts";
-import { assertTrustedPrograms } from "../../runtimes/state/trusted-programs.ts";
-import { carryOut } from "../carry-out.ts";
+import {
+  resolveUpgradeImage,
+  VERSION_TAG_PATTERN,
+  prepareServerChange,
+} from "../../operations/named-server.ts";
+import { upgradeOperation, type UpgradeResult, type UpgradePlan } from "../../operations/upgrade.ts";
+import { PREVIOUS_BINARY_RECORD } from "../../runtimes/notes.ts";
+import { findOnPath } from "../../runtimes/state/binaries.ts";
+import { assertTrustedBinaries } from "../../runtimes/state/trusted-programs.ts";
+import { runOperationInCli } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
-import { contextOf, openToStart } from "../open.ts";
-import type { Options } from "../options.ts";
-import { interruptible } from "../io.ts";
-import { formatPreflight, parseAccepted, reportPreflightRefusal } from "../preflight.ts";
+import { createCliContext, openContextForStart } from "../open.ts";
+import type { CliOptions } from "../options.ts";
+import { createInterruptSignal } from "../io.ts";
+import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "../preflight.ts";
 
-export async function run(invocation: Invocation): Promise<number> {
+export async function runUpgradeCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const ctx = await openToStart(io, options);
-  const first = "waits for the node under way, and restarts no other";
-  const screens = {
-    plan,
-    result,
-    interrupt: () => interruptible(io, `upgrading ${ctx.topology.name}`, first),
+  const ctx = await openContextForStart(io, options);
+  const interruptMessage = "waits for the node under way, and restarts no other";
+  const presenter = {
+    plan: renderUpgradePlan,
+    result: renderUpgradeResult,
+    createSignal: () => createInterruptSignal(io, `upgrading ${ctx.topology.name}`, interruptMessage),
   };
-  const request = { back: options.back === true, accept: parseAccepted(options) };
-  if (options.to === undefined && !request.back)
+  const request = { isRollback: options.back === true, accept: parseAcceptedRisks(options) };
+  if (options.to === undefined && !request.isRollback)
     return reportPreflightRefusal(
       invocation,
       ctx.topology.name,
-      carryOut(invocation, ctx, upgradeVerb, request, screens),
+      runOperationInCli(invocation, ctx, upgradeOperation, request, presenter),
     );
-  refuseBoth(options);
-  const { topology, write } = withServer(ctx.topology, await programs(ctx, options));
-  const verb: typeof upgradeVerb = {
-    ...upgradeVerb,
-    run: (...given) => {
+  assertSingleUpgradeTarget(options);
+  const { topology, write } = prepareServerChange(ctx.topology, await resolveUpgradeTarget(ctx, options));
+  const operation: typeof upgradeOperation = {
+    ...upgradeOperation,
+    run: (...runArgs) => {
       // Not before all is seen to be well, and a person has agreed.
       write();
-      return upgradeVerb.run(...given);
+      return upgradeOperation.run(...runArgs);
     },
   };
-  const command = carryOut(invocation, contextOf(io, options, topology), verb, request, screens);
+  const command = runOperationInCli(
+    invocation,
+    createCliContext(io, options, topology),
+    operation,
+    request,
+    presenter,
+  );
   return reportPreflightRefusal(invocation, topology.name, command);
 }
 
-export function refuseBoth({ to, back }: Options): void {
+export function assertSingleUpgradeTarget({ to, back }: CliOptions): void {
   if (to !== undefined && back === true) throw new UsageError("upgrade takes --to or --back, and not both");
 }
 
 /** The programs that the file is to name: a directory of programs, or an image. Null: what is on PATH. */
-async function programs(ctx: Context, { to }: Options): Promise<string | null> {
+async function resolveUpgradeTarget(ctx: Context, { to }: CliOptions): Promise<string | null> {
   const { topology, runtime } = ctx;
   if (to !== undefined)
-    return topology.runtime === "docker" ? imageOf(topology, to) : unlessOnPath(directoryOf(to));
-  const before = await runtime.store.read(RAN_BEFORE);
-  if (before === null)
+    return topology.runtime === "docker"
+      ? resolveUpgradeImage(topology, to)
+      : nullIfOnPath(resolveBinaryDirectory(to));
+  const previous = await runtime.store.read(PREVIOUS_BINARY_RECORD);
+  if (previous === null)
     throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
       next: "install the old package, or put the old image back, then vedette upgrade",
     });
-  return unlessOnPath(before.by);
+  return nullIfOnPath(previous.by);
 }
 
-function unlessOnPath(programs: string): string | null {
-  const installed = lookUp("redis-server", process.env);
-  return installed !== null && dirname(installed) === programs ? null : programs;
+function nullIfOnPath(directory: string): string | null {
+  const installed = findOnPath("redis-server", process.env);
+  return installed !== null && dirname(installed) === directory ? null : directory;
 }
 
-function directoryOf(to: string): string {
+function resolveBinaryDirectory(to: string): string {
   const path = resolve(to);
   const stat = statSync(path, { throwIfNoEntry: false });
   const directory = stat?.isDirectory() === false ? dirname(path) : path;
-  if (lookUp("redis-server", { PATH: directory }) !== null) {
+  if (findOnPath("redis-server", { PATH: directory }) !== null) {
     // A directory that is also on PATH is not written to `programs`, so that key's check would miss it.
-    assertTrustedPrograms(directory);
+    assertTrustedBinaries(directory);
     return directory;
   }
   throw new UsageError(`upgrading to ${to}: there is no redis-server`, {
-    next: `${VERSION.test(to) ? "install that version, then vedette upgrade; or " : ""}name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to`,
+    next: `${VERSION_TAG_PATTERN.test(to) ? "install that version, then vedette upgrade; or " : ""}name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to`,
   });
 }
 
-function plan({ from, to, away, handsOver, preflight }: UpgradePlan): string {
+function renderUpgradePlan({ from, to, away, handsOver, preflight }: UpgradePlan): string {
   const lines = [
     ...(preflight === null ? [] : [formatPreflight(preflight)]),
     ...away.map((node) => `${node}  does not run → ${to.version}`),
-    ...from.map((each) => `${each.node}  ${buildName(each, to)} → ${buildName(to, each)}`),
+    ...from.map((build) => `${build.node}  ${formatBuildName(build, to)} → ${formatBuildName(to, build)}`),
   ];
   if (handsOver !== null) lines.push(`before the turn of ${handsOver} another node takes over as master`);
   return lines.join("\n");
 }
 
-function result({ restarted, to, master, seconds }: Upgraded): string {
+function renderUpgradeResult({ restarted, to, master, seconds }: UpgradeResult): string {
   if (restarted.length === 0) return `all nodes run what is installed: ${to.product} ${to.version}`;
   return `${restarted.length} nodes run ${to.product} ${to.version} now, after ${seconds.toFixed(1)} s; ${master ?? "nobody"} is master`;
 }

@@ -1,61 +1,63 @@
 import { basename } from "node:path";
-import { UsageError, VedetteError, explain } from "../../errors.ts";
-import { rehearse } from "../../operations/rehearsal/rehearse.ts";
-import { dockerStage } from "../../runtimes/docker/docker-stage.ts";
-import { Engine, engineSocket } from "../../runtimes/docker/engine.ts";
-import { localStage } from "../../runtimes/local/local-stage.ts";
+import { UsageError, VedetteError, describeError } from "../../errors.ts";
+import { runConfigDryRun } from "../../operations/rehearsal/rehearse.ts";
+import { createDockerSandbox } from "../../runtimes/docker/docker-stage.ts";
+import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/engine.ts";
+import { createLocalSandbox } from "../../runtimes/local/local-stage.ts";
 import type { Secrets } from "../../runtimes/secrets.ts";
-import type { Stage } from "../../runtimes/stage.ts";
-import { findBinaries, withPrograms } from "../../runtimes/state/binaries.ts";
-import { ownFaults } from "../../runtimes/state/own-certificates.ts";
+import type { ValidationSandbox } from "../../runtimes/stage.ts";
+import { requireRedisBinaries, getEnvWithBinariesPath } from "../../runtimes/state/binaries.ts";
+import { checkUserCertificates } from "../../runtimes/state/own-certificates.ts";
 import { readSecrets } from "../../runtimes/state/secrets.ts";
-import { UntrustedPrograms } from "../../runtimes/state/trusted-programs.ts";
-import { checkTopology, displayName } from "../../topology/load.ts";
+import { UntrustedBinariesError } from "../../runtimes/state/trusted-programs.ts";
+import { checkTopology, formatDisplayPath } from "../../topology/load.ts";
 import type { ResolvedTopology, Topology } from "../../topology/model.ts";
-import { formatProblem, inOrder, type Problem } from "../../topology/problems.ts";
+import { formatConfigProblem, sortProblemsByPosition, type ConfigProblem } from "../../topology/problems.ts";
 import type { Invocation } from "../command.ts";
-import { json, type Io } from "../io.ts";
-import { runtimeNamed } from "../open-runtime.ts";
-import type { Options } from "../options.ts";
+import { printJson, type Io } from "../io.ts";
+import { parseRuntimeKind } from "../open-runtime.ts";
+import type { CliOptions } from "../options.ts";
 
-export async function run({ io, options }: Invocation): Promise<number> {
-  const result = await check(options);
+export async function runValidateCommand({ io, options }: Invocation): Promise<number> {
+  const result = await validateConfig(options);
   const ok = "topology" in result;
   const problems = ok ? result.advice : result.problems;
-  if (options.json) json(io, { schema: 1, ok, problems });
-  else if (ok) show(io, result);
-  else for (const problem of problems) io.out(formatProblem(problem));
+  if (options.json) printJson(io, { schema: 1, ok, problems });
+  else if (ok) printValidConfig(io, result);
+  else for (const problem of problems) io.out(formatConfigProblem(problem));
   return ok ? 0 : 2;
 }
 
-async function check(options: Options): Promise<ResolvedTopology | { problems: readonly Problem[] }> {
+async function validateConfig(
+  options: CliOptions,
+): Promise<ResolvedTopology | { problems: readonly ConfigProblem[] }> {
   const { file = null, runtime } = options;
-  const wanted = runtime === undefined ? undefined : runtimeNamed(runtime);
-  const { resolved, errors } = checkTopology(file, process.cwd(), wanted);
-  const said = resolved === null ? [] : await rehearseFile(resolved);
-  if (resolved !== null && errors.length === 0 && said.every(({ level }) => level === "info"))
-    return { ...resolved, advice: [...resolved.advice, ...said] };
-  return { problems: inOrder([...errors, ...said]) };
+  const runtimeKind = runtime === undefined ? undefined : parseRuntimeKind(runtime);
+  const { resolved, errors } = checkTopology(file, process.cwd(), runtimeKind);
+  const dryRunProblems = resolved === null ? [] : await dryRunConfig(resolved);
+  if (resolved !== null && errors.length === 0 && dryRunProblems.every(({ level }) => level === "info"))
+    return { ...resolved, advice: [...resolved.advice, ...dryRunProblems] };
+  return { problems: sortProblemsByPosition([...errors, ...dryRunProblems]) };
 }
 
-function show(io: Io, { topology, advice }: ResolvedTopology): void {
+function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void {
   const { redis, sentinel, file } = topology;
   const replicas = redis.nodes.length - 1;
-  const what = file === null ? "no vedette.yaml here, so the built-in defaults" : basename(file);
+  const source = file === null ? "no vedette.yaml here, so the built-in defaults" : basename(file);
   const counts = `1 master, ${replicas} ${replicas === 1 ? "replica" : "replicas"}, ${sentinel.nodes.length} Sentinels, quorum ${sentinel.quorum}`;
-  io.out(`${io.colours.green("ok")}  ${what}: cluster ${topology.name}, ${counts}`);
-  for (const problem of advice) io.out(`${io.colours.dim("info")}  ${formatProblem(problem)}`);
+  io.out(`${io.colors.green("ok")}  ${source}: cluster ${topology.name}, ${counts}`);
+  for (const problem of advice) io.out(`${io.colors.dim("info")}  ${formatConfigProblem(problem)}`);
 }
 
 /**
  * The problems that real servers find in a topology file, and OpenSSL in the certificates that it names, for a look that leaves nothing behind
  * and fetches nothing. Without a server here that is one piece of advice.
  */
-async function rehearseFile({ topology, origins }: ResolvedTopology): Promise<Problem[]> {
-  const about = (key: string | null): Omit<Problem, "level" | "message" | "hint"> => {
+async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<ConfigProblem[]> {
+  const locateKey = (key: string | null): Omit<ConfigProblem, "level" | "message" | "hint"> => {
     const origin = key === null ? undefined : origins.get(key);
     const { line, column } = origin?.from === "file" ? origin : { line: null, column: null };
-    const file = topology.file === null ? "vedette.yaml" : displayName(topology.file, process.cwd());
+    const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
     return { file, line, column, key, found: null };
   };
   let secrets: Secrets;
@@ -63,33 +65,45 @@ async function rehearseFile({ topology, origins }: ResolvedTopology): Promise<Pr
     secrets = readSecrets(topology);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    return [{ ...about("security.passwordFile"), level: "error", message: explain(error), hint: error.next }];
+    return [
+      {
+        ...locateKey("security.passwordFile"),
+        level: "error",
+        message: describeError(error),
+        hint: error.next,
+      },
+    ];
   }
   // On Kubernetes they are in a Secret.
-  const own = topology.runtime === "kubernetes" ? [] : await ownFaults(topology, Date.now());
-  const faults = own.map(({ part, file, why, next, stops }): Problem => {
-    const message = `${file}: ${why}`;
+  const certProblems =
+    topology.runtime === "kubernetes" ? [] : await checkUserCertificates(topology, Date.now());
+  const problems = certProblems.map(({ part, file, reason, next, blocksStart }): ConfigProblem => {
+    const message = `${file}: ${reason}`;
     return {
-      ...about(`security.certificates.${part}`),
-      level: stops ? "error" : "info",
+      ...locateKey(`security.certificates.${part}`),
+      level: blocksStart ? "error" : "info",
       message,
       hint: next,
     };
   });
-  let stage: Stage;
+  let sandbox: ValidationSandbox;
   try {
-    stage = await openStage(topology);
+    sandbox = await openValidationSandbox(topology);
   } catch (error) {
     if (!(error instanceof VedetteError)) throw error;
-    if (error instanceof UntrustedPrograms)
-      return [...faults, { ...about("programs"), level: "error", message: error.message, hint: error.next }];
-    const message = `no server has tried this configuration: ${explain(error)}`;
-    return [...faults, { ...about(null), level: "info", message, hint: error.next }];
+    if (error instanceof UntrustedBinariesError)
+      return [
+        ...problems,
+        { ...locateKey("programs"), level: "error", message: error.message, hint: error.next },
+      ];
+    const message = `no server has tried this configuration: ${describeError(error)}`;
+    return [...problems, { ...locateKey(null), level: "info", message, hint: error.next }];
   }
-  return [...faults, ...(await rehearse({ topology, secrets }, stage))];
+  return [...problems, ...(await runConfigDryRun({ topology, secrets }, sandbox))];
 }
 
-async function openStage(topology: Topology): Promise<Stage> {
-  if (topology.runtime === "docker") return dockerStage(new Engine(engineSocket(process.env)), topology);
-  return localStage(topology, findBinaries(withPrograms(topology)));
+async function openValidationSandbox(topology: Topology): Promise<ValidationSandbox> {
+  if (topology.runtime === "docker")
+    return createDockerSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
+  return createLocalSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
 }

@@ -1,12 +1,18 @@
-import { POD_STATE } from "../../render/kubernetes/places.ts";
-import { STEWARD } from "../../render/kubernetes/steward.ts";
+import { POD_STATE_DIR } from "../../render/kubernetes/places.ts";
+import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/steward.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
-import { inPodOf, podOf } from "../../runtimes/kubernetes/steward-pod.ts";
-import { untilInterrupted } from "../io.ts";
+import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/steward-pod.ts";
+import { createStopSignal } from "../io.ts";
 import { openInBrowser } from "../open-in-browser.ts";
-import { inPod, notThere, type FromOutside } from "./in-pod.ts";
-import { inPodWithFiles } from "./named-files.ts";
-import { clean, down, restart, up, upgrade } from "./objects.ts";
+import { runInSupervisorPod, createNotOnKubernetesError, type RemoteInvocation } from "./in-pod.ts";
+import { runInPodWithFiles } from "./named-files.ts";
+import {
+  runKubernetesCleanCommand,
+  runKubernetesDownCommand,
+  runKubernetesRestartCommand,
+  runKubernetesUpCommand,
+  runKubernetesUpgradeCommand,
+} from "./objects.ts";
 
 /**
  * Carries a command out for a cluster whose nodes cannot be reached from here. What makes and ends its objects is done by kubectl; all else
@@ -14,65 +20,84 @@ import { clean, down, restart, up, upgrade } from "./objects.ts";
  *
  * @param typed the whole command line
  */
-export async function fromOutside(outside: FromOutside, typed: readonly string[]): Promise<number> {
-  const own = withoutPlace(typed);
-  switch (own.find((word) => !word.startsWith("-"))) {
+export async function runKubernetesCommand(
+  invocation: RemoteInvocation,
+  argv: readonly string[],
+): Promise<number> {
+  const podArgs = stripClusterOptions(argv);
+  switch (podArgs.find((word) => !word.startsWith("-"))) {
     case "up":
-      return up(outside);
+      return runKubernetesUpCommand(invocation);
     case "down":
-      return down(outside);
+      return runKubernetesDownCommand(invocation);
     case "clean":
-      return clean(outside);
+      return runKubernetesCleanCommand(invocation);
     case "restart":
-      return restart(outside);
+      return runKubernetesRestartCommand(invocation);
     case "console":
-      return page(outside);
+      return serveConsoleViaPortForward(invocation);
     case "adopt":
-      return adopt(outside, own);
+      return adoptInPod(invocation, podArgs);
     case "upgrade":
-      return upgrade(outside);
+      return runKubernetesUpgradeCommand(invocation);
     default:
-      if (outside.options.into !== undefined)
-        throw notThere(
+      if (invocation.options.into !== undefined)
+        throw createNotOnKubernetesError(
           "restore --into",
           "fetch the backup, and name its file to the other cluster's restore",
         );
-      return inPodWithFiles(outside, own);
+      return runInPodWithFiles(invocation, podArgs);
   }
 }
 
 /** The console runs beside the steward for as long as this command does, and kubectl leads there: nobody else has a way to it. */
-async function page({ io, topology, options }: FromOutside): Promise<number> {
+async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvocation): Promise<number> {
   const port = options.port ?? String(CONSOLE_PORT);
   if (port === "0")
-    throw notThere("console --port 0", "name a port: it is the same here and in the steward's pod");
+    throw createNotOnKubernetesError(
+      "console --port 0",
+      "name a port: it is the same here and in the steward's pod",
+    );
   const kubectl = new Kubectl(topology.kubernetes);
-  const doing = `serving the console of ${topology.name}`;
-  const end = new AbortController();
-  const interrupted = untilInterrupted();
-  interrupted.addEventListener("abort", () => end.abort());
-  const words = options.newPassword === true ? ["--new-password"] : [];
-  const command = inPodOf(topology, [], ["console", "--port", port, ...words], WHILE_READ);
-  let listens = (_url: string) => {};
-  const listening = new Promise<string>((resolve) => (listens = resolve));
-  const serving = kubectl.keep(doing, command, end.signal, { line: listens, note: (text) => io.note(text) });
+  const activity = `serving the console of ${topology.name}`;
+  const controller = new AbortController();
+  const interrupted = createStopSignal();
+  interrupted.addEventListener("abort", () => controller.abort());
+  const extraArgs = options.newPassword === true ? ["--new-password"] : [];
+  const command = buildPodExecArgs(
+    topology,
+    [],
+    ["console", "--port", port, ...extraArgs],
+    EXIT_ON_STDIN_CLOSE,
+  );
+  let onListening = (_url: string) => {};
+  const listening = new Promise<string>((resolve) => (onListening = resolve));
+  const serving = kubectl.runUntilAborted(activity, command, controller.signal, {
+    onStdout: onListening,
+    onStderr: (text) => io.log(text),
+  });
   // Not before it listens: since 1.23 kubectl ends with the first connection that the pod refuses, such as that of a page left open.
-  const led = Promise.race([listening, serving]).then(async (url) => {
-    if (url === undefined || end.signal.aborted) return;
-    const line = (said: string) => {
-      if (!said.startsWith("Forwarding from 127.0.0.1")) return;
+  const forwarding = Promise.race([listening, serving]).then(async (url) => {
+    if (url === undefined || controller.signal.aborted) return;
+    const onLine = (output: string) => {
+      if (!output.startsWith("Forwarding from 127.0.0.1")) return;
       io.out(url);
       if (io.terminal) openInBrowser(url);
     };
-    await kubectl.keep(doing, ["port-forward", `pod/${podOf(topology)}`, `${port}:${port}`], end.signal, {
-      line,
-    });
+    await kubectl.runUntilAborted(
+      activity,
+      ["port-forward", `pod/${getSupervisorPodName(topology)}`, `${port}:${port}`],
+      controller.signal,
+      {
+        onStdout: onLine,
+      },
+    );
   });
   try {
-    await Promise.race([serving, led]);
+    await Promise.race([serving, forwarding]);
   } finally {
-    end.abort();
-    await Promise.allSettled([serving, led]);
+    controller.abort();
+    await Promise.allSettled([serving, forwarding]);
   }
   return 0;
 }
@@ -80,7 +105,7 @@ async function page({ io, topology, options }: FromOutside): Promise<number> {
 const CONSOLE_PORT = 6500;
 
 /** Kubernetes leaves a command running whose caller has gone: this one ends with what it reads. */
-const WHILE_READ = [
+const EXIT_ON_STDIN_CLOSE = [
   "sh",
   "-c",
   'exec 3<&0; "$@" & page=$!; { cat <&3 >/dev/null; kill "$page"; } & wait "$page"',
@@ -88,32 +113,45 @@ const WHILE_READ = [
 ];
 
 /** The old server's password goes there by a file that the command takes away: arguments are read by others, and Kubernetes passes no variables. */
-async function adopt(outside: FromOutside, typed: readonly string[]): Promise<number> {
+async function adoptInPod(invocation: RemoteInvocation, argv: readonly string[]): Promise<number> {
   const password = process.env["REDISCLI_AUTH"] ?? "";
-  if (password === "") return inPod(outside, typed);
-  const { topology } = outside;
-  const put = ["exec", "--stdin", podOf(topology), "--container", STEWARD, "--", "sh", "-c", KEEP_LOGIN];
+  if (password === "") return runInSupervisorPod(invocation, argv);
+  const { topology } = invocation;
+  const writePasswordArgs = [
+    "exec",
+    "--stdin",
+    getSupervisorPodName(topology),
+    "--container",
+    SUPERVISOR_COMPONENT,
+    "--",
+    "sh",
+    "-c",
+    SAVE_PASSWORD_SCRIPT,
+  ];
   await new Kubectl(topology.kubernetes).run(
     "telling the steward's pod the old server's password",
-    put,
+    writePasswordArgs,
     password,
   );
-  return inPod(outside, typed, WITH_LOGIN);
+  return runInSupervisorPod(invocation, argv, LOAD_PASSWORD_WRAPPER);
 }
 
-const LOGIN = `${POD_STATE}/adopt-login`;
-const KEEP_LOGIN = `umask 077 && cat >${LOGIN}`;
-const WITH_LOGIN = [
+const PASSWORD_FILE = `${POD_STATE_DIR}/adopt-login`;
+const SAVE_PASSWORD_SCRIPT = `umask 077 && cat >${PASSWORD_FILE}`;
+const LOAD_PASSWORD_WRAPPER = [
   "sh",
   "-c",
-  `REDISCLI_AUTH=$(cat ${LOGIN}) && export REDISCLI_AUTH && rm ${LOGIN} && exec "$@"`,
+  `REDISCLI_AUTH=$(cat ${PASSWORD_FILE}) && export REDISCLI_AUTH && rm ${PASSWORD_FILE} && exec "$@"`,
   "vedette",
 ];
 
 /** Without the options that say which cluster it is: in its pod there is one. */
-function withoutPlace(typed: readonly string[]): string[] {
-  const named = new Set(["-f", "--file", "--runtime"]);
-  return typed.filter(
-    (word, at) => !named.has(word) && !named.has(typed[at - 1] ?? "") && !/^--(?:file|runtime)=/.test(word),
+function stripClusterOptions(argv: readonly string[]): string[] {
+  const clusterFlags = new Set(["-f", "--file", "--runtime"]);
+  return argv.filter(
+    (word, index) =>
+      !clusterFlags.has(word) &&
+      !clusterFlags.has(argv[index - 1] ?? "") &&
+      !/^--(?:file|runtime)=/.test(word),
   );
 }

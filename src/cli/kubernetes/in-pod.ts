@@ -1,19 +1,21 @@
 import { UsageError, VedetteError } from "../../errors.ts";
-import { GUIDE } from "../../render/kubernetes/steward.ts";
-import { Kubectl, LOST_MACHINE } from "../../runtimes/kubernetes/kubectl.ts";
-import { inPodOf } from "../../runtimes/kubernetes/steward-pod.ts";
-import { objectName } from "../../topology/kubernetes.ts";
+import { ROLE_LABELER_COMPONENT } from "../../render/kubernetes/steward.ts";
+import { Kubectl, HOST_UNREACHABLE_HINT } from "../../runtimes/kubernetes/kubectl.ts";
+import { buildPodExecArgs } from "../../runtimes/kubernetes/steward-pod.ts";
+import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
 
 /** A cluster on Kubernetes, and a command for it that was typed somewhere else. */
-export interface FromOutside extends Invocation {
+export interface RemoteInvocation extends Invocation {
   topology: Topology;
 }
 
 /** The refusal of an option that would otherwise be passed over in silence. */
-export function notThere(typed: string, next: string): UsageError {
-  return new UsageError(`there is no \`vedette ${typed}\` on Kubernetes; nothing was touched`, { next });
+export function createNotOnKubernetesError(commandText: string, next: string): UsageError {
+  return new UsageError(`there is no \`vedette ${commandText}\` on Kubernetes; nothing was touched`, {
+    next,
+  });
 }
 
 /**
@@ -21,31 +23,36 @@ export function notThere(typed: string, next: string): UsageError {
  *
  * @param reworded for what it says, which then has to be lines of text; not on a terminal, where it asks and draws
  */
-export async function inPod(
-  { io, topology }: FromOutside,
-  typed: readonly string[],
-  through: readonly string[] = [],
-  reworded?: (line: string) => string,
+export async function runInSupervisorPod(
+  { io, topology }: RemoteInvocation,
+  argv: readonly string[],
+  wrapper: readonly string[] = [],
+  rewriteLine?: (line: string) => string,
 ): Promise<number> {
   const terminal = io.terminal && io.interactive ? ["--tty"] : [];
-  const carriedOut = (pod?: { name: string; container: string }) => {
-    const args = inPodOf(topology, terminal, typed, through, pod);
-    const note = (line: string) => io.note(reworded?.(line) ?? line);
-    const out = reworded && terminal.length === 0 ? (line: string) => io.out(reworded(line)) : undefined;
-    return new Kubectl(topology.kubernetes).handOver("asking Vedette's pod", args, note, out);
+  const execInPod = (pod?: { name: string; container: string }) => {
+    const args = buildPodExecArgs(topology, terminal, argv, wrapper, pod);
+    const onStderr = (line: string) => io.log(rewriteLine?.(line) ?? line);
+    const onStdout =
+      rewriteLine && terminal.length === 0 ? (line: string) => io.out(rewriteLine(line)) : undefined;
+    return new Kubectl(topology.kubernetes).runAttached("asking Vedette's pod", args, onStderr, onStdout);
   };
-  const code = await carriedOut();
+  const code = await execInPod();
   if (code !== null) return code;
-  const lost = "the machine with the steward does not answer";
-  const lasts = typed.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word)); // until the steward is back, and it would not see that
-  if (lasts || !LOOKS.has(typed[0] ?? "")) throw new VedetteError(lost, { next: LOST_MACHINE });
-  io.note(`${lost}; seen from another one:`);
-  const guide = { name: `deployment/${objectName(topology.name, GUIDE)}`, container: GUIDE };
-  return (await carriedOut(guide)) ?? 1;
+  const unreachableMessage = "the machine with the steward does not answer";
+  const isLongRunning = argv.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word)); // until the steward is back, and it would not see that
+  if (isLongRunning || !STATELESS_COMMANDS.has(argv[0] ?? ""))
+    throw new VedetteError(unreachableMessage, { next: HOST_UNREACHABLE_HINT });
+  io.log(`${unreachableMessage}; seen from another one:`);
+  const roleLabelerPod = {
+    name: `deployment/${getKubernetesObjectName(topology.name, ROLE_LABELER_COMPONENT)}`,
+    container: ROLE_LABELER_COMPONENT,
+  };
+  return (await execInPod(roleLabelerPod)) ?? 1;
 }
 
 /** Commands that need nothing of what the steward keeps. */
-const LOOKS = new Set([
+const STATELESS_COMMANDS = new Set([
   "status",
   "health",
   "sentinel-status",

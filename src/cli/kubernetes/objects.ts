@@ -1,74 +1,103 @@
-import { deleteObjectsVerb, endPodsVerb, restartPodsVerb } from "../../operations/kubernetes/pods.ts";
-import { bringUp, upgradePodsVerb, type Outside } from "../../operations/kubernetes/up.ts";
-import { changesOf } from "../../runtimes/kubernetes/deploy.ts";
-import { carryOut } from "../carry-out.ts";
-import { printRestarted, printRestartPlan, restartRequestOf } from "../commands/restart.ts";
-import { refuseBoth } from "../commands/upgrade.ts";
-import { json } from "../io.ts";
+import {
+  deleteObjectsOperation,
+  stopPodsOperation,
+  restartPodsOperation,
+} from "../../operations/kubernetes/pods.ts";
+import {
+  startOnKubernetes,
+  upgradePodsOperation,
+  type KubectlContext,
+} from "../../operations/kubernetes/up.ts";
+import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
+import { runOperationInCli } from "../carry-out.ts";
+import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../commands/restart.ts";
+import { assertSingleUpgradeTarget } from "../commands/upgrade.ts";
+import { printJson } from "../io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../preflight.ts";
-import { inPod, notThere, type FromOutside } from "./in-pod.ts";
+import { runInSupervisorPod, createNotOnKubernetesError, type RemoteInvocation } from "./in-pod.ts";
 
 /** The commands that make, replace and end the objects of a cluster. */
 
-export async function up(outside: FromOutside): Promise<number> {
-  const { io, topology, options } = outside;
+export async function runKubernetesUpCommand(invocation: RemoteInvocation): Promise<number> {
+  const { io, topology, options } = invocation;
   if (typeof options.forceMaster === "string")
-    throw notThere(
+    throw createNotOnKubernetesError(
       "up --force-master",
       `once its pods are there: vedette start ${options.forceMaster} --force-master`,
     );
   if (options.steward === false)
-    throw notThere("up --no-steward", "leave it out: all commands run in the steward's pod");
+    throw createNotOnKubernetesError(
+      "up --no-steward",
+      "leave it out: all commands run in the steward's pod",
+    );
   if (options.dryRun === true) {
-    const changes = await changesOf(topology);
-    if (options.json === true) json(io, { schema: 1, cluster: topology.name, changes });
+    const changes = await previewDeployChanges(topology);
+    if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
     else io.out(changes.join("\n") || "Kubernetes has all as vedette.yaml says");
     return 0;
   }
-  const isWell = await bringUp(contextOf(outside));
-  const shown = await inPod(outside, options.json === true ? ["status", "--json"] : ["status"]);
-  return isWell ? shown : 1;
+  const isHealthy = await startOnKubernetes(createRemoteContext(invocation));
+  const statusCode = await runInSupervisorPod(
+    invocation,
+    options.json === true ? ["status", "--json"] : ["status"],
+  );
+  return isHealthy ? statusCode : 1;
 }
 
-export function upgrade(outside: FromOutside): Promise<number> {
-  const { options } = outside;
-  refuseBoth(options);
-  const request = { to: options.to ?? null, back: options.back === true };
-  const command = carryOut(outside, contextOf(outside), upgradePodsVerb, request, {
-    plan: ({ images, preflight }) =>
-      [
-        ...(preflight === null ? [] : [formatPreflight(preflight)]),
-        ...(images.from === images.to ? [] : [`${images.from} → ${images.to}`]),
-      ].join("\n"),
-    result: ({ images, healthy }) => `all pods run ${images.to}${unlessWell(healthy)}`,
-    failed: ({ healthy }) => !healthy,
-  });
-  return reportPreflightRefusal(outside, outside.topology.name, command);
+export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promise<number> {
+  const { options } = invocation;
+  assertSingleUpgradeTarget(options);
+  const request = { to: options.to ?? null, rollback: options.back === true };
+  const command = runOperationInCli(
+    invocation,
+    createRemoteContext(invocation),
+    upgradePodsOperation,
+    request,
+    {
+      plan: ({ images, preflight }) =>
+        [
+          ...(preflight === null ? [] : [formatPreflight(preflight)]),
+          ...(images.from === images.to ? [] : [`${images.from} → ${images.to}`]),
+        ].join("\n"),
+      result: ({ images, healthy }) => `all pods run ${images.to}${formatHealthWarning(healthy)}`,
+      hasFailed: ({ healthy }) => !healthy,
+    },
+  );
+  return reportPreflightRefusal(invocation, invocation.topology.name, command);
 }
 
-export function restart(outside: FromOutside): Promise<number> {
-  if (outside.options.allAtOnce === true)
-    throw notThere("restart --all-at-once", "vedette down, then vedette up");
-  return carryOut(outside, contextOf(outside), restartPodsVerb, restartRequestOf(outside), {
-    // Kubernetes goes by an order of its own, which is told as it goes.
-    ...(outside.options.dryRun === true && { plan: printRestartPlan }),
-    result: (result) => printRestarted(result) + unlessWell(result.healthy),
-    failed: ({ healthy }) => !healthy,
-  });
+export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promise<number> {
+  if (invocation.options.allAtOnce === true)
+    throw createNotOnKubernetesError("restart --all-at-once", "vedette down, then vedette up");
+  return runOperationInCli(
+    invocation,
+    createRemoteContext(invocation),
+    restartPodsOperation,
+    parseRestartRequest(invocation),
+    {
+      // Kubernetes goes by an order of its own, which is told as it goes.
+      ...(invocation.options.dryRun === true && { plan: renderRestartPlan }),
+      result: (result) => renderRestartResult(result) + formatHealthWarning(result.healthy),
+      hasFailed: ({ healthy }) => !healthy,
+    },
+  );
 }
 
-export function down(outside: FromOutside): Promise<number> {
-  if (outside.options.force === true)
-    throw notThere("down --force", "leave it out: Kubernetes kills what does not end in time");
-  return carryOut(outside, contextOf(outside), endPodsVerb, null, {
+export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<number> {
+  if (invocation.options.force === true)
+    throw createNotOnKubernetesError(
+      "down --force",
+      "leave it out: Kubernetes kills what does not end in time",
+    );
+  return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
     plan: () => "the pods of the steward, the Sentinels and the data nodes end; their disks stay",
-    result: ({ kept }) => `${outside.topology.name} is down; ${kept}. Start it again: vedette up`,
+    result: ({ kept }) => `${invocation.topology.name} is down; ${kept}. Start it again: vedette up`,
   });
 }
 
-export function clean(outside: FromOutside): Promise<number> {
-  const { name } = outside.topology;
-  return carryOut(outside, contextOf(outside), deleteObjectsVerb, null, {
+export function runKubernetesCleanCommand(invocation: RemoteInvocation): Promise<number> {
+  const { name } = invocation.topology;
+  return runOperationInCli(invocation, createRemoteContext(invocation), deleteObjectsOperation, null, {
     result: ({ deleted }) =>
       deleted.length === 0
         ? `Kubernetes has nothing of ${name} there: nothing to delete`
@@ -76,10 +105,10 @@ export function clean(outside: FromOutside): Promise<number> {
   });
 }
 
-function contextOf({ io, topology }: FromOutside): Outside {
-  return { topology, report: (line) => io.note(`  ${line} ...`) };
+function createRemoteContext({ io, topology }: RemoteInvocation): KubectlContext {
+  return { topology, report: (line) => io.log(`  ${line} ...`) };
 }
 
-function unlessWell(healthy: boolean): string {
+function formatHealthWarning(healthy: boolean): string {
   return healthy ? "" : ", and the cluster is not well: vedette status";
 }

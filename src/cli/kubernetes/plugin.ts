@@ -3,17 +3,17 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import { explain, UsageError, VedetteError } from "../../errors.ts";
-import { INSTANCE, labelledAs } from "../../render/kubernetes/objects.ts";
+import { describeError, UsageError, VedetteError } from "../../errors.ts";
+import { INSTANCE_LABEL, formatComponentSelector } from "../../render/kubernetes/objects.ts";
 import { TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
-import { STEWARD } from "../../render/kubernetes/steward.ts";
-import { fileThere } from "../../runtimes/kubernetes/data-nodes.ts";
+import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/steward.ts";
+import { readDeployedConfig } from "../../runtimes/kubernetes/data-nodes.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
 import type { Io } from "../io.ts";
-import { main } from "../main.ts";
+import { runCli } from "../main.ts";
 
 /** Of kubectl, by its own names. */
-interface Where {
+interface ClusterSelector {
   context?: string;
   namespace?: string;
   cluster?: string;
@@ -23,7 +23,7 @@ interface Where {
  * `kubectl vedette COMMAND`: Vedette's own commands, for whoever has a way to Kubernetes and not the cluster's vedette.yaml. Kubernetes has
  * that file as well, and so knows whatever `vedette` would read from it.
  */
-export async function plugin(typed: readonly string[], io: Io): Promise<number> {
+export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise<number> {
   let code = 2;
   const program = new Command("kubectl vedette")
     .description("Vedette's commands for a cluster on Kubernetes, without its vedette.yaml")
@@ -33,31 +33,35 @@ export async function plugin(typed: readonly string[], io: Io): Promise<number> 
     .option("--cluster <name>", "which one, where there are several")
     .passThroughOptions()
     .exitOverride()
-    .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.note(text.trimEnd()) })
-    .action(async (command: string[], where: Where) => {
+    .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.log(text.trimEnd()) })
+    .action(async (command: string[], selector: ClusterSelector) => {
       if (command.length === 0) return program.outputHelp();
-      code = await forCluster(where, io, (file) =>
-        main(["-f", file, "--runtime", "kubernetes", ...command], io),
+      code = await withClusterConfigFile(selector, io, (file) =>
+        runCli(["-f", file, "--runtime", "kubernetes", ...command], io),
       );
     });
   try {
-    await program.parseAsync(typed, { from: "user" });
+    await program.parseAsync(argv, { from: "user" });
     return code;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     if (!(error instanceof VedetteError)) throw error;
-    io.note(`kubectl vedette: ${explain(error)}`);
-    if (error.next !== null) io.note(`  ${error.next}`);
+    io.log(`kubectl vedette: ${describeError(error)}`);
+    if (error.next !== null) io.log(`  ${error.next}`);
     return error.exitCode;
   }
 }
 
 /** Brings the cluster's topology file here for as long as a command takes. */
-async function forCluster(where: Where, io: Io, work: (file: string) => Promise<number>): Promise<number> {
-  const { context = null, namespace = null } = where;
+async function withClusterConfigFile(
+  selector: ClusterSelector,
+  io: Io,
+  runCommand: (file: string) => Promise<number>,
+): Promise<number> {
+  const { context = null, namespace = null } = selector;
   const kubectl = new Kubectl({ context, namespace });
-  const name = chosen(await clustersAt(kubectl), where);
-  const text = await fileThere(kubectl, name);
+  const name = selectCluster(await listClusterNames(kubectl), selector);
+  const text = await readDeployedConfig(kubectl, name);
   if (text === "")
     throw new VedetteError(`Kubernetes has lost the ${TOPOLOGY_FILE} of ${name}`, {
       next: "vedette up, where that file is",
@@ -65,11 +69,11 @@ async function forCluster(where: Where, io: Io, work: (file: string) => Promise<
   const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
   try {
     const file = join(dir, TOPOLOGY_FILE);
-    const before = reachedFrom(text, where);
-    writeFileSync(file, before);
-    const code = await work(file);
-    if (readFileSync(file, "utf8") !== before)
-      io.note(
+    const original = overrideKubeContext(text, selector);
+    writeFileSync(file, original);
+    const code = await runCommand(file);
+    if (readFileSync(file, "utf8") !== original)
+      io.log(
         `put the new docker.images.redis into the vedette.yaml of ${name} as well: its next vedette up would undo this`,
       );
     return code;
@@ -78,32 +82,34 @@ async function forCluster(where: Where, io: Io, work: (file: string) => Promise<
   }
 }
 
-async function clustersAt(kubectl: Kubectl): Promise<string[]> {
-  const asked = ["get", "statefulset", "-l", labelledAs(STEWARD), "-o", "json"];
-  const { items } = JSON.parse(await kubectl.run("looking for clusters", asked)) as {
+async function listClusterNames(kubectl: Kubectl): Promise<string[]> {
+  const args = ["get", "statefulset", "-l", formatComponentSelector(SUPERVISOR_COMPONENT), "-o", "json"];
+  const { items } = JSON.parse(await kubectl.run("looking for clusters", args)) as {
     items: { metadata: { labels: Record<string, string> } }[];
   };
-  return items.map(({ metadata }) => metadata.labels[INSTANCE] ?? "");
+  return items.map(({ metadata }) => metadata.labels[INSTANCE_LABEL] ?? "");
 }
 
 /** @throws UsageError where it is not clear which one is meant */
-export function chosen(found: readonly string[], { cluster, namespace }: Where): string {
-  const there = namespace === undefined ? "in this namespace" : `in namespace ${namespace}`;
-  const [only, another] = cluster === undefined ? found : found.filter((name) => name === cluster);
+export function selectCluster(clusters: readonly string[], { cluster, namespace }: ClusterSelector): string {
+  const location = namespace === undefined ? "in this namespace" : `in namespace ${namespace}`;
+  const [only, another] = cluster === undefined ? clusters : clusters.filter((name) => name === cluster);
   if (only !== undefined && another === undefined) return only;
-  if (found.length === 0)
-    throw new UsageError(`there is no cluster of Vedette's ${there}`, {
+  if (clusters.length === 0)
+    throw new UsageError(`there is no cluster of Vedette's ${location}`, {
       next: "name another one with -n; a new cluster is made by `vedette up`, where its vedette.yaml is",
     });
-  const names = found.join(", ");
+  const names = clusters.join(", ");
   throw new UsageError(
-    cluster === undefined ? `there are several clusters ${there}` : `there is no cluster ${cluster} ${there}`,
+    cluster === undefined
+      ? `there are several clusters ${location}`
+      : `there is no cluster ${cluster} ${location}`,
     { next: `say which one with --cluster: ${names}` },
   );
 }
 
 /** The file says how its author reaches Kubernetes, who has other contexts. */
-export function reachedFrom(text: string, { context, namespace }: Where): string {
+export function overrideKubeContext(text: string, { context, namespace }: ClusterSelector): string {
   const file = parse(text) as { kubernetes?: object | null };
   return stringify({ ...file, kubernetes: { ...file.kubernetes, context, namespace } });
 }

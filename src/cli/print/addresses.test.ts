@@ -1,10 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { natMapFor, type AddressBook, type AddressSeen } from "../../operations/inspect/addresses.ts";
+import {
+  getRequiredNatMap,
+  type AddressReport,
+  type AddressStatus,
+} from "../../operations/inspect/addresses.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { printAddresses } from "./addresses.ts";
-import { PLAIN } from "./colours.ts";
+import { renderAddresses } from "./addresses.ts";
+import { NO_COLORS } from "./colours.ts";
 
-const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const { topology } = parseTopology(
   "runtime: docker\nredis: { replicas: 1 }\n",
   "/vedette.yaml",
@@ -12,7 +16,7 @@ const { topology } = parseTopology(
 );
 const sentinels = topology.sentinel.nodes.map(({ id, reach }) => ({ node: id, asked: reach, error: null }));
 
-const seen = (change: Partial<AddressSeen>): AddressSeen => ({
+const createAddressStatus = (overrides: Partial<AddressStatus>): AddressStatus => ({
   host: "172.28.0.10",
   port: 6379,
   node: "redis-master",
@@ -21,39 +25,53 @@ const seen = (change: Partial<AddressSeen>): AddressSeen => ({
   answeredMs: 1.23,
   error: null,
   instead: null,
-  ...change,
+  ...overrides,
 });
 const replica = { host: "172.28.0.11", port: 6380, node: "redis-slave-1", role: "replica" } as const;
-const silent = { answeredMs: null, error: "PING 172.28.0.11:6380: timed out after 1000 ms" };
+const unreachable = { answeredMs: null, error: "PING 172.28.0.11:6380: timed out after 1000 ms" };
 
-const BOOKS: Record<string, AddressBook> = {
-  reached: { sentinels, addresses: [seen({}), seen(replica)] },
-  unknown: { sentinels: sentinels.map((each) => ({ ...each, error: "connection refused" })), addresses: [] },
+const ADDRESS_LISTS: Record<string, AddressReport> = {
+  reached: { sentinels, addresses: [createAddressStatus({}), createAddressStatus(replica)] },
+  unknown: {
+    sentinels: sentinels.map((sentinel) => ({ ...sentinel, error: "connection refused" })),
+    addresses: [],
+  },
   translated: {
     sentinels,
-    addresses: [seen({}), seen({ ...replica, ...silent, instead: { host: "127.0.0.1", port: 6380 } })],
+    addresses: [
+      createAddressStatus({}),
+      createAddressStatus({ ...replica, ...unreachable, instead: { host: "127.0.0.1", port: 6380 } }),
+    ],
   },
   unreached: {
-    sentinels: sentinels.map((each, at) => (at === 2 ? { ...each, error: "connection refused" } : each)),
+    sentinels: sentinels.map((sentinel, index) =>
+      index === 2 ? { ...sentinel, error: "connection refused" } : sentinel,
+    ),
     addresses: [
-      seen({ toldBy: ["redis-sentinel-1", "redis-sentinel-2"] }),
-      seen({ ...replica, ...silent, toldBy: ["redis-sentinel-1", "redis-sentinel-2"] }),
-      seen({ host: "172.28.0.9", port: 6379, node: null, role: "replica", toldBy: ["redis-sentinel-1"] }),
+      createAddressStatus({ toldBy: ["redis-sentinel-1", "redis-sentinel-2"] }),
+      createAddressStatus({ ...replica, ...unreachable, toldBy: ["redis-sentinel-1", "redis-sentinel-2"] }),
+      createAddressStatus({
+        host: "172.28.0.9",
+        port: 6379,
+        node: null,
+        role: "replica",
+        toldBy: ["redis-sentinel-1"],
+      }),
     ],
   },
 };
 
 describe("addresses", () => {
-  it.each(Object.entries(BOOKS))("are printed as %s", async (name, book) => {
-    await expect(`${printAddresses(topology, book, PLAIN)}\n`).toMatchFileSnapshot(
-      golden(`addresses-${name}`),
+  it.each(Object.entries(ADDRESS_LISTS))("are printed as %s", async (name, addressList) => {
+    await expect(`${renderAddresses(topology, addressList, NO_COLORS)}\n`).toMatchFileSnapshot(
+      getGoldenPath(`addresses-${name}`),
     );
   });
 
   it("need a map where one is reached in another way, and then for every node", () => {
-    expect(natMapFor(topology, BOOKS["reached"] as AddressBook)).toBeNull();
-    expect(natMapFor(topology, BOOKS["unreached"] as AddressBook)).toBeNull();
-    const map = natMapFor(topology, BOOKS["translated"] as AddressBook);
+    expect(getRequiredNatMap(topology, ADDRESS_LISTS["reached"] as AddressReport)).toBeNull();
+    expect(getRequiredNatMap(topology, ADDRESS_LISTS["unreached"] as AddressReport)).toBeNull();
+    const map = getRequiredNatMap(topology, ADDRESS_LISTS["translated"] as AddressReport);
     expect(map).toMatchObject({ "172.28.0.11:6380": { host: "127.0.0.1", port: 6380 } });
     expect(Object.keys(map ?? {})).toHaveLength(5);
   });

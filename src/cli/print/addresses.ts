@@ -1,59 +1,63 @@
 import { inspect } from "node:util";
-import { natMapFor, type AddressBook, type AddressSeen } from "../../operations/inspect/addresses.ts";
+import {
+  getRequiredNatMap,
+  type AddressReport,
+  type AddressStatus,
+} from "../../operations/inspect/addresses.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Colours } from "./colours.ts";
-import { table } from "./table.ts";
+import type { Colors } from "./colours.ts";
+import { renderTable } from "./table.ts";
 
 /** One line an entry, as people write it. */
-const LAYOUT = { depth: 4, compact: 1, breakLength: 80 };
+const INSPECT_OPTIONS = { depth: 4, compact: 1, breakLength: 80 };
 
 /** `vedette addresses`: what the Sentinels tell clients, and whether a client on this machine gets there. */
-export function printAddresses(topology: Topology, book: AddressBook, colours: Colours): string {
-  const asked = book.sentinels.map(({ node, asked: at, error }) => [
+export function renderAddresses(topology: Topology, addressList: AddressReport, colors: Colors): string {
+  const sentinelRows = addressList.sentinels.map(({ node, asked: address, error }) => [
     node,
-    `${at.host}:${at.port}`,
-    error === null ? colours.green("answers") : colours.red(error),
+    `${address.host}:${address.port}`,
+    error === null ? colors.green("answers") : colors.red(error),
   ]);
-  const total = book.sentinels.filter(({ error }) => error === null).length;
-  const rows = book.addresses.map((each) => [
-    `${each.host}:${each.port}`,
-    each.node ?? colours.red("no node of this cluster"),
-    each.role,
+  const reachableSentinels = addressList.sentinels.filter(({ error }) => error === null).length;
+  const rows = addressList.addresses.map((entry) => [
+    `${entry.host}:${entry.port}`,
+    entry.node ?? colors.red("no node of this cluster"),
+    entry.role,
     // No Sentinel tells of itself.
-    `${each.toldBy.length} of ${each.role === "sentinel" ? total - 1 : total}`,
-    fromHere(each, colours),
+    `${entry.toldBy.length} of ${entry.role === "sentinel" ? reachableSentinels - 1 : reachableSentinels}`,
+    formatReachability(entry, colors),
   ]);
   return [
-    ...table(["SENTINEL", "ASKED AT", "FROM HERE"], asked),
+    ...renderTable(["SENTINEL", "ASKED AT", "FROM HERE"], sentinelRows),
     "",
-    ...table(["TOLD ADDRESS", "NODE", "AS", "TOLD BY", "FROM HERE"], rows),
+    ...renderTable(["TOLD ADDRESS", "NODE", "AS", "TOLD BY", "FROM HERE"], rows),
     "",
-    ...advice(topology, book),
+    ...renderAddressAdvice(topology, addressList),
   ].join("\n");
 }
 
-function fromHere({ answeredMs, error, instead }: AddressSeen, colours: Colours): string {
-  if (answeredMs !== null) return colours.green(`answers in ${answeredMs.toFixed(1)} ms`);
-  if (instead !== null) return colours.yellow(`only as ${instead.host}:${instead.port}`);
-  return colours.red(error ?? "no answer");
+function formatReachability({ answeredMs, error, instead }: AddressStatus, colors: Colors): string {
+  if (answeredMs !== null) return colors.green(`answers in ${answeredMs.toFixed(1)} ms`);
+  if (instead !== null) return colors.yellow(`only as ${instead.host}:${instead.port}`);
+  return colors.red(error ?? "no answer");
 }
 
-function advice(topology: Topology, book: AddressBook): string[] {
-  if (book.addresses.length === 0)
+function renderAddressAdvice(topology: Topology, addressList: AddressReport): string[] {
+  if (addressList.addresses.length === 0)
     return ["No Sentinel tells an address, so no client finds the master: `vedette status` tells why."];
-  const natMap = natMapFor(topology, book);
-  if (book.addresses.some(({ answeredMs, instead }) => answeredMs === null && instead === null)) {
+  const natMap = getRequiredNatMap(topology, addressList);
+  if (addressList.addresses.some(({ answeredMs, instead }) => answeredMs === null && instead === null)) {
     return [
       "Some addresses cannot be reached from here, so a client here cannot follow a failover there.",
       "`vedette status` tells which nodes are down; docs/docker.md tells which address to announce.",
     ];
   }
   if (natMap === null) return ["A client on this machine reaches every address that the Sentinels tell it."];
-  const sentinels = book.sentinels.map(({ asked }) => asked);
+  const sentinels = addressList.sentinels.map(({ asked: address }) => address);
   return [
     "Docker keeps the nodes' network to itself here, so a client on this machine must translate. For ioredis:",
     "",
-    ...`new Redis(${inspect({ name: topology.name, sentinels, natMap }, LAYOUT)})`
+    ...`new Redis(${inspect({ name: topology.name, sentinels, natMap }, INSPECT_OPTIONS)})`
       .split("\n")
       .map((line) => `  ${line}`),
     "",

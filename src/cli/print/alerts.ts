@@ -1,45 +1,47 @@
-import type { Delivery } from "../../operations/monitoring/deliveries.ts";
-import type { FiringAlert } from "../../operations/monitoring/prometheus.ts";
-import type { Colours } from "./colours.ts";
-import { age } from "./text.ts";
-import { WIDTH, wrap } from "./table.ts";
+import type { ChannelDelivery } from "../../operations/monitoring/deliveries.ts";
+import type { ActiveAlert } from "../../operations/monitoring/prometheus.ts";
+import type { Colors } from "./colours.ts";
+import { formatAge } from "./text.ts";
+import { TERMINAL_WIDTH, wrapText } from "./table.ts";
 
 const INDENT = " ".repeat(10);
 
 /** `vedette alerts`: what fires and what is about to, each with what it means and where to read on. */
-export function printAlerts(alerts: readonly FiringAlert[], now: number, colours: Colours): string {
-  if (alerts.length === 0) return colours.green("no alert fires");
-  return alerts.flatMap((alert) => lines(alert, now, colours)).join("\n");
+export function renderAlerts(alerts: readonly ActiveAlert[], now: number, colors: Colors): string {
+  if (alerts.length === 0) return colors.green("no alert fires");
+  return alerts.flatMap((alert) => renderAlertLines(alert, now, colors)).join("\n");
 }
 
-function lines(alert: FiringAlert, now: number, colours: Colours): string[] {
+function renderAlertLines(alert: ActiveAlert, now: number, colors: Colors): string[] {
   const { name, state, annotations, activeAt } = alert;
-  const since = age(now - activeAt);
+  const duration = formatAge(now - activeAt);
   // Most of these never fire: each start of a cluster, and each move of its master, is a moment without one.
-  if (state === "pending") return [colours.dim(`pending   ${name}  fires if this lasts (${since} so far)`)];
+  if (state === "pending") return [colors.dim(`pending   ${name}  fires if this lasts (${duration} so far)`)];
   return [
-    `${mark(alert, colours)}  ${colours.bold(name)}  ${annotations["summary"] ?? ""} (for ${since})`,
-    ...wrap(annotations["description"] ?? "", WIDTH - INDENT.length).map((line) => `${INDENT}${line}`),
-    `${INDENT}${colours.dim(annotations["runbook_url"] ?? "")}`,
+    `${formatSeverity(alert, colors)}  ${colors.bold(name)}  ${annotations["summary"] ?? ""} (for ${duration})`,
+    ...wrapText(annotations["description"] ?? "", TERMINAL_WIDTH - INDENT.length).map(
+      (line) => `${INDENT}${line}`,
+    ),
+    `${INDENT}${colors.dim(annotations["runbook_url"] ?? "")}`,
   ];
 }
 
-function mark({ labels }: FiringAlert, colours: Colours): string {
+function formatSeverity({ labels }: ActiveAlert, colors: Colors): string {
   const severity = (labels["severity"] ?? "unknown").padEnd(8);
-  if (labels["severity"] === "critical") return colours.red(severity);
-  return labels["severity"] === "warning" ? colours.yellow(severity) : colours.cyan(severity);
+  if (labels["severity"] === "critical") return colors.red(severity);
+  return labels["severity"] === "warning" ? colors.yellow(severity) : colors.cyan(severity);
 }
 
 /** `vedette alerts --test`: whom it reached, and why not the others. */
-export function printDeliveries(deliveries: readonly Delivery[], colours: Colours): string {
-  const lines = deliveries.map(({ name, state, why }) =>
+export function renderAlertDeliveries(deliveries: readonly ChannelDelivery[], colors: Colors): string {
+  const lines = deliveries.map(({ name, state, reason }) =>
     state === "delivered"
-      ? `${colours.green("delivered")}      ${name}`
-      : `${colours.red("not delivered")}  ${name}: ${why ?? LATE}`,
+      ? `${colors.green("delivered")}      ${name}`
+      : `${colors.red("not delivered")}  ${name}: ${reason ?? TIMEOUT_REASON}`,
   );
-  const [first] = deliveries.filter(({ state }) => state !== "delivered");
+  const [firstFailure] = deliveries.filter(({ state }) => state !== "delivered");
   const next = "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try again";
-  return [...lines, ...(first === undefined ? [] : [next])].join("\n");
+  return [...lines, ...(firstFailure === undefined ? [] : [next])].join("\n");
 }
 
-const LATE = "no answer in time; vedette logs redis-alertmanager may tell more";
+const TIMEOUT_REASON = "no answer in time; vedette logs redis-alertmanager may tell more";

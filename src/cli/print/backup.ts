@@ -1,109 +1,119 @@
 import { relative } from "node:path";
 import prettyMs from "pretty-ms";
-import { isBeforeFall } from "../../operations/backup/kept/falls.ts";
-import { isFromFuture } from "../../operations/backup/kept/future.ts";
-import type { Unread } from "../../operations/backup/kept/manifests.ts";
-import type { Left } from "../../operations/backup/kept/owner.ts";
-import type { Judged } from "../../operations/backup/kept/retention.ts";
+import { isPinnedByKeyDrop } from "../../operations/backup/kept/falls.ts";
+import { isFutureTimestamp } from "../../operations/backup/kept/future.ts";
+import type { UnreadableManifest } from "../../operations/backup/kept/manifests.ts";
+import type { ForeignBackupGroup } from "../../operations/backup/kept/owner.ts";
+import type { RetentionDecision } from "../../operations/backup/kept/retention.ts";
 import {
-  totalOf,
-  showKeys,
+  sumKeyCounts,
+  formatTotalKeys,
   type BackupManifest,
-  type Verification,
+  type BackupVerification,
 } from "../../operations/backup/manifest.ts";
-import { showBytes } from "../../topology/units.ts";
-import type { Colours } from "./colours.ts";
-import { table, right } from "./table.ts";
-import { age } from "./text.ts";
+import { formatBytes } from "../../topology/units.ts";
+import type { Colors } from "./colours.ts";
+import { renderTable, alignRight } from "./table.ts";
+import { formatAge } from "./text.ts";
 
 /** `vedette backup`: where it is, what is in it, whether it is good. `place` as the user would type it. */
-export function printBackup(manifest: BackupManifest, place: string, colours: Colours): string {
+export function renderBackupResult(manifest: BackupManifest, location: string, colors: Colors): string {
   const { id, file, bytes, rdb, source, durationsMs, expected, epoch } = manifest;
-  const packed = bytes === rdb.bytes ? "" : ` (${showBytes(rdb.bytes)} unpacked)`;
+  const uncompressedSize = bytes === rdb.bytes ? "" : ` (${formatBytes(rdb.bytes)} unpacked)`;
   return [
-    colours.bold(`${place}/${file}`),
-    `  ${showKeys(expected.keys)}, ${showBytes(bytes)}${packed}, in ${prettyMs(durationsMs.total)}`,
+    colors.bold(`${location}/${file}`),
+    `  ${formatTotalKeys(expected.keys)}, ${formatBytes(bytes)}${uncompressedSize}, in ${prettyMs(durationsMs.total)}`,
     `  from ${source.node} (${source.role}) at offset ${expected.offset ?? "unknown"}, epoch ${epoch ?? "-"}; manifest ${id}.json`,
-    `  ${verdict(manifest.verified, colours)}`,
+    `  ${formatVerification(manifest.verified, colors)}`,
     "",
   ].join("\n");
 }
 
 /** The verdict of the proof, as a sentence. */
-function verdict(verified: Verification | null, colours: Colours): string {
-  if (verified === null) return colours.yellow("not verified yet: vedette backup verify");
-  if (!verified.ok) return colours.red(`NOT GOOD: ${verified.problems.join("; ")}`);
+function formatVerification(verified: BackupVerification | null, colors: Colors): string {
+  if (verified === null) return colors.yellow("not verified yet: vedette backup verify");
+  if (!verified.ok) return colors.red(`NOT GOOD: ${verified.problems.join("; ")}`);
   const digest = verified.digest === null ? "" : ", and a full digest is stored";
-  return colours.green(
+  return colors.green(
     `good: loaded in ${prettyMs(verified.ms)}, with as many keys as its source; ${verified.samples} compared${digest}`,
   );
 }
 
 /** A directory the short way: from where the user is, unless that is longer. */
-export function shortPath(dir: string, cwd: string): string {
+export function toDisplayPath(dir: string, cwd: string): string {
   if (dir.includes("://")) return dir;
-  const way = relative(cwd, dir);
-  if (way === "") return ".";
-  return way.startsWith("..") ? dir : way;
+  const relativePath = relative(cwd, dir);
+  if (relativePath === "") return ".";
+  return relativePath.startsWith("..") ? dir : relativePath;
 }
 
 /** `vedette backup list`. */
-export function printBackups(
+export function renderBackupTable(
   backups: readonly BackupManifest[],
-  place: string,
+  location: string,
   now: number,
-  colours: Colours,
-  unread: readonly Unread[] = [],
+  colors: Colors,
+  unreadable: readonly UnreadableManifest[] = [],
   hidden: ReadonlySet<string> = new Set(),
 ): string {
-  if (backups.length + unread.length === 0) return `no backups in ${place}: vedette backup makes one`;
+  if (backups.length + unreadable.length === 0) return `no backups in ${location}: vedette backup makes one`;
   const rows = backups.map((backup) => [
-    ...cells(backup, now),
-    state(backup, colours) + (hidden.has(backup.id) ? `, ${colours.yellow("hidden")}` : ""),
+    ...buildBackupCells(backup, now),
+    formatBackupState(backup, colors) + (hidden.has(backup.id) ? `, ${colors.yellow("hidden")}` : ""),
   ]);
   const columns = [...COLUMNS, "STATE"];
-  return table(columns, [...rows, ...unreadRows(unread, columns.length, colours)]).join("\n");
+  return renderTable(columns, [...rows, ...buildUnreadableRows(unreadable, columns.length, colors)]).join(
+    "\n",
+  );
 }
 
 /** Behind all others: when they are from nobody knows. */
-function unreadRows(unread: readonly Unread[], width: number, colours: Colours): string[][] {
-  const nothing = Array.from({ length: width - 2 }, () => "-");
-  return unread.map(({ id, why }) => [id, ...nothing, `${colours.red("cannot be read")}: ${why}`]);
+function buildUnreadableRows(
+  unreadable: readonly UnreadableManifest[],
+  width: number,
+  colors: Colors,
+): string[][] {
+  const emptyCells = Array.from({ length: width - 2 }, () => "-");
+  return unreadable.map(({ id, why: reason }) => [
+    id,
+    ...emptyCells,
+    `${colors.red("cannot be read")}: ${reason}`,
+  ]);
 }
 
-const COLUMNS = ["ID", right("AGE"), right("SIZE"), right("KEYS"), "FROM"];
+const COLUMNS = ["ID", alignRight("AGE"), alignRight("SIZE"), alignRight("KEYS"), "FROM"];
 
-function cells({ id, time, bytes, expected, source }: BackupManifest, now: number): string[] {
+function buildBackupCells({ id, time, bytes, expected, source }: BackupManifest, now: number): string[] {
   return [
     id,
-    isFromFuture(Date.parse(time), now) ? "future" : age(now - Date.parse(time)),
-    showBytes(bytes),
-    String(totalOf(expected.keys)),
+    isFutureTimestamp(Date.parse(time), now) ? "future" : formatAge(now - Date.parse(time)),
+    formatBytes(bytes),
+    String(sumKeyCounts(expected.keys)),
     source.node,
   ];
 }
 
-function state(backup: BackupManifest, colours: Colours): string {
-  const { verified, encryption, fall } = backup;
-  const word =
+function formatBackupState(backup: BackupManifest, colors: Colors): string {
+  const { verified, encryption, fall: keyDrop } = backup;
+  const status =
     verified === null
-      ? colours.yellow("not verified")
+      ? colors.yellow("not verified")
       : verified.ok
-        ? colours.green("good")
-        : colours.red("NOT GOOD");
-  const more = [
+        ? colors.green("good")
+        : colors.red("NOT GOOD");
+  const flags = [
     ...(encryption === null ? [] : ["encrypted"]),
-    ...(isBeforeFall(backup) ? [`before a fall to ${fall?.keys ?? 0} keys`] : []),
+    ...(isPinnedByKeyDrop(backup) ? [`before a fall to ${keyDrop?.keys ?? 0} keys`] : []),
   ];
-  return [word, ...more].join(", ");
+  return [status, ...flags].join(", ");
 }
 
 /** `vedette backup show ID`. */
-export function printManifest(
+export function renderBackupManifest(
   manifest: BackupManifest,
-  place: string,
+  location: string,
   now: number,
-  colours: Colours,
+  colors: Colors,
 ): string {
   const { id, file, time, bytes, rdb, expected, source, durationsMs, sha256 } = manifest;
   const keys = Object.entries(expected.keys).map(
@@ -111,11 +121,11 @@ export function printManifest(
       `${db}: ${count}${(expected.expires[db] ?? 0) > 0 ? ` (${expected.expires[db]} with a lifetime)` : ""}`,
   );
   const rows: [string, string][] = [
-    ["file", `${place}/${file}`],
-    ["made", `${time} (${age(now - Date.parse(time))} ago) in ${prettyMs(durationsMs.total)}`],
+    ["file", `${location}/${file}`],
+    ["made", `${time} (${formatAge(now - Date.parse(time))} ago) in ${prettyMs(durationsMs.total)}`],
     [
       "size",
-      `${showBytes(bytes)}, ${showBytes(rdb.bytes)} unpacked, ${manifest.compression}${manifest.encryption === null ? "" : ", encrypted with age"}`,
+      `${formatBytes(bytes)}, ${formatBytes(rdb.bytes)} unpacked, ${manifest.compression}${manifest.encryption === null ? "" : ", encrypted with age"}`,
     ],
     [
       "source",
@@ -123,32 +133,34 @@ export function printManifest(
     ],
     ["offset", `${expected.offset ?? "unknown"} of history ${expected.replId ?? "unknown"}`],
     ["keys", keys.join(", ") || "none"],
-    ["memory", `${showBytes(manifest.memoryBytes)} in use at the source`],
+    ["memory", `${formatBytes(manifest.memoryBytes)} in use at the source`],
     ["sha256", sha256],
-    ["state", verdict(manifest.verified, colours)],
+    ["state", formatVerification(manifest.verified, colors)],
   ];
-  return [colours.bold(id), ...rows.map(([name, value]) => `  ${name.padEnd(7)} ${value}`), ""].join("\n");
+  return [colors.bold(id), ...rows.map(([name, value]) => `  ${name.padEnd(7)} ${value}`), ""].join("\n");
 }
 
 /** `vedette backup prune`. */
-export function printRetention(
-  judged: readonly Judged[],
-  place: string,
+export function renderRetentionTable(
+  decisions: readonly RetentionDecision[],
+  location: string,
   now: number,
-  colours: Colours,
-  unread: readonly Unread[] = [],
+  colors: Colors,
+  unreadable: readonly UnreadableManifest[] = [],
 ): string {
-  if (judged.length + unread.length === 0) return `no backups in ${place}`;
-  const rows = judged.map(({ backup, kept }) => [
-    ...cells(backup, now).slice(0, 3),
-    kept.length === 0 ? colours.red("may go") : kept.join(", "),
+  if (decisions.length + unreadable.length === 0) return `no backups in ${location}`;
+  const rows = decisions.map(({ backup, keepReasons }) => [
+    ...buildBackupCells(backup, now).slice(0, 3),
+    keepReasons.length === 0 ? colors.red("may go") : keepReasons.join(", "),
   ]);
   const columns = [...COLUMNS.slice(0, 3), "STAYS AS"];
-  return table(columns, [...rows, ...unreadRows(unread, columns.length, colours)]).join("\n");
+  return renderTable(columns, [...rows, ...buildUnreadableRows(unreadable, columns.length, colors)]).join(
+    "\n",
+  );
 }
 
 /** Returns the lines that follow the result of a deletion in a versioned bucket; empty if no backup was hidden. */
-export function printHidden(hidden: readonly BackupManifest[]): string {
+export function renderHiddenBackupsNotice(hidden: readonly BackupManifest[]): string {
   if (hidden.length === 0) return "";
   return [
     "",
@@ -158,24 +170,30 @@ export function printHidden(hidden: readonly BackupManifest[]): string {
 }
 
 /** The backups that other clusters have left in the same place, under `vedette backup list`; empty without any. */
-export function printOthers(left: readonly Left[], now: number): string {
-  if (left.length === 0) return "";
+export function renderForeignBackupsSection(
+  foreignBackups: readonly ForeignBackupGroup[],
+  now: number,
+): string {
+  if (foreignBackups.length === 0) return "";
   return [
     "",
     "",
-    printLeft(left, now),
+    renderForeignBackupsTable(foreignBackups, now),
     "Nothing of that is deleted from here. `vedette restore ID` takes one; `vedette backup adopt NAME` makes all of NAME this cluster's own.",
   ].join("\n");
 }
 
-export function printLeft(left: readonly Left[], now: number): string {
-  const rows = left.map(({ name, count, bytes, newest, origin }) => [
+export function renderForeignBackupsTable(
+  foreignBackups: readonly ForeignBackupGroup[],
+  now: number,
+): string {
+  const rows = foreignBackups.map(({ name, count, bytes, newest, origin }) => [
     name,
     String(count),
-    showBytes(bytes),
-    `${newest.id} (${age(now - newest.time)})`,
+    formatBytes(bytes),
+    `${newest.id} (${formatAge(now - newest.time)})`,
     origin === null ? "made before backups said whose they are" : `${origin.directory} on ${origin.host}`,
   ]);
-  const columns = ["OF ANOTHER CLUSTER", right("COUNT"), right("SIZE"), "NEWEST", "MADE IN"];
-  return table(columns, rows).join("\n");
+  const columns = ["OF ANOTHER CLUSTER", alignRight("COUNT"), alignRight("SIZE"), "NEWEST", "MADE IN"];
+  return renderTable(columns, rows).join("\n");
 }

@@ -1,10 +1,13 @@
 import prettyBytes from "pretty-bytes";
-import type { Benchmark } from "../../operations/benchmark/benchmark.ts";
-import { table, right } from "./table.ts";
-import type { Colours } from "./colours.ts";
+import type { BenchmarkReport } from "../../operations/benchmark/benchmark.ts";
+import { renderTable, alignRight } from "./table.ts";
+import type { Colors } from "./colours.ts";
 
 /** `vedette benchmark`: one line a test and node. */
-export function printBenchmark({ results, settings, cleaned }: Benchmark, colours: Colours): string {
+export function renderBenchmarkResults(
+  { results, settings, cleaned }: BenchmarkReport,
+  colors: Colors,
+): string {
   const { requests, clients, dataSize, pipeline } = settings;
   const rows = results.map((result) => [
     result.node,
@@ -15,9 +18,9 @@ export function printBenchmark({ results, settings, cleaned }: Benchmark, colour
   ]);
   const titles = ["REQUESTS/S", "P50 MS", "P95 MS", "P99 MS", "MAX MS"];
   return [
-    ...table(["NODE", "ROLE", "TEST", ...titles.map(right)], rows),
+    ...renderTable(["NODE", "ROLE", "TEST", ...titles.map(alignRight)], rows),
     "",
-    colours.dim(
+    colors.dim(
       `${requests.toLocaleString("en-US")} requests a test, ${clients} clients, ${prettyBytes(dataSize)} values, ${pipeline} a round trip; ${cleaned} keys cleaned up`,
     ),
     "",

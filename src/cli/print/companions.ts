@@ -1,63 +1,73 @@
-import type { CompanionSeen, Snapshot } from "../../cluster/snapshot.ts";
-import type { CompanionKind } from "../../topology/companions.ts";
+import type { AuxServiceStatus, Snapshot } from "../../cluster/snapshot.ts";
+import type { AuxServiceKind } from "../../topology/companions.ts";
 import { ALERTMANAGER_USER } from "../../render/alertmanager.ts";
-import type { Colours } from "./colours.ts";
+import type { Colors } from "./colours.ts";
 
 /** One line each about what leads clients, where the page for the browser is, and what watches the cluster, as far as there is such a thing. */
-export function companionLines({ companions }: Snapshot, colours: Colours): string[] {
-  const proxies = companions.filter(({ kind }) => kind === "proxy");
+export function renderAuxServiceLines({ companions: auxServices }: Snapshot, colors: Colors): string[] {
+  const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return [
-    ...proxies.map((each) => (isUp(each) ? `proxy: the master at ${each.url}` : placeOf(each, colours))),
-    ...companions.filter(({ kind }) => kind === "console").map((each) => placeOf(each, colours)),
-    ...monitoringLines(companions, colours),
+    ...proxies.map((service) =>
+      isUp(service) ? `proxy: the master at ${service.url}` : formatServiceStatus(service, colors),
+    ),
+    ...auxServices
+      .filter(({ kind }) => kind === "console")
+      .map((service) => formatServiceStatus(service, colors)),
+    ...renderMonitoringLines(auxServices, colors),
   ];
 }
 
-function monitoringLines(companions: readonly CompanionSeen[], colours: Colours): string[] {
-  const watching = companions.filter(({ kind }) => kind !== "proxy" && kind !== "console");
-  if (watching.length === 0) return [];
-  const exporters = watching.filter(({ kind }) => kind === "exporter");
-  const up = exporters.filter(isUp).length;
-  const count = `${up} of ${exporters.length} exporters`;
-  const others = watching.filter(({ kind }) => kind !== "exporter").map((each) => placeOf(each, colours));
-  return [`monitoring: ${[up < exporters.length ? colours.yellow(count) : count, ...others].join(", ")}`];
+function renderMonitoringLines(auxServices: readonly AuxServiceStatus[], colors: Colors): string[] {
+  const monitoringServices = auxServices.filter(({ kind }) => kind !== "proxy" && kind !== "console");
+  if (monitoringServices.length === 0) return [];
+  const exporters = monitoringServices.filter(({ kind }) => kind === "exporter");
+  const upCount = exporters.filter(isUp).length;
+  const count = `${upCount} of ${exporters.length} exporters`;
+  const others = monitoringServices
+    .filter(({ kind }) => kind !== "exporter")
+    .map((service) => formatServiceStatus(service, colors));
+  return [`monitoring: ${[upCount < exporters.length ? colors.yellow(count) : count, ...others].join(", ")}`];
 }
 
 /** Where the passwords are with which people look. */
 export type PasswordFiles = Partial<Record<"grafana" | "alertmanager", string>>;
 
 /** Where people look, for the end of `up`; what cannot run here says so. */
-export function monitoringAddresses(
-  { companions, steward }: Pick<Snapshot, "companions" | "steward">,
+export function renderAuxServiceUrls(
+  { companions: auxServices, steward: supervisor }: Pick<Snapshot, "companions" | "steward">,
   passwords: PasswordFiles,
 ): string[] {
-  const others = companions.filter(({ kind }) => kind !== "exporter");
-  const absent = others.filter((each) => (each.missing ?? each.blocked) !== null);
-  const blocked = companions.find(({ kind, blocked: why }) => kind === "exporter" && why !== null)?.blocked;
-  const password = (kind: keyof PasswordFiles) =>
+  const others = auxServices.filter(({ kind }) => kind !== "exporter");
+  const absent = others.filter((service) => (service.missing ?? service.blocked) !== null);
+  const blocked = auxServices.find(
+    ({ kind, blocked: reason }) => kind === "exporter" && reason !== null,
+  )?.blocked;
+  const formatPasswordHint = (kind: keyof PasswordFiles) =>
     passwords[kind] == null ? "" : `, password in ${passwords[kind]}`;
   return [
-    ...others.filter(isUp).map((each) => {
-      const notes: Partial<Record<CompanionKind, string>> = {
-        grafana: `  (user admin${password("grafana")})`,
-        alertmanager: `  (user ${ALERTMANAGER_USER}${password("alertmanager")})`,
+    ...others.filter(isUp).map((service) => {
+      const hints: Partial<Record<AuxServiceKind, string>> = {
+        grafana: `  (user admin${formatPasswordHint("grafana")})`,
+        alertmanager: `  (user ${ALERTMANAGER_USER}${formatPasswordHint("alertmanager")})`,
         proxy: "  (always the master)",
       };
-      const how = notes[each.kind] ?? "";
-      return `  ${each.kind.padEnd(13)}${each.url}${how}`;
+      const hint = hints[service.kind] ?? "";
+      return `  ${service.kind.padEnd(13)}${service.url}${hint}`;
     }),
-    ...(steward.unserved == null ? [] : [`  ${"steward".padEnd(13)}${steward.unserved}`]),
+    ...(supervisor.unserved == null ? [] : [`  ${"steward".padEnd(13)}${supervisor.unserved}`]),
     ...(blocked == null ? [] : [`  ${"exporters".padEnd(13)}not started: ${blocked}`]),
-    ...absent.map((each) => `  ${each.kind.padEnd(13)}not started: ${each.missing ?? each.blocked}`),
+    ...absent.map(
+      (service) => `  ${service.kind.padEnd(13)}not started: ${service.missing ?? service.blocked}`,
+    ),
   ];
 }
 
-function isUp({ state }: CompanionSeen): boolean {
+function isUp({ state }: AuxServiceStatus): boolean {
   return state === "running";
 }
 
-function placeOf(companion: CompanionSeen, colours: Colours): string {
-  const { kind, url, missing } = companion;
-  if (isUp(companion)) return `${kind} ${url}`;
-  return missing === null ? `${kind} ${colours.yellow("down")}` : `${kind} ${colours.dim("not installed")}`;
+function formatServiceStatus(service: AuxServiceStatus, colors: Colors): string {
+  const { kind, url, missing } = service;
+  if (isUp(service)) return `${kind} ${url}`;
+  return missing === null ? `${kind} ${colors.yellow("down")}` : `${kind} ${colors.dim("not installed")}`;
 }

@@ -1,11 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { drillRun, drillSuite } from "../../../test/kit/drill-suite.ts";
-import { printDrillRun, printDrillSuite } from "./drill.ts";
-import { PLAIN } from "./colours.ts";
+import { createDrillRunFixture, createDrillSuiteFixture } from "../../../test/kit/drill-suite.ts";
+import { renderDrillRun, renderDrillSuite } from "./drill.ts";
+import { NO_COLORS } from "./colours.ts";
 
 describe("a drill on the terminal", () => {
   it("ends with figures and checks", () => {
-    expect(printDrillRun(drillRun({ caveat: "It was logical." }), PLAIN)).toMatchInlineSnapshot(`
+    expect(renderDrillRun(createDrillRunFixture({ caveat: "It was logical." }), NO_COLORS))
+      .toMatchInlineSnapshot(`
       "
       WHAT                                           MEASURED
       no write was acknowledged for                    277 ms
@@ -29,9 +30,13 @@ describe("a drill on the terminal", () => {
   });
 
   it("of several scenarios and runs ends with medians and an overview", () => {
-    const slower = drillRun({ writes: { ...drillRun().writes, gapMs: 1_500 } });
-    expect(printDrillSuite(drillSuite([drillRun(), slower], "this version cannot"), PLAIN))
-      .toMatchInlineSnapshot(`
+    const slower = createDrillRunFixture({ writes: { ...createDrillRunFixture().writes, gapMs: 1_500 } });
+    expect(
+      renderDrillSuite(
+        createDrillSuiteFixture([createDrillRunFixture(), slower], "this version cannot"),
+        NO_COLORS,
+      ),
+    ).toMatchInlineSnapshot(`
       "
       kill, 2 runs
       WHAT                                           MEDIAN   LEAST    MOST  RUNS

@@ -1,108 +1,113 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import { nameAt } from "../../cluster/view.ts";
+import { formatNodeOrAddress } from "../../cluster/view.ts";
 import type { ClusterEvent } from "../../operations/events/cluster-event.ts";
 import type { SentinelEvent } from "../../redis/events.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
-import { allNodes, type NodeId, type Topology } from "../../topology/model.ts";
-import type { Colours } from "./colours.ts";
-import { harmless, localStamp, nodeColumn } from "./text.ts";
+import { listAllNodes, type NodeId, type Topology } from "../../topology/model.ts";
+import type { Colors } from "./colours.ts";
+import { escapeControlChars, formatPreciseTimestamp, createNodeNameFormatter } from "./text.ts";
 
 /** One event on a line: when, who said it, what. */
-export function eventPrinter(names: EventNames, colours: Colours): (event: ClusterEvent) => string {
-  const column = nodeColumn(
-    allNodes(names.topology).map(({ id }) => id),
-    colours,
+export function createEventFormatter(
+  names: EventNameLookup,
+  colors: Colors,
+): (event: ClusterEvent) => string {
+  const formatNode = createNodeNameFormatter(
+    listAllNodes(names.topology).map(({ id }) => id),
+    colors,
   );
   return (event) => {
     const { time } = event;
-    const words =
+    const description =
       event.kind === "sentinel"
-        ? sentence(names, event.event, colours)
+        ? renderSentinelEvent(names, event.event, colors)
         : event.kind === "history"
-          ? harmless(told(event.event))
-          : colours.yellow(event.kind === "lost" ? `does not answer: ${event.reason}` : "answers again");
-    const who = event.kind === "history" ? event.event.by : event.sentinel;
-    return `${colours.dim(localStamp(time))}  ${column(who)}  ${words}`;
+          ? escapeControlChars(describeHistoryEvent(event.event))
+          : colors.yellow(event.kind === "lost" ? `does not answer: ${event.reason}` : "answers again");
+    const source = event.kind === "history" ? event.event.by : event.sentinel;
+    return `${colors.dim(formatPreciseTimestamp(time))}  ${formatNode(source)}  ${description}`;
   };
 }
 
 /** A Sentinel makes its list of replicas anew with every switch: ms. */
-const RELISTED_MS = 100;
+const REPLICA_RELIST_WINDOW_MS = 100;
 
 /**
  * False for what a person need not read: that a Sentinel knows every replica again, right after it switched to another
  * master. To be asked of one event after the other.
  */
-export function isWorthReading(): (event: ClusterEvent) => boolean {
+export function createEventNoiseFilter(): (event: ClusterEvent) => boolean {
   const switchedAt = new Map<string, number>();
   return (event) => {
     if (event.kind !== "sentinel") return true;
     const { channel } = event.event;
     if (channel === "+switch-master") switchedAt.set(event.sentinel, event.time);
-    const since = event.time - (switchedAt.get(event.sentinel) ?? -Infinity);
-    return channel !== "+slave" || since > RELISTED_MS;
+    const elapsedMs = event.time - (switchedAt.get(event.sentinel) ?? -Infinity);
+    return channel !== "+slave" || elapsedMs > REPLICA_RELIST_WINDOW_MS;
   };
 }
 
-function told({ kind, node, from, to, epoch, cause }: HistoryEvent): string {
-  const why = cause === undefined ? "" : `: ${cause.split("\n")[0] ?? ""}`;
+function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEvent): string {
+  const causeSuffix = cause === undefined ? "" : `: ${cause.split("\n")[0] ?? ""}`;
   switch (kind) {
     case "node-down":
-      return `${node ?? "?"} has ended${why}`;
+      return `${node ?? "?"} has ended${causeSuffix}`;
     case "node-up":
       return `${node ?? "?"} started${cause === undefined ? "" : ` (${cause})`}`;
     case "gave-up":
-      return `${node ?? "?"} does not stay up, and is tried less and less often${why}`;
+      return `${node ?? "?"} does not stay up, and is tried less and less often${causeSuffix}`;
     case "failover":
     case "switchover": {
-      const at = epoch === undefined || epoch === null ? "" : ` at epoch ${epoch}`;
-      return `${kind} ${from ?? "?"} → ${to ?? "?"}${at}${why}`;
+      const epochSuffix = epoch === undefined || epoch === null ? "" : ` at epoch ${epoch}`;
+      return `${kind} ${from ?? "?"} → ${to ?? "?"}${epochSuffix}${causeSuffix}`;
     }
     case "operation":
     case "steward":
       return cause?.split("\n")[0] ?? kind;
     default:
-      return `${kind}${node === undefined ? "" : ` ${node}`}${why}`;
+      return `${kind}${node === undefined ? "" : ` ${node}`}${causeSuffix}`;
   }
 }
 
 /** The names needed to say an event in words: `voters` has the ids under which the Sentinels vote for each other. */
-export interface EventNames {
+export interface EventNameLookup {
   topology: Topology;
   voters: ReadonlyMap<string, NodeId>;
 }
 
 /** A Sentinel's event in words, or as the Sentinel says it where we have none. */
-export function sentence(names: EventNames, event: SentinelEvent, colours: Colours): string {
-  const said = eventInWords(names, event);
-  return said === null ? colours.dim(`${event.channel} ${event.raw}`) : paint(event.channel, said, colours);
+export function renderSentinelEvent(names: EventNameLookup, event: SentinelEvent, colors: Colors): string {
+  const description = describeSentinelEvent(names, event);
+  return description === null
+    ? colors.dim(`${event.channel} ${event.raw}`)
+    : colorizeByChannel(event.channel, description, colors);
 }
 
-function paint(channel: string, text: string, colours: Colours): string {
-  if (channel === "+switch-master" || channel === "+promoted-slave") return colours.green(text);
-  if (channel.startsWith("-failover-abort")) return colours.red(text);
-  return channel === "+sdown" || channel === "+odown" ? colours.yellow(text) : text;
+function colorizeByChannel(channel: string, text: string, colors: Colors): string {
+  if (channel === "+switch-master" || channel === "+promoted-slave") return colors.green(text);
+  if (channel.startsWith("-failover-abort")) return colors.red(text);
+  return channel === "+sdown" || channel === "+odown" ? colors.yellow(text) : text;
 }
 
 /** Null for what has no words of ours: it is shown as Sentinel says it. */
-export function eventInWords(names: EventNames, event: SentinelEvent): string | null {
-  const name = (address: Address) => nameAt(names.topology, address);
+export function describeSentinelEvent(names: EventNameLookup, event: SentinelEvent): string | null {
+  const getNodeName = (address: Address) => formatNodeOrAddress(names.topology, address);
   switch (event.kind) {
     case "switch-master":
-      return `sends clients to ${name(event.to)} (was ${name(event.from)})`;
+      return `sends clients to ${getNodeName(event.to)} (was ${getNodeName(event.from)})`;
     case "epoch":
       return `is at epoch ${event.epoch}`;
     case "other":
-      return voteOrTilt(names, event);
+      return describeVoteOrTilt(names, event);
     case "instance": {
-      const said = INSTANCE[event.channel]?.(name(event.address));
-      if (said === undefined) return null;
-      return event.detail === null ? said : `${said} (${event.detail.replace(/^#/, "")})`;
+      const description = INSTANCE_EVENT_TEXTS[event.channel]?.(getNodeName(event.address));
+      if (description === undefined) return null;
+      return event.detail === null ? description : `${description} (${event.detail.replace(/^#/, "")})`;
     }
   }
 }
 
-const INSTANCE: Record<string, (node: string) => string> = {
+const INSTANCE_EVENT_TEXTS: Record<string, (node: string) => string> = {
   "+sdown": (node) => `hears nothing of ${node}: subjectively down`,
   "-sdown": (node) => `hears ${node} again`,
   "+odown": (node) => `enough Sentinels agree that ${node} is down: objectively down`,
@@ -137,7 +142,7 @@ const INSTANCE: Record<string, (node: string) => string> = {
 };
 
 /** `<id> <epoch>` of a vote; TILT has no arguments. */
-function voteOrTilt({ voters }: EventNames, { channel, raw }: SentinelEvent): string | null {
+function describeVoteOrTilt({ voters }: EventNameLookup, { channel, raw }: SentinelEvent): string | null {
   const [id = "", epoch] = raw.split(" ");
   if (channel === "+tilt") return "is in TILT (its clock jumped, or it was frozen) and acts on nothing";
   if (channel === "-tilt") return "is out of TILT";

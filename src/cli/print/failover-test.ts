@@ -1,73 +1,79 @@
-import type { Failure } from "../../operations/drill/scenario.ts";
-import type { FailoverTest } from "../../operations/drill/test-failover.ts";
+import type { ProcessFault } from "../../operations/drill/scenario.ts";
+import type { FailoverTestResult } from "../../operations/drill/test-failover.ts";
 import type { NodeId } from "../../topology/model.ts";
-import type { Colours } from "./colours.ts";
-import { table, right } from "./table.ts";
+import type { Colors } from "./colours.ts";
+import { renderTable, alignRight } from "./table.ts";
 
-const FAULTS: Record<Failure, string> = {
+const FAULT_DESCRIPTIONS: Record<ProcessFault, string> = {
   kill: "kill its process (SIGKILL), as a crash does",
   stop: "stop it politely (SIGTERM), as people do",
   hang: "freeze its process (SIGSTOP), as overload does",
 };
 
 /** The plan of the test, before the test is asked for. `fast`: the steward will ask Sentinel at once. */
-export function printFailoverPlan(
+export function renderFailoverTestPlan(
   master: NodeId,
-  fault: Failure,
-  expect: { downAfterMs: number; fast: boolean },
-  colours: Colours,
+  fault: ProcessFault,
+  expected: { downAfterMs: number; fast: boolean },
+  colors: Colors,
 ): string {
-  const pace = expect.fast
+  const timing = expected.fast
     ? "at once, since its process ends: the steward asks Sentinel"
-    : `after about ${expect.downAfterMs / 1000} s of silence; writes fail until then`;
-  const back = fault === "hang" ? "let it go on" : "start it again";
+    : `after about ${expected.downAfterMs / 1000} s of silence; writes fail until then`;
+  const recoveryStep = fault === "hang" ? "let it go on" : "start it again";
   return [
-    colours.bold("test-failover would"),
+    colors.bold("test-failover would"),
     `   1. write small keys through the Sentinels (vedette:test:failover:*), deleted afterwards`,
-    `   2. take the master, ${master}, and ${FAULTS[fault]}`,
-    `   3. watch the Sentinels name another master, ${pace}`,
-    `   4. ${back}: it comes back as a replica of the new master`,
+    `   2. take the master, ${master}, and ${FAULT_DESCRIPTIONS[fault]}`,
+    `   3. watch the Sentinels name another master, ${timing}`,
+    `   4. ${recoveryStep}: it comes back as a replica of the new master`,
     "",
   ].join("\n");
 }
 
 /** The table that `vedette test-failover` ends with. */
-export function printFailoverTest(test: FailoverTest, colours: Colours): string {
-  const { marks } = test;
+export function renderFailoverTestResult(test: FailoverTestResult, colors: Colors): string {
+  const { timings: milestones } = test;
   const steps: [string, number | null][] = [
-    ["detected: a Sentinel holds it for down", marks.detectedMs],
-    ["agreed: enough Sentinels do", marks.agreedMs],
-    ["elected: one leads the failover", marks.electedMs],
-    ["promoted: the leader sees the new master", marks.promotedMs],
-    ["switched: a majority sends clients to it", marks.switchedMs],
-    ["written: a client's first acknowledged write", marks.firstWriteMs],
-    ["reconfigured: all other replicas follow it", marks.reconfiguredMs],
-    ["back: the old master is in sync as a replica", marks.backMs],
+    ["detected: a Sentinel holds it for down", milestones.detectedMs],
+    ["agreed: enough Sentinels do", milestones.agreedMs],
+    ["elected: one leads the failover", milestones.electedMs],
+    ["promoted: the leader sees the new master", milestones.promotedMs],
+    ["switched: a majority sends clients to it", milestones.switchedMs],
+    ["written: a client's first acknowledged write", milestones.firstWriteMs],
+    ["reconfigured: all other replicas follow it", milestones.reconfiguredMs],
+    ["back: the old master is in sync as a replica", milestones.backMs],
   ];
   // A step that a failover did not need, such as a Sentinel's own detection, is no row of its story.
-  const told = steps.filter(([, ms]) => ms !== null || test.after === null);
-  const rows = told.map(([what, ms]) => [what, after(ms)]);
-  return ["", ...table(["WHAT", right("AFTER")], rows), "", ...facts(test, colours), ""].join("\n");
+  const shownSteps = steps.filter(([, ms]) => ms !== null || test.after === null);
+  const rows = shownSteps.map(([label, ms]) => [label, formatSeconds(ms)]);
+  return [
+    "",
+    ...renderTable(["WHAT", alignRight("AFTER")], rows),
+    "",
+    ...renderOutcome(test, colors),
+    "",
+  ].join("\n");
 }
 
-function facts(test: FailoverTest, colours: Colours): string[] {
-  const { writes, before, after: now, missing } = test;
-  const moved =
-    now === null
-      ? colours.red(`${before} is still the master: the Sentinels moved nothing`)
-      : `master ${before} → ${colours.bold(now)}, epoch ${test.epochBefore ?? "-"} → ${test.epochAfter ?? "-"}`;
-  const gap = writes.gapMs === null ? [] : [`no write was acknowledged for ${after(writes.gapMs)}`];
-  const unwell = missing.map((line) => colours.yellow(`not back to where it was: ${line}`));
-  return [moved, ...gap, loss(writes, colours), ...unwell];
+function renderOutcome(test: FailoverTestResult, colors: Colors): string[] {
+  const { writes, before, after: newMaster, missing } = test;
+  const masterChange =
+    newMaster === null
+      ? colors.red(`${before} is still the master: the Sentinels moved nothing`)
+      : `master ${before} → ${colors.bold(newMaster)}, epoch ${test.epochBefore ?? "-"} → ${test.epochAfter ?? "-"}`;
+  const gap = writes.gapMs === null ? [] : [`no write was acknowledged for ${formatSeconds(writes.gapMs)}`];
+  const warnings = missing.map((line) => colors.yellow(`not back to where it was: ${line}`));
+  return [masterChange, ...gap, formatWriteLoss(writes, colors), ...warnings];
 }
 
-function loss({ acknowledged, lost }: FailoverTest["writes"], colours: Colours): string {
+function formatWriteLoss({ acknowledged, lost }: FailoverTestResult["writes"], colors: Colors): string {
   if (lost === null)
-    return colours.yellow(`${acknowledged} writes were acknowledged; they could not be read back`);
+    return colors.yellow(`${acknowledged} writes were acknowledged; they could not be read back`);
   const text = `${lost} of ${acknowledged} acknowledged writes were lost`;
-  return lost === 0 ? colours.green(text) : colours.red(text);
+  return lost === 0 ? colors.green(text) : colors.red(text);
 }
 
-function after(ms: number | null): string {
+function formatSeconds(ms: number | null): string {
   return ms === null ? "-" : `${(ms / 1000).toFixed(2)} s`;
 }

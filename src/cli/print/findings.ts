@@ -1,32 +1,35 @@
 import type { Finding, Severity } from "../../cluster/finding.ts";
-import type { Colours } from "./colours.ts";
-import { WIDTH, wrap } from "./table.ts";
-import { harmless } from "./text.ts";
+import type { Colors } from "./colours.ts";
+import { TERMINAL_WIDTH, wrapText } from "./table.ts";
+import { escapeControlChars } from "./text.ts";
 
 /** Under the code of a finding, whatever its severity. */
-export const findingIndent = " ".repeat(9);
+export const FINDING_INDENT = " ".repeat(9);
 
-type Printed = Pick<Finding, "severity" | "message" | "action"> & { code: string };
+type PrintableFinding = Pick<Finding, "severity" | "message" | "action"> & { code: string };
 
 /** Each finding with its code, what it says, and what to type. */
-export function findingLines(findings: readonly Finding[], colours: Colours): string[] {
-  return findings.flatMap((finding) => codedLines(finding, colours));
+export function renderFindingLines(findings: readonly Finding[], colors: Colors): string[] {
+  return findings.flatMap((finding) => renderFinding(finding, colors));
 }
 
-export function codedLines({ code, severity, message, action }: Printed, colours: Colours): string[] {
-  const mark = severityColour(severity, colours)(severity.padEnd(7));
-  const room = WIDTH - findingIndent.length;
-  const [first = "", ...rest] = wrap(`${code}  ${harmless(message)}`, room);
+export function renderFinding(
+  { code, severity, message, action }: PrintableFinding,
+  colors: Colors,
+): string[] {
+  const severityLabel = getSeverityColor(severity, colors)(severity.padEnd(7));
+  const textWidth = TERMINAL_WIDTH - FINDING_INDENT.length;
+  const [first = "", ...rest] = wrapText(`${code}  ${escapeControlChars(message)}`, textWidth);
   return [
-    `${mark}  ${first.replace(code, colours.bold(code))}`,
-    ...rest.map((line) => findingIndent + line),
-    ...wrap(`→ ${action}`, room).map(
-      (line, at) => findingIndent + (at === 0 ? "" : "  ") + colours.cyan(line),
+    `${severityLabel}  ${first.replace(code, colors.bold(code))}`,
+    ...rest.map((line) => FINDING_INDENT + line),
+    ...wrapText(`→ ${action}`, textWidth).map(
+      (line, index) => FINDING_INDENT + (index === 0 ? "" : "  ") + colors.cyan(line),
     ),
   ];
 }
 
-function severityColour(severity: Severity, colours: Colours): Colours["red"] {
-  if (severity === "error") return colours.red;
-  return severity === "warning" ? colours.yellow : colours.dim;
+function getSeverityColor(severity: Severity, colors: Colors): Colors["red"] {
+  if (severity === "error") return colors.red;
+  return severity === "warning" ? colors.yellow : colors.dim;
 }

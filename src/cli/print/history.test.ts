@@ -1,23 +1,33 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { eventJson, type ClusterEvent } from "../../operations/events/cluster-event.ts";
-import type { Failover } from "../../operations/history/failovers.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { formatEventJson, type ClusterEvent } from "../../operations/events/cluster-event.ts";
+import type { FailoverRecord } from "../../operations/history/failovers.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { parseEvent } from "../../redis/events.ts";
-import { eventPrinter, isWorthReading } from "./events.ts";
-import { historyJson, worthReading, type Happening } from "../../operations/history/happenings.ts";
-import { printFailovers, printHistory } from "./history.ts";
-import { PLAIN } from "./colours.ts";
+import { parseSentinelEvent } from "../../redis/events.ts";
+import { createEventFormatter, createEventNoiseFilter } from "./events.ts";
+import {
+  formatHistoryJson,
+  filterNotableEvents,
+  type HistoryEntry,
+} from "../../operations/history/happenings.ts";
+import { renderFailoverHistory, renderHistoryTable } from "./history.ts";
+import { NO_COLORS } from "./colours.ts";
 
-const AT = new Date(2026, 10, 23, 9, 30, 0).getTime();
+const START_TIME = new Date(2026, 10, 23, 9, 30, 0).getTime();
 
 const EVENTS: HistoryEvent[] = [
-  { time: AT, kind: "operation", cause: "up: done", durationsMs: { total: 2412 }, by: "vedette up" },
-  { time: AT + 60_000, kind: "node-down", node: "redis-master", cause: "ended by SIGKILL", by: "steward" },
-  { time: AT + 61_000, kind: "node-up", node: "redis-master", cause: "pid 4711", by: "steward" },
+  { time: START_TIME, kind: "operation", cause: "up: done", durationsMs: { total: 2412 }, by: "vedette up" },
   {
-    time: AT + 90_000,
+    time: START_TIME + 60_000,
+    kind: "node-down",
+    node: "redis-master",
+    cause: "ended by SIGKILL",
+    by: "steward",
+  },
+  { time: START_TIME + 61_000, kind: "node-up", node: "redis-master", cause: "pid 4711", by: "steward" },
+  {
+    time: START_TIME + 90_000,
     kind: "gave-up",
     node: "redis-slave-3",
     cause: "it ended 6 times within 60 s",
@@ -25,9 +35,9 @@ const EVENTS: HistoryEvent[] = [
   },
 ];
 
-const TESTED: Failover = {
+const TEST_FAILOVER: FailoverRecord = {
   kind: "failover",
-  time: AT + 60_010,
+  time: START_TIME + 60_010,
   countedFrom: "fault",
   from: "redis-master",
   to: "redis-slave-1",
@@ -61,9 +71,9 @@ const TESTED: Failover = {
   sources: ["steward", "vedette test-failover", "redis-sentinel-3", "redis-slave-1"],
 };
 
-const NOTICED: Failover = {
-  ...TESTED,
-  time: AT + 300_000,
+const OBSERVED_FAILOVER: FailoverRecord = {
+  ...TEST_FAILOVER,
+  time: START_TIME + 300_000,
   countedFrom: "noticed",
   from: "redis-slave-1",
   to: "redis-slave-2",
@@ -88,79 +98,94 @@ const NOTICED: Failover = {
   sources: ["steward"],
 };
 
-const HAPPENINGS: Happening[] = [
+const HISTORY_ENTRIES: HistoryEntry[] = [
   ...EVENTS.map((event) => ({ time: event.time, event })),
-  ...[TESTED, NOTICED].map((failover) => ({ time: failover.time, failover })),
+  ...[TEST_FAILOVER, OBSERVED_FAILOVER].map((failover) => ({ time: failover.time, failover })),
 ].sort((a, b) => a.time - b.time);
 
 /** Golden files must be the same in every time zone. */
-const inUtc = (text: string) =>
+const normalizeTimestamps = (text: string) =>
   text.replaceAll(/2026-11-2\dT[\d:.]+Z/g, (stamp) =>
-    new Date(Date.parse(stamp) - AT).toISOString().slice(11),
+    new Date(Date.parse(stamp) - START_TIME).toISOString().slice(11),
   );
 
 it("reads as the story of a cluster", async () => {
-  await expect(printHistory(HAPPENINGS, PLAIN)).toMatchFileSnapshot("../../../test/golden/history.txt");
+  await expect(renderHistoryTable(HISTORY_ENTRIES, NO_COLORS)).toMatchFileSnapshot(
+    "../../../test/golden/history.txt",
+  );
 });
 
 it("leaves out first starts and exporters, but for those that do not stay up", () => {
   const { topology } = parseTopology("", "/srv/app/vedette.yaml", "vedette.yaml");
-  const event = (kind: HistoryEvent["kind"], node: string): HistoryEvent => ({
-    time: AT,
+  const createEvent = (kind: HistoryEvent["kind"], node: string): HistoryEvent => ({
+    time: START_TIME,
     kind,
     node,
     by: "steward",
   });
   const [first, ...others] = [
-    event("node-up", "redis-master"),
-    event("node-down", "redis-master"),
-    event("node-up", "redis-master"),
-    event("gave-up", "redis-exporter-master"),
+    createEvent("node-up", "redis-master"),
+    createEvent("node-down", "redis-master"),
+    createEvent("node-up", "redis-master"),
+    createEvent("gave-up", "redis-exporter-master"),
   ] as const;
-  const beside = [event("node-down", "redis-exporter-master"), event("node-up", "redis-exporter-master")];
-  expect(worthReading(topology, [first, ...beside, ...others])).toEqual(others);
+  const exporterEvents = [
+    createEvent("node-down", "redis-exporter-master"),
+    createEvent("node-up", "redis-exporter-master"),
+  ];
+  expect(filterNotableEvents(topology, [first, ...exporterEvents, ...others])).toEqual(others);
 });
 
 it("says so when there is none", () => {
-  expect(printHistory([], PLAIN)).toBe("nothing has happened yet\n");
-  expect(printFailovers([], PLAIN)).toBe("the master has never been moved\n");
+  expect(renderHistoryTable([], NO_COLORS)).toBe("nothing has happened yet\n");
+  expect(renderFailoverHistory([], NO_COLORS)).toBe("the master has never been moved\n");
 });
 
 it("tells of each failover what is known, with a timeline", async () => {
-  await expect(printFailovers([TESTED, NOTICED], PLAIN)).toMatchFileSnapshot(
+  await expect(renderFailoverHistory([TEST_FAILOVER, OBSERVED_FAILOVER], NO_COLORS)).toMatchFileSnapshot(
     "../../../test/golden/history-failovers.txt",
   );
 });
 
 it("is JSON of a documented form", async () => {
-  await expect(`${inUtc(historyJson("mymaster", HAPPENINGS))}\n`).toMatchFileSnapshot(
-    "../../../test/golden/history.json",
-  );
+  await expect(
+    `${normalizeTimestamps(formatHistoryJson("mymaster", HISTORY_ENTRIES))}\n`,
+  ).toMatchFileSnapshot("../../../test/golden/history.json");
 });
 
-const M = "mymaster 127.0.0.1";
-const said = (ms: number, sentinel: string, channel: string, message: string): ClusterEvent => ({
-  time: AT + ms,
+const MASTER_PREFIX = "mymaster 127.0.0.1";
+const createSentinelEvent = (
+  ms: number,
+  sentinel: string,
+  channel: string,
+  message: string,
+): ClusterEvent => ({
+  time: START_TIME + ms,
   kind: "sentinel",
   sentinel,
-  event: parseEvent(channel, message),
+  event: parseSentinelEvent(channel, message),
 });
 
 const STREAM: ClusterEvent[] = [
   ...EVENTS.slice(0, 1).map((event): ClusterEvent => ({ time: event.time, kind: "history", event })),
-  said(0, "redis-sentinel-1", "+sdown", `master ${M} 6379`),
-  said(12, "redis-sentinel-2", "+sdown", `master ${M} 6379`),
-  said(300, "redis-sentinel-1", "+vote-for-leader", "id-of-2 1"),
-  said(310, "redis-sentinel-1", "+switch-master", `${M} 6379 127.0.0.1 6380`),
-  said(320, "redis-sentinel-1", "+tilt", "#tilt mode entered"),
+  createSentinelEvent(0, "redis-sentinel-1", "+sdown", `master ${MASTER_PREFIX} 6379`),
+  createSentinelEvent(12, "redis-sentinel-2", "+sdown", `master ${MASTER_PREFIX} 6379`),
+  createSentinelEvent(300, "redis-sentinel-1", "+vote-for-leader", "id-of-2 1"),
+  createSentinelEvent(310, "redis-sentinel-1", "+switch-master", `${MASTER_PREFIX} 6379 127.0.0.1 6380`),
+  createSentinelEvent(320, "redis-sentinel-1", "+tilt", "#tilt mode entered"),
   ...EVENTS.slice(1).map((event): ClusterEvent => ({ time: event.time, kind: "history", event })),
-  { time: AT + 95_000, kind: "lost", sentinel: "redis-sentinel-3", reason: "the connection was closed" },
-  { time: AT + 96_000, kind: "back", sentinel: "redis-sentinel-3" },
   {
-    time: AT + 97_000,
+    time: START_TIME + 95_000,
+    kind: "lost",
+    sentinel: "redis-sentinel-3",
+    reason: "the connection was closed",
+  },
+  { time: START_TIME + 96_000, kind: "back", sentinel: "redis-sentinel-3" },
+  {
+    time: START_TIME + 97_000,
     kind: "history",
     event: {
-      time: AT + 97_000,
+      time: START_TIME + 97_000,
       kind: "failover",
       from: "redis-master",
       to: "redis-slave-1",
@@ -172,21 +197,28 @@ const STREAM: ClusterEvent[] = [
 ];
 
 it("has events in words, each with who said it", async () => {
-  const names = { topology: seedCluster().topology, voters: new Map([["id-of-2", "redis-sentinel-2"]]) };
-  const print = eventPrinter(names, PLAIN);
-  const text = STREAM.map((event) => `${print(event)}\n`).join("");
+  const names = {
+    topology: buildDefaultCluster().topology,
+    voters: new Map([["id-of-2", "redis-sentinel-2"]]),
+  };
+  const format = createEventFormatter(names, NO_COLORS);
+  const text = STREAM.map((event) => `${format(event)}\n`).join("");
   await expect(text).toMatchFileSnapshot("../../../test/golden/events.txt");
 });
 
 it("has not every replica again after each switch, but has those that are new", () => {
-  const slave = `slave 127.0.0.1:6381 127.0.0.1 6381 @ ${M} 6380`;
-  const after = said(311, "redis-sentinel-1", "+slave", slave);
-  const later = said(9_000, "redis-sentinel-1", "+slave", slave);
-  const other = said(311, "redis-sentinel-2", "+slave", slave);
-  expect([...STREAM, after, other, later].filter(isWorthReading())).toEqual([...STREAM, other, later]);
+  const slave = `slave 127.0.0.1:6381 127.0.0.1 6381 @ ${MASTER_PREFIX} 6380`;
+  const after = createSentinelEvent(311, "redis-sentinel-1", "+slave", slave);
+  const later = createSentinelEvent(9_000, "redis-sentinel-1", "+slave", slave);
+  const other = createSentinelEvent(311, "redis-sentinel-2", "+slave", slave);
+  expect([...STREAM, after, other, later].filter(createEventNoiseFilter())).toEqual([
+    ...STREAM,
+    other,
+    later,
+  ]);
 });
 
 it("has events as JSON, one a line, as they were said", async () => {
-  const text = STREAM.map((event) => `${inUtc(eventJson(event))}\n`).join("");
+  const text = STREAM.map((event) => `${normalizeTimestamps(formatEventJson(event))}\n`).join("");
   await expect(text).toMatchFileSnapshot("../../../test/golden/events.jsonl");
 });

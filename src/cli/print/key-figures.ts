@@ -1,79 +1,79 @@
 import prettyBytes from "pretty-bytes";
-import type { Prefixes } from "../../operations/examine/key-sample.ts";
-import type { KeyFigures, NodeFigures } from "../../operations/monitoring/key-figures.ts";
-import type { Colours } from "./colours.ts";
-import { table, right, orDash } from "./table.ts";
-import { harmless } from "./text.ts";
-import { showBytes } from "../../topology/units.ts";
+import type { KeyPrefixReport } from "../../operations/examine/key-sample.ts";
+import type { KeyMetrics, NodeKeyMetrics } from "../../operations/monitoring/key-figures.ts";
+import type { Colors } from "./colours.ts";
+import { renderTable, alignRight, formatOrDash } from "./table.ts";
+import { escapeControlChars } from "./text.ts";
+import { formatBytes } from "../../topology/units.ts";
 
 /** `vedette metrics`: how much, how well, how far behind. */
-export function printKeyFigures(figures: KeyFigures, colours: Colours): string {
-  const rows = figures.nodes.map((node) => [
+export function renderKeyMetrics(metrics: KeyMetrics, colors: Colors): string {
+  const rows = metrics.nodes.map((node) => [
     node.node,
     node.role ?? "-",
-    rate(node.commandsPerSecond),
-    percent(node.hitRatio),
-    bytesPerSecond(node.inBytesPerSecond),
-    bytesPerSecond(node.outBytesPerSecond),
-    memory(node),
-    orDash(node.lagBytes, prettyBytes),
-    orDash(node.clients),
+    formatRate(node.commandsPerSecond),
+    formatPercent(node.hitRatio),
+    formatByteRate(node.inBytesPerSecond),
+    formatByteRate(node.outBytesPerSecond),
+    formatMemory(node),
+    formatOrDash(node.lagBytes, prettyBytes),
+    formatOrDash(node.clients),
   ]);
   const titles = ["COMMANDS/S", "HIT RATE", "IN", "OUT", "MEMORY", "LAG", "CLIENTS"];
   return [
-    ...summary(figures, colours),
+    ...renderSummary(metrics, colors),
     "",
-    ...table(["NODE", "ROLE", ...titles.map(right)], rows),
+    ...renderTable(["NODE", "ROLE", ...titles.map(alignRight)], rows),
     "",
-    colours.dim(origin(figures)),
+    colors.dim(describeMetricsSource(metrics)),
   ].join("\n");
 }
 
 /** `vedette metrics --prefixes`. */
-export function printPrefixes({ node, sampled, prefixes }: Prefixes, colours: Colours): string {
-  const columns = ["KEYS LIKE", right("ABOUT"), right("MEMORY")];
+export function renderKeyPrefixes({ node, sampled, prefixes }: KeyPrefixReport, colors: Colors): string {
+  const columns = ["KEYS LIKE", alignRight("ABOUT"), alignRight("MEMORY")];
   const rows = prefixes.map(({ prefix, keys, bytes }) => [
-    prefix === null ? "others" : `${harmless(prefix)}*`,
+    prefix === null ? "others" : `${escapeControlChars(prefix)}*`,
     String(keys),
-    showBytes(bytes),
+    formatBytes(bytes),
   ]);
-  const origin = colours.dim(`From ${sampled} keys of ${node}.`);
-  return [...(rows.length === 0 ? ["there are no keys"] : table(columns, rows)), "", origin].join("\n");
+  const footer = colors.dim(`From ${sampled} keys of ${node}.`);
+  return [...(rows.length === 0 ? ["there are no keys"] : renderTable(columns, rows)), "", footer].join("\n");
 }
 
-function summary({ whole }: KeyFigures, colours: Colours): string[] {
-  const { masters, replicas, quorum } = whole;
-  const good = (well: boolean, text: string) => (well ? text : colours.red(text));
+function renderSummary({ whole: totals }: KeyMetrics, colors: Colors): string[] {
+  const { masters, replicas, quorum } = totals;
+  const highlightFailure = (isOk: boolean, text: string) => (isOk ? text : colors.red(text));
   return [
-    `commands/s  ${rate(whole.commandsPerSecond)}`,
-    `hit rate    ${percent(whole.hitRatio)}`,
-    `master      ${good(masters === 1, masters === 1 ? "up" : `${masters} of them`)}`,
+    `commands/s  ${formatRate(totals.commandsPerSecond)}`,
+    `hit rate    ${formatPercent(totals.hitRatio)}`,
+    `master      ${highlightFailure(masters === 1, masters === 1 ? "up" : `${masters} of them`)}`,
     `replicas    ${replicas ?? "-"} linked`,
-    `Sentinels   ${good(quorum, quorum ? "can agree on a failover" : "cannot agree on a failover")}`,
+    `Sentinels   ${highlightFailure(quorum, quorum ? "can agree on a failover" : "cannot agree on a failover")}`,
   ];
 }
 
-function origin({ source, overSeconds }: KeyFigures): string {
-  const over = `rates over ${Math.round(overSeconds)} s`;
+function describeMetricsSource({ source, overSeconds }: KeyMetrics): string {
+  const window = `rates over ${Math.round(overSeconds)} s`;
   return source === "prometheus"
-    ? `From Prometheus; ${over}. Commands are those of clients: none counts twice.`
-    : `Straight from the nodes; ${over}. A replica's commands include those that its master sends on.`;
+    ? `From Prometheus; ${window}. Commands are those of clients: none counts twice.`
+    : `Straight from the nodes; ${window}. A replica's commands include those that its master sends on.`;
 }
 
-function memory({ memoryBytes, maxMemoryBytes }: NodeFigures): string {
+function formatMemory({ memoryBytes, maxMemoryBytes }: NodeKeyMetrics): string {
   if (memoryBytes === null) return "-";
-  const used = showBytes(memoryBytes);
-  return maxMemoryBytes ? `${used} (${percent(memoryBytes / maxMemoryBytes)})` : used;
+  const used = formatBytes(memoryBytes);
+  return maxMemoryBytes ? `${used} (${formatPercent(memoryBytes / maxMemoryBytes)})` : used;
 }
 
-function rate(value: number | null): string {
+function formatRate(value: number | null): string {
   return value === null ? "-" : value.toFixed(value < 10 ? 1 : 0);
 }
 
-function percent(value: number | null): string {
+function formatPercent(value: number | null): string {
   return value === null ? "-" : `${(value * 100).toFixed(1)} %`;
 }
 
-function bytesPerSecond(value: number | null): string {
+function formatByteRate(value: number | null): string {
   return value === null ? "-" : `${prettyBytes(Math.round(value))}/s`;
 }

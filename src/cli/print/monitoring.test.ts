@@ -1,22 +1,27 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import type { KeyFigures } from "../../operations/monitoring/key-figures.ts";
-import type { FiringAlert } from "../../operations/monitoring/prometheus.ts";
-import { alertRules } from "../../render/alert-rules.ts";
+import type { KeyMetrics } from "../../operations/monitoring/key-figures.ts";
+import type { ActiveAlert } from "../../operations/monitoring/prometheus.ts";
+import { buildAlertRules } from "../../render/alert-rules.ts";
 import type { AlertName } from "../../topology/alerts.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { leaving, coloursFor, PLAIN } from "./colours.ts";
-import { printAlerts, printDeliveries } from "./alerts.ts";
-import { printKeyFigures } from "./key-figures.ts";
+import { sanitizeOutput, createColors, NO_COLORS } from "./colours.ts";
+import { renderAlerts, renderAlertDeliveries } from "./alerts.ts";
+import { renderKeyMetrics } from "./key-figures.ts";
 
-const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const NOW = Date.parse("2026-11-27T09:00:00Z");
 
 /** With the words of the rule, its labels filled in as Prometheus does. */
-function alert(name: AlertName, state: FiringAlert["state"], node: string, seconds: number): FiringAlert {
+function createAlert(
+  name: AlertName,
+  state: ActiveAlert["state"],
+  node: string,
+  seconds: number,
+): ActiveAlert {
   const { topology } = parseTopology("", "/x/vedette.yaml", "the defaults");
   if (topology.monitoring === null) throw new Error("monitoring is on by default");
-  const rule = alertRules(topology, topology.monitoring).find((each) => each.alert === name);
+  const rule = buildAlertRules(topology, topology.monitoring).find((each) => each.alert === name);
   if (rule === undefined) throw new Error(`there is no ${name}`);
   const summary = rule.summary
     .replace("{{ $labels.cluster }}", topology.name)
@@ -36,24 +41,35 @@ function alert(name: AlertName, state: FiringAlert["state"], node: string, secon
 
 describe("vedette alerts", () => {
   const alerts = [
-    alert("RedisNoMaster", "firing", "", 95),
-    alert("RedisNodeDown", "firing", "redis-slave-1", 70),
-    alert("RedisNodeRestarted", "firing", "redis-slave-2", 5),
-    alert("RedisPersistenceFailing", "pending", "redis-slave-3", 12),
+    createAlert("RedisNoMaster", "firing", "", 95),
+    createAlert("RedisNodeDown", "firing", "redis-slave-1", 70),
+    createAlert("RedisNodeRestarted", "firing", "redis-slave-2", 5),
+    createAlert("RedisPersistenceFailing", "pending", "redis-slave-3", 12),
   ];
 
   it("reads well, with what to do", async () => {
-    const screen = printAlerts(alerts, NOW, PLAIN);
-    await expect(`${screen}\n`).toMatchFileSnapshot(golden("alerts"));
-    expect(stripVTControlCharacters(printAlerts(alerts, NOW, coloursFor(true)))).toBe(screen);
+    const output = renderAlerts(alerts, NOW, NO_COLORS);
+    await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("alerts"));
+    expect(stripVTControlCharacters(renderAlerts(alerts, NOW, createColors(true)))).toBe(output);
   });
 
   it("tells whom a test reached, and why not the others", () => {
-    const to = (id: "webhook[0]" | "email[0]", state: "delivered" | "open", why: string | null) =>
-      ({ id, kind: "webhook", name: id, state, why }) as const;
-    const [there, late] = [to("webhook[0]", "delivered", null), to("email[0]", "open", null)];
-    expect(printDeliveries([there], PLAIN)).toBe("delivered      webhook[0]");
-    expect(printDeliveries([there, late, to("email[0]", "open", "refused")], PLAIN).split("\n")).toEqual([
+    const createDelivery = (
+      id: "webhook[0]" | "email[0]",
+      state: "delivered" | "open",
+      reason: string | null,
+    ) => ({ id, kind: "webhook", name: id, state, reason }) as const;
+    const [delivered, timedOut] = [
+      createDelivery("webhook[0]", "delivered", null),
+      createDelivery("email[0]", "open", null),
+    ];
+    expect(renderAlertDeliveries([delivered], NO_COLORS)).toBe("delivered      webhook[0]");
+    expect(
+      renderAlertDeliveries(
+        [delivered, timedOut, createDelivery("email[0]", "open", "refused")],
+        NO_COLORS,
+      ).split("\n"),
+    ).toEqual([
       "delivered      webhook[0]",
       "not delivered  email[0]: no answer in time; vedette logs redis-alertmanager may tell more",
       "not delivered  email[0]: refused",
@@ -62,12 +78,12 @@ describe("vedette alerts", () => {
   });
 
   it("says that nothing fires", () => {
-    expect(printAlerts([], NOW, PLAIN)).toBe("no alert fires");
+    expect(renderAlerts([], NOW, NO_COLORS)).toBe("no alert fires");
   });
 });
 
 describe("vedette metrics", () => {
-  const node = (name: string, role: "master" | "replica" | null, lagBytes: number | null) => ({
+  const createNodeMetrics = (name: string, role: "master" | "replica" | null, lagBytes: number | null) => ({
     node: name,
     role,
     commandsPerSecond: role === null ? null : 1234.5,
@@ -79,28 +95,30 @@ describe("vedette metrics", () => {
     lagBytes,
     clients: role === null ? null : 12,
   });
-  const figures: KeyFigures = {
+  const metrics: KeyMetrics = {
     source: "prometheus",
     overSeconds: 60,
     whole: { commandsPerSecond: 2469, hitRatio: 0.987, masters: 1, replicas: 1, quorum: true },
     nodes: [
-      node("redis-master", "master", null),
-      node("redis-slave-1", "replica", 140),
-      node("redis-slave-2", null, null),
+      createNodeMetrics("redis-master", "master", null),
+      createNodeMetrics("redis-slave-1", "replica", 140),
+      createNodeMetrics("redis-slave-2", null, null),
     ],
   };
 
   it("reads well", async () => {
-    const screen = printKeyFigures(figures, PLAIN);
-    await expect(`${screen}\n`).toMatchFileSnapshot(golden("metrics"));
-    expect(stripVTControlCharacters(printKeyFigures(figures, coloursFor(true)))).toBe(screen);
+    const output = renderKeyMetrics(metrics, NO_COLORS);
+    await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("metrics"));
+    expect(stripVTControlCharacters(renderKeyMetrics(metrics, createColors(true)))).toBe(output);
   });
 
   it("shows two masters and a lost quorum, and says where its figures come from", () => {
-    const whole = { ...figures.whole, masters: 2, quorum: false, replicas: null };
-    const screen = leaving(printKeyFigures({ ...figures, source: "nodes", whole }, coloursFor(true)));
-    expect(screen).toContain("\u001B[31m2 of them\u001B[39m");
-    expect(screen).toContain("\u001B[31mcannot agree on a failover\u001B[39m");
-    expect(screen).toContain("Straight from the nodes");
+    const totals = { ...metrics.whole, masters: 2, quorum: false, replicas: null };
+    const output = sanitizeOutput(
+      renderKeyMetrics({ ...metrics, source: "nodes", whole: totals }, createColors(true)),
+    );
+    expect(output).toContain("\u001B[31m2 of them\u001B[39m");
+    expect(output).toContain("\u001B[31mcannot agree on a failover\u001B[39m");
+    expect(output).toContain("Straight from the nodes");
   });
 });

@@ -1,20 +1,24 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import { cluster, nothingSeen, seedCluster } from "../../../test/kit/cluster.ts";
-import { findings } from "../../cluster/findings.ts";
-import { healthChecks } from "../../cluster/health.ts";
-import type { Writes } from "../../operations/inspect/writes.ts";
-import { printHealth } from "./health.ts";
-import { printSentinels } from "./sentinels.ts";
-import { printStatus } from "./status.ts";
-import { WIDTH } from "./table.ts";
-import { coloursFor, PLAIN } from "./colours.ts";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+  buildDefaultCluster,
+} from "../../../test/kit/cluster.ts";
+import { evaluateFindings } from "../../cluster/findings.ts";
+import { buildHealthChecks } from "../../cluster/health.ts";
+import type { WriteAvailability } from "../../operations/inspect/writes.ts";
+import { renderHealthChecks } from "./health.ts";
+import { renderSentinelStatus } from "./sentinels.ts";
+import { renderClusterStatus } from "./status.ts";
+import { TERMINAL_WIDTH } from "./table.ts";
+import { createColors, NO_COLORS } from "./colours.ts";
 
-type Built = ReturnType<typeof cluster>;
+type ClusterFixture = ReturnType<typeof createClusterBuilder>;
 
 /** redis-master died; redis-slave-1 was promoted; the old master is back as its replica. */
-const afterFailover = () =>
-  cluster()
+const buildAfterFailover = () =>
+  createClusterBuilder()
     .replica("redis-master", { offset: 1_234_500, lagBytes: 67, lagSeconds: 1 })
     .master("redis-slave-1", { opsPerSecond: 1204, clients: 42 })
     .replica("redis-slave-2")
@@ -22,40 +26,40 @@ const afterFailover = () =>
     .sentinels(3, { epoch: 1 });
 
 /** A hung node, one that waits, one that lags, a dead Sentinel, one of another opinion, and no steward. */
-const degraded = () =>
-  cluster()
+const buildDegraded = () =>
+  createClusterBuilder()
     .master("redis-master", { evictedKeys: 12 }, { directives: { "maxmemory-policy": ["allkeys-lru"] } })
     .replica("redis-slave-1", {
-      ...nothingSeen("unreachable", "INFO 127.0.0.1:6380: timed out after 500 ms"),
+      ...createUnreachableStatus("unreachable", "INFO 127.0.0.1:6380: timed out after 500 ms"),
       pid: 702,
     })
-    .down("redis-slave-2", nothingSeen("waiting", "no majority of the Sentinels answers"))
+    .down("redis-slave-2", createUnreachableStatus("waiting", "no majority of the Sentinels answers"))
     .replica("redis-slave-3", { lagBytes: 25_300_000, lagSeconds: 14, offset: 1 })
     .sentinel("redis-sentinel-1", { replicas: [] })
     .sentinel("redis-sentinel-2")
     .sentinelDown("redis-sentinel-3")
-    .steward({ running: false, pid: null, startedAt: null })
+    .supervisor({ running: false, pid: null, startedAt: null })
     .operation("benchmark");
 
-const idle = { wanted: false, pid: null };
-const nothing = () =>
-  cluster()
-    .down("redis-master", idle)
-    .down("redis-slave-1", idle)
-    .sentinelDown("redis-sentinel-1", idle)
-    .steward({ running: false, pid: null, startedAt: null });
+const stoppedOnPurpose = { wanted: false, pid: null };
+const buildStopped = () =>
+  createClusterBuilder()
+    .down("redis-master", stoppedOnPurpose)
+    .down("redis-slave-1", stoppedOnPurpose)
+    .sentinelDown("redis-sentinel-1", stoppedOnPurpose)
+    .supervisor({ running: false, pid: null, startedAt: null });
 
-const SCENES: Record<string, () => Built> = {
-  healthy: seedCluster,
-  "after-failover": afterFailover,
-  degraded,
-  nothing,
-  paused: () => seedCluster().paused(),
+const SCENARIOS: Record<string, () => ClusterFixture> = {
+  healthy: buildDefaultCluster,
+  "after-failover": buildAfterFailover,
+  degraded: buildDegraded,
+  nothing: buildStopped,
+  paused: () => buildDefaultCluster().paused(),
 };
 
-const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
-const writesOf = ({ snapshot }: Built): Writes =>
+const getWriteStatus = ({ snapshot }: ClusterFixture): WriteAvailability =>
   snapshot.master === null
     ? {
         ok: false,
@@ -65,49 +69,57 @@ const writesOf = ({ snapshot }: Built): Writes =>
       }
     : { ok: true, reason: null, since: null, tookMs: null };
 
-const screens = {
-  status: (built: Built, colours = PLAIN) =>
-    printStatus(
-      built.topology,
-      built.snapshot,
-      findings(built.topology, built.snapshot),
-      writesOf(built),
-      colours,
+const renderers = {
+  status: (fixture: ClusterFixture, colors = NO_COLORS) =>
+    renderClusterStatus(
+      fixture.topology,
+      fixture.snapshot,
+      evaluateFindings(fixture.topology, fixture.snapshot),
+      getWriteStatus(fixture),
+      colors,
     ),
-  "sentinel-status": (built: Built, colours = PLAIN) =>
-    printSentinels(built.topology, built.snapshot, findings(built.topology, built.snapshot), colours),
-  health: (built: Built, colours = PLAIN) => {
-    const { topology, snapshot } = built;
-    return printHealth(healthChecks(topology, snapshot, findings(topology, snapshot)), colours);
+  "sentinel-status": (fixture: ClusterFixture, colors = NO_COLORS) =>
+    renderSentinelStatus(
+      fixture.topology,
+      fixture.snapshot,
+      evaluateFindings(fixture.topology, fixture.snapshot),
+      colors,
+    ),
+  health: (fixture: ClusterFixture, colors = NO_COLORS) => {
+    const { topology, snapshot } = fixture;
+    return renderHealthChecks(
+      buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot)),
+      colors,
+    );
   },
 };
 
-describe.each(Object.entries(SCENES))("a cluster that is %s", (scene, build) => {
-  it.each(Object.entries(screens))("reads well in %s", async (screen, print) => {
-    await expect(print(build())).toMatchFileSnapshot(golden(`${screen}-${scene}`));
+describe.each(Object.entries(SCENARIOS))("a cluster that is %s", (scenario, build) => {
+  it.each(Object.entries(renderers))("reads well in %s", async (command, render) => {
+    await expect(render(build())).toMatchFileSnapshot(getGoldenPath(`${command}-${scenario}`));
   });
 
-  it.each(Object.entries(screens))("says the same with and without colour in %s", (_, print) => {
-    const coloured = print(build(), coloursFor(true));
-    expect(coloured).not.toBe(print(build(), PLAIN));
-    expect(stripVTControlCharacters(coloured)).toBe(print(build(), PLAIN));
+  it.each(Object.entries(renderers))("says the same with and without colour in %s", (_, render) => {
+    const colored = render(build(), createColors(true));
+    expect(colored).not.toBe(render(build(), NO_COLORS));
+    expect(stripVTControlCharacters(colored)).toBe(render(build(), NO_COLORS));
   });
 
   it("fits the screen", () => {
-    const lines = [screens.status(build()), screens["sentinel-status"](build())].join("\n").split("\n");
-    expect(lines.filter((line) => line.length > WIDTH)).toEqual([]);
+    const lines = [renderers.status(build()), renderers["sentinel-status"](build())].join("\n").split("\n");
+    expect(lines.filter((line) => line.length > TERMINAL_WIDTH)).toEqual([]);
   });
 });
 
 describe("status", () => {
   it("says how far a node is that reads or copies its data", () => {
     const progress = { done: 43, total: 100, unit: "bytes" } as const;
-    const built = cluster()
+    const fixture = createClusterBuilder()
       .master("redis-master", { state: "loading", progress: { ...progress, work: "load" } })
       .replica("redis-slave-1", { link: "sync", progress: { ...progress, work: "copy" } })
       .replica("redis-slave-2", { link: "sync", progress: { ...progress, total: null, work: "copy" } })
       .sentinels(3);
-    const text = screens.status(built);
+    const text = renderers.status(fixture);
     expect(text).toMatch(/redis-master .* loading 43 % /);
     expect(text).toMatch(/redis-slave-1 .* sync 43 % /);
     expect(text).toMatch(/redis-slave-2 .* sync  /);
@@ -115,11 +127,11 @@ describe("status", () => {
 
   it("leaves columns out rather than wrap when addresses are long", () => {
     const host = "192.168.100.100";
-    const built = cluster()
+    const fixture = createClusterBuilder()
       .master("redis-master", {}, { host })
       .replica(
         "redis-slave-1",
-        { ...nothingSeen("unreachable"), lagBytes: 123_456_789, lagSeconds: 3600 },
+        { ...createUnreachableStatus("unreachable"), lagBytes: 123_456_789, lagSeconds: 3600 },
         { host },
       )
       .replica(
@@ -128,8 +140,8 @@ describe("status", () => {
         { host },
       )
       .sentinels(3);
-    const text = screens.status(built);
-    expect(text.split("\n").filter((line) => line.length > WIDTH)).toEqual([]);
+    const text = renderers.status(fixture);
+    expect(text.split("\n").filter((line) => line.length > TERMINAL_WIDTH)).toEqual([]);
     expect(text).toContain("MEMORY");
     expect(text).not.toContain("OPS/S");
   });

@@ -1,31 +1,31 @@
 import type { ProcessRow } from "../../operations/inspect/processes.ts";
-import type { Colours } from "./colours.ts";
-import { age } from "./text.ts";
-import { table, wrap, WIDTH, right, orDash } from "./table.ts";
-import { showBytes } from "../../topology/units.ts";
+import type { Colors } from "./colours.ts";
+import { formatAge } from "./text.ts";
+import { renderTable, wrapText, TERMINAL_WIDTH, alignRight, formatOrDash } from "./table.ts";
+import { formatBytes } from "../../topology/units.ts";
 
-export function printProcesses(rows: readonly ProcessRow[], now: number, colours: Colours): string {
-  const figures = ["UPTIME", "RSS", "CPU"].map(right);
-  const columns = ["NODE", "KIND", right("PID"), "STATE", "SHOULD BE", ...figures];
+export function renderProcessTable(rows: readonly ProcessRow[], now: number, colors: Colors): string {
+  const usageColumns = ["UPTIME", "RSS", "CPU"].map(alignRight);
+  const columns = ["NODE", "KIND", alignRight("PID"), "STATE", "SHOULD BE", ...usageColumns];
   const cells = rows.map((row) => [
     row.node,
     row.kind,
-    orDash(row.pid),
-    stateCell(row, colours),
+    formatOrDash(row.pid),
+    formatProcessState(row, colors),
     row.wanted ? "up" : "down",
-    row.startedAt === null || row.pid === null ? "-" : age(now - row.startedAt),
-    orDash(row.rssBytes, showBytes),
-    orDash(row.cpuMs, age),
+    row.startedAt === null || row.pid === null ? "-" : formatAge(now - row.startedAt),
+    formatOrDash(row.rssBytes, formatBytes),
+    formatOrDash(row.cpuMs, formatAge),
   ]);
   const reasons = rows.flatMap(({ node, state, reason }) =>
-    reason === null || state === "running" ? [] : wrap(`${node}: ${reason}`, WIDTH),
+    reason === null || state === "running" ? [] : wrapText(`${node}: ${reason}`, TERMINAL_WIDTH),
   );
-  return [...table(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
+  return [...renderTable(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
 }
 
-function stateCell({ state, wanted, gaveUp }: ProcessRow, colours: Colours): string {
-  if (gaveUp) return colours.red("failing");
-  if (state === "running") return colours.green(state);
-  if (state === "waiting") return colours.yellow(state);
-  return wanted ? colours.red(state) : state;
+function formatProcessState({ state, wanted: shouldRun, gaveUp }: ProcessRow, colors: Colors): string {
+  if (gaveUp) return colors.red("failing");
+  if (state === "running") return colors.green(state);
+  if (state === "waiting") return colors.yellow(state);
+  return shouldRun ? colors.red(state) : state;
 }

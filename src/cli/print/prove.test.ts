@@ -1,26 +1,32 @@
 import { readFileSync } from "node:fs";
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import { backupManifest } from "../../../test/kit/backup-manifest.ts";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import type { Benchmark } from "../../operations/benchmark/benchmark.ts";
-import { judgeRetention } from "../../operations/backup/kept/retention.ts";
-import type { Flush } from "../../operations/flush-all.ts";
-import type { FailoverTest } from "../../operations/drill/test-failover.ts";
-import type { ReplicationTest } from "../../operations/test-replication.ts";
-import { KEEP } from "../../topology/backup.ts";
-import { printBackup, shortPath, printBackups, printManifest, printRetention } from "./backup.ts";
-import { printBenchmark } from "./benchmark.ts";
-import { printDrillEvent } from "./drill.ts";
-import { printFailoverPlan, printFailoverTest } from "./failover-test.ts";
-import { printFlush, printFlushSight } from "./flush.ts";
-import { printReplicationTest } from "./replication-test.ts";
-import { WIDTH } from "./table.ts";
-import { coloursFor, PLAIN, type Colours } from "./colours.ts";
+import { createManifestFixture } from "../../../test/kit/backup-manifest.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import type { BenchmarkReport } from "../../operations/benchmark/benchmark.ts";
+import { evaluateRetention } from "../../operations/backup/kept/retention.ts";
+import type { FlushResult } from "../../operations/flush-all.ts";
+import type { FailoverTestResult } from "../../operations/drill/test-failover.ts";
+import type { ReplicationTestResult } from "../../operations/test-replication.ts";
+import { DEFAULT_BACKUP_RETENTION } from "../../topology/backup.ts";
+import {
+  renderBackupResult,
+  toDisplayPath,
+  renderBackupTable,
+  renderBackupManifest,
+  renderRetentionTable,
+} from "./backup.ts";
+import { renderBenchmarkResults } from "./benchmark.ts";
+import { renderDrillEvent } from "./drill.ts";
+import { renderFailoverTestPlan, renderFailoverTestResult } from "./failover-test.ts";
+import { renderFlushResult, renderFlushPlan } from "./flush.ts";
+import { renderReplicationTestResult } from "./replication-test.ts";
+import { TERMINAL_WIDTH } from "./table.ts";
+import { createColors, NO_COLORS, type Colors } from "./colours.ts";
 
-const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
-const replicated: ReplicationTest = {
+const replicationResult: ReplicationTestResult = {
   cluster: "mymaster",
   ok: true,
   master: "redis-slave-1",
@@ -35,7 +41,7 @@ const replicated: ReplicationTest = {
   deleted: true,
 };
 
-const moved: FailoverTest = {
+const failoverResult: FailoverTestResult = {
   cluster: "mymaster",
   fault: "kill",
   ok: true,
@@ -43,7 +49,7 @@ const moved: FailoverTest = {
   after: "redis-slave-2",
   epochBefore: 0,
   epochAfter: 1,
-  marks: {
+  timings: {
     detectedMs: 5047,
     agreedMs: 5142,
     electedMs: 5218,
@@ -60,7 +66,7 @@ const moved: FailoverTest = {
   ],
 };
 
-const measured: Benchmark = {
+const benchmarkResult: BenchmarkReport = {
   cluster: "mymaster",
   master: "redis-slave-1",
   settings: {
@@ -115,7 +121,7 @@ const verified = {
   digest: null,
   ms: 612,
 };
-const saved = backupManifest("dump-20260102-030405", {
+const goodBackup = createManifestFixture("dump-20260102-030405", {
   bytes: 1_234_567,
   compression: "gzip",
   rdb: { bytes: 3_234_567, sha256: "y" },
@@ -140,19 +146,19 @@ const saved = backupManifest("dump-20260102-030405", {
   verified,
   durationsMs: { snapshot: 1_020, store: 33, verify: 612, total: 1_761 },
 });
-const lacking = backupManifest("dump-20260101-030405", {
+const badBackup = createManifestFixture("dump-20260101-030405", {
   time: "2026-01-01T03:04:05.000Z",
   encryption: "age",
   verified: { ...verified, ok: false, problems: ["db0: 1000 keys, and the source had 1001"] },
 });
-const kept = [
-  saved,
-  backupManifest("dump-20251231-030405", { time: "2025-12-31T03:04:05.000Z", verified: null }),
-  lacking,
+const backups = [
+  goodBackup,
+  createManifestFixture("dump-20251231-030405", { time: "2025-12-31T03:04:05.000Z", verified: null }),
+  badBackup,
 ];
 const noon = Date.parse("2026-01-02T12:00:00Z");
 
-const flushed: Flush = {
+const flushResult: FlushResult = {
   cluster: "mymaster",
   master: "redis-slave-1",
   deleted: { db0: 12_345, db3: 1 },
@@ -163,34 +169,34 @@ const flushed: Flush = {
   ms: 120,
 };
 
-const screens: Record<string, (colours: Colours) => string> = {
-  "test-replication-well": (colours) => printReplicationTest(replicated, colours),
-  "test-replication-failed": (colours) =>
-    printReplicationTest(
+const renderers: Record<string, (colors: Colors) => string> = {
+  "test-replication-well": (colors) => renderReplicationTestResult(replicationResult, colors),
+  "test-replication-failed": (colors) =>
+    renderReplicationTestResult(
       {
-        ...replicated,
+        ...replicationResult,
         ok: false,
         deleted: false,
         wait: { asked: 3, acknowledged: 2, ms: 5001 },
         replicas: [
-          ...replicated.replicas.slice(0, 2),
+          ...replicationResult.replicas.slice(0, 2),
           { node: "redis-slave-3", ok: false, ms: null, reason: "the value was not there after 5 s" },
         ],
       },
-      colours,
+      colors,
     ),
-  "test-failover-plan": (colours) =>
-    printFailoverPlan("redis-master", "hang", { downAfterMs: 5000, fast: false }, colours),
-  "test-failover-moved": (colours) => printFailoverTest(moved, colours),
-  "test-failover-stayed": (colours) =>
-    printFailoverTest(
+  "test-failover-plan": (colors) =>
+    renderFailoverTestPlan("redis-master", "hang", { downAfterMs: 5000, fast: false }, colors),
+  "test-failover-moved": (colors) => renderFailoverTestResult(failoverResult, colors),
+  "test-failover-stayed": (colors) =>
+    renderFailoverTestResult(
       {
-        ...moved,
+        ...failoverResult,
         ok: false,
         after: null,
         epochAfter: 0,
-        marks: {
-          ...moved.marks,
+        timings: {
+          ...failoverResult.timings,
           electedMs: null,
           promotedMs: null,
           firstWriteMs: null,
@@ -201,106 +207,108 @@ const screens: Record<string, (colours: Colours) => string> = {
         writes: { lastBeforeMs: -4.2, firstAfterMs: null, gapMs: null, acknowledged: 40, lost: 2 },
         missing: ["redis-slave-2 is not in sync with its master yet"],
       },
-      colours,
+      colors,
     ),
-  benchmark: (colours) => printBenchmark(measured, colours),
-  backup: (colours) => printBackup(saved, "backups", colours),
-  "backup-list": (colours) => printBackups(kept, "/srv/app/backups", noon, colours),
-  "backup-show": (colours) => printManifest(saved, "/srv/app/backups", noon, colours),
-  "backup-prune": (colours) =>
-    printRetention(
-      judgeRetention(
-        kept,
-        { ...KEEP, hourly: 1, daily: 1, weekly: 1, monthly: 1 },
-        { now: Infinity, remembers: () => false },
+  benchmark: (colors) => renderBenchmarkResults(benchmarkResult, colors),
+  backup: (colors) => renderBackupResult(goodBackup, "backups", colors),
+  "backup-list": (colors) => renderBackupTable(backups, "/srv/app/backups", noon, colors),
+  "backup-show": (colors) => renderBackupManifest(goodBackup, "/srv/app/backups", noon, colors),
+  "backup-prune": (colors) =>
+    renderRetentionTable(
+      evaluateRetention(
+        backups,
+        { ...DEFAULT_BACKUP_RETENTION, hourly: 1, daily: 1, weekly: 1, monthly: 1 },
+        { now: Infinity, isInHistory: () => false },
       ),
       "backups",
       noon,
-      colours,
+      colors,
     ),
-  "flush-all": (colours) =>
-    printFlushSight("mymaster", { master: "redis-slave-1", keys: { db0: 12_345, db3: 1 } }, colours) +
-    printFlush(flushed, colours),
+  "flush-all": (colors) =>
+    renderFlushPlan("mymaster", { master: "redis-slave-1", keys: { db0: 12_345, db3: 1 } }, colors) +
+    renderFlushResult(flushResult, colors),
 };
 
-describe.each(Object.entries(screens))("%s", (name, print) => {
+describe.each(Object.entries(renderers))("%s", (name, render) => {
   it("reads well", async () => {
-    await expect(print(PLAIN)).toMatchFileSnapshot(golden(name));
+    await expect(render(NO_COLORS)).toMatchFileSnapshot(getGoldenPath(name));
   });
 
   it("says the same in colour, within the screen", () => {
-    expect(print(coloursFor(true))).not.toBe(print(PLAIN));
-    expect(stripVTControlCharacters(print(coloursFor(true)))).toBe(print(PLAIN));
+    expect(render(createColors(true))).not.toBe(render(NO_COLORS));
+    expect(stripVTControlCharacters(render(createColors(true)))).toBe(render(NO_COLORS));
     expect(
-      print(PLAIN)
+      render(NO_COLORS)
         .split("\n")
-        .filter((line) => line.length > WIDTH),
+        .filter((line) => line.length > TERMINAL_WIDTH),
     ).toEqual([]);
   });
 });
 
 describe("what the Sentinels say", () => {
-  const names = { topology: seedCluster().topology, voters: new Map([["c30a", "redis-sentinel-1"]]) };
-  const line = (channel: string, message: string) =>
-    printDrillEvent(
+  const names = { topology: buildDefaultCluster().topology, voters: new Map([["c30a", "redis-sentinel-1"]]) };
+  const renderEvent = (channel: string, message: string) =>
+    renderDrillEvent(
       names,
       { ms: 5102.3, node: "redis-sentinel-2", kind: "sentinel", text: message, channel },
-      PLAIN,
+      NO_COLORS,
     );
 
   it("is told in words, with the nodes' names", async () => {
     const lines = [
-      line("+sdown", "master mymaster 127.0.0.1 6379"),
-      line("+odown", "master mymaster 127.0.0.1 6379 #quorum 2/2"),
-      line("+new-epoch", "1"),
-      line("+vote-for-leader", "c30a 1"),
-      line("+vote-for-leader", "ffff 1"),
-      line("+elected-leader", "master mymaster 127.0.0.1 6379"),
-      line("+selected-slave", "slave 127.0.0.1:6381 127.0.0.1 6381 @ mymaster 127.0.0.1 6379"),
-      line("+promoted-slave", "slave 127.0.0.1:6381 127.0.0.1 6381 @ mymaster 127.0.0.1 6379"),
-      line("+slave-reconf-done", "slave 127.0.0.1:6380 127.0.0.1 6380 @ mymaster 127.0.0.1 6379"),
-      line("+switch-master", "mymaster 127.0.0.1 6379 127.0.0.1 6381"),
-      line("-failover-abort-no-good-slave", "master mymaster 127.0.0.1 6379"),
+      renderEvent("+sdown", "master mymaster 127.0.0.1 6379"),
+      renderEvent("+odown", "master mymaster 127.0.0.1 6379 #quorum 2/2"),
+      renderEvent("+new-epoch", "1"),
+      renderEvent("+vote-for-leader", "c30a 1"),
+      renderEvent("+vote-for-leader", "ffff 1"),
+      renderEvent("+elected-leader", "master mymaster 127.0.0.1 6379"),
+      renderEvent("+selected-slave", "slave 127.0.0.1:6381 127.0.0.1 6381 @ mymaster 127.0.0.1 6379"),
+      renderEvent("+promoted-slave", "slave 127.0.0.1:6381 127.0.0.1 6381 @ mymaster 127.0.0.1 6379"),
+      renderEvent("+slave-reconf-done", "slave 127.0.0.1:6380 127.0.0.1 6380 @ mymaster 127.0.0.1 6379"),
+      renderEvent("+switch-master", "mymaster 127.0.0.1 6379 127.0.0.1 6381"),
+      renderEvent("-failover-abort-no-good-slave", "master mymaster 127.0.0.1 6379"),
     ];
-    await expect(`${lines.join("\n")}\n`).toMatchFileSnapshot(golden("test-failover-events"));
+    await expect(`${lines.join("\n")}\n`).toMatchFileSnapshot(getGoldenPath("test-failover-events"));
   });
 
   it("is told as it is when there are no words of ours for it", () => {
-    expect(line("+monitor-of-tomorrow", "master mymaster 127.0.0.1 6379 quorum 2")).toBe(
+    expect(renderEvent("+monitor-of-tomorrow", "master mymaster 127.0.0.1 6379 quorum 2")).toBe(
       "   5102 ms  redis-sentinel-2  +monitor-of-tomorrow master mymaster 127.0.0.1 6379 quorum 2",
     );
   });
 });
 
 it("names the backup directory the short way", () => {
-  expect(shortPath("/srv/app/backups", "/srv/app")).toBe("backups");
-  expect(shortPath("/srv/app", "/srv/app")).toBe(".");
-  expect(shortPath("/mnt/backups", "/srv/app")).toBe("/mnt/backups");
+  expect(toDisplayPath("/srv/app/backups", "/srv/app")).toBe("backups");
+  expect(toDisplayPath("/srv/app", "/srv/app")).toBe(".");
+  expect(toDisplayPath("/mnt/backups", "/srv/app")).toBe("/mnt/backups");
 });
 
 /** `a`, `b.c`, `d[].e`, `f[]`: the names that docs/json-output.md uses. Counts by database are one field. */
-function fieldsOf(value: object, prefix = ""): string[] {
+function listFieldPaths(value: object, prefix = ""): string[] {
   return Object.entries(value).flatMap(([name, field]: [string, unknown]) => {
     const path = prefix + name;
     if (Array.isArray(field)) {
       const [first] = field as unknown[];
-      return typeof first === "object" && first !== null ? fieldsOf(first, `${path}[].`) : [`${path}[]`];
+      return typeof first === "object" && first !== null
+        ? listFieldPaths(first, `${path}[].`)
+        : [`${path}[]`];
     }
     const nested = typeof field === "object" && field !== null && !("db0" in field);
-    return nested ? fieldsOf(field, `${path}.`) : [path];
+    return nested ? listFieldPaths(field, `${path}.`) : [path];
   });
 }
 
 it.each([
-  ["test-replication", { schema: 1, ...replicated }],
-  ["test-failover", { schema: 1, ...moved }],
-  ["benchmark", { schema: 1, ...measured }],
-  ["backup", saved],
-  ["flush-all", { schema: 1, ...flushed }],
+  ["test-replication", { schema: 1, ...replicationResult }],
+  ["test-failover", { schema: 1, ...failoverResult }],
+  ["benchmark", { schema: 1, ...benchmarkResult }],
+  ["backup", goodBackup],
+  ["flush-all", { schema: 1, ...flushResult }],
 ])("%s --json is documented field by field in docs/json-output.md", (command, value) => {
   const text = readFileSync(new URL("../../../docs/json-output.md", import.meta.url), "utf8");
   const [, after = ""] = text.split(`## \`vedette ${command} --json\`\n`);
   const [section = ""] = after.split("\n## ");
   const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map((match) => match[1]);
-  expect(documented).toEqual(fieldsOf(value));
+  expect(documented).toEqual(listFieldPaths(value));
 });

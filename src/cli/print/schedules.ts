@@ -1,20 +1,21 @@
-import { unitCommand } from "../../render/systemd-unit.ts";
+import { formatUnitCommand } from "../../render/systemd-unit.ts";
 import type { Topology } from "../../topology/model.ts";
 
-const NIGHTLY = "0 2 * * *";
+const NIGHTLY_CRON = "0 2 * * *";
 
 /** For those who rather have cron or systemd make backups than the steward: lines to copy. */
-export function printSchedules(topology: Topology, node: string, vedette: string): string {
+export function renderBackupSchedules(topology: Topology, nodePath: string, cliPath: string): string {
   const { baseDir, backup, name, file } = topology;
-  const where = file === null ? [] : ["-f", file];
-  const inShell = (...command: string[]) =>
-    [node, vedette, ...where, ...command].map(quoteForShell).join(" ");
-  const inUnit = (...command: string[]) => unitCommand(node, vedette, ...where, ...command);
-  const prune = inShell("backup", "prune", "--apply", "--yes");
-  const nightly = `cd ${quoteForShell(baseDir)} && ${inShell("backup")} && ${prune}`;
+  const fileArgs = file === null ? [] : ["-f", file];
+  const toShellCommand = (...command: string[]) =>
+    [nodePath, cliPath, ...fileArgs, ...command].map(quoteForShell).join(" ");
+  const toUnitCommand = (...command: string[]) =>
+    formatUnitCommand(nodePath, cliPath, ...fileArgs, ...command);
+  const prune = toShellCommand("backup", "prune", "--apply", "--yes");
+  const nightly = `cd ${quoteForShell(baseDir)} && ${toShellCommand("backup")} && ${prune}`;
   return [
     "# For crontab -e. In cron a percent sign is the end of a command, unless it is escaped.",
-    `${backup.schedule ?? NIGHTLY} ${nightly.replaceAll("%", "\\%")}`,
+    `${backup.schedule ?? NIGHTLY_CRON} ${nightly.replaceAll("%", "\\%")}`,
     "",
     `# For systemd: /etc/systemd/system/vedette-${name}-backup.service`,
     "[Unit]",
@@ -22,14 +23,14 @@ export function printSchedules(topology: Topology, node: string, vedette: string
     "[Service]",
     "Type=oneshot",
     `WorkingDirectory=${baseDir.replaceAll("%", "%%")}`,
-    `ExecStart=${inUnit("backup")}`,
-    `ExecStart=${inUnit("backup", "prune", "--apply", "--yes")}`,
+    `ExecStart=${toUnitCommand("backup")}`,
+    `ExecStart=${toUnitCommand("backup", "prune", "--apply", "--yes")}`,
     "",
     `# /etc/systemd/system/vedette-${name}-backup.timer; then: systemctl enable --now vedette-${name}-backup.timer`,
     "[Unit]",
     `Description=Backups of the cluster ${name} (vedette)`,
     "[Timer]",
-    ...((backup.schedule ?? NIGHTLY) === NIGHTLY
+    ...((backup.schedule ?? NIGHTLY_CRON) === NIGHTLY_CRON
       ? []
       : [
           `# Each night, not "${backup.schedule}" of backup.schedule: systemd writes times in another way (man systemd.time).`,

@@ -1,65 +1,71 @@
 import type { Finding, FindingCode } from "../../cluster/finding.ts";
-import type { SentinelSeen, Snapshot } from "../../cluster/snapshot.ts";
-import { nameAt } from "../../cluster/view.ts";
+import type { SentinelStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { formatNodeOrAddress } from "../../cluster/view.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Colours } from "./colours.ts";
-import { findingLines } from "./findings.ts";
-import { age } from "./text.ts";
-import { opinion, sentinelState } from "./status.ts";
-import { table, right } from "./table.ts";
+import type { Colors } from "./colours.ts";
+import { renderFindingLines } from "./findings.ts";
+import { formatAge } from "./text.ts";
+import { formatReportedMaster, formatSentinelState } from "./status.ts";
+import { renderTable, alignRight } from "./table.ts";
 
 /** `vedette sentinel-status`: each Sentinel's own picture of the cluster, and where the pictures differ. */
-export function printSentinels(
+export function renderSentinelStatus(
   topology: Topology,
   snapshot: Snapshot,
   findings: readonly Finding[],
-  colours: Colours,
+  colors: Colors,
 ): string {
   const { quorum, sentinels, master, epoch } = snapshot;
-  const named = master === null ? colours.red("nobody") : colours.bold(nameAt(topology, master));
+  const masterName =
+    master === null ? colors.red("nobody") : colors.bold(formatNodeOrAddress(topology, master));
   const ids = new Set(sentinels.map(({ node }) => node));
-  const about = findings.filter(
-    ({ code, node }) => CLUSTER_WIDE.includes(code) || (node !== null && ids.has(node)),
+  const relevant = findings.filter(
+    ({ code, node }) => SENTINEL_RELATED_CODES.includes(code) || (node !== null && ids.has(node)),
   );
   return [
-    `${colours.bold(snapshot.cluster)}  the majority names ${named}, highest epoch ${epoch ?? "-"}`,
+    `${colors.bold(snapshot.cluster)}  the majority names ${masterName}, highest epoch ${epoch ?? "-"}`,
     `${quorum.reachable} of ${sentinels.length} answer, ${quorum.needed} must agree on a failover, quorum for o_down is ${topology.sentinel.quorum}`,
-    ...sentinels.flatMap((sentinel) => ["", ...block(topology, snapshot, sentinel, colours)]),
-    ...(about.length > 0 ? ["", ...findingLines(about, colours)] : []),
+    ...sentinels.flatMap((sentinel) => ["", ...renderSentinelBlock(topology, snapshot, sentinel, colors)]),
+    ...(relevant.length > 0 ? ["", ...renderFindingLines(relevant, colors)] : []),
     "",
   ].join("\n");
 }
 
-function block(topology: Topology, snapshot: Snapshot, sentinel: SentinelSeen, colours: Colours): string[] {
+function renderSentinelBlock(
+  topology: Topology,
+  snapshot: Snapshot,
+  sentinel: SentinelStatus,
+  colors: Colors,
+): string[] {
   const { node, host, port, version, uptimeSeconds, reason } = sentinel;
-  const life =
-    uptimeSeconds === null ? "" : ` for ${age(uptimeSeconds * 1000)}, ${version ?? "unknown version"}`;
-  const title = `${colours.bold(node)}  ${host}:${port}  ${sentinelState(sentinel, colours)}${life}`;
+  const uptime =
+    uptimeSeconds === null ? "" : ` for ${formatAge(uptimeSeconds * 1000)}, ${version ?? "unknown version"}`;
+  const title = `${colors.bold(node)}  ${host}:${port}  ${formatSentinelState(sentinel, colors)}${uptime}`;
   if (!sentinel.up) return reason === null ? [title] : [title, `  ${reason}`];
-  const name = opinion(topology, sentinel, snapshot.master, colours);
+  const masterName = formatReportedMaster(topology, sentinel, snapshot.master, colors);
   return [
     title,
-    `  names ${name} at epoch ${sentinel.epoch ?? "-"} (${sentinel.flags.join(",") || "no flags"})`,
+    `  names ${masterName} at epoch ${sentinel.epoch ?? "-"} (${sentinel.flags.join(",") || "no flags"})`,
     `  knows ${sentinel.otherSentinels ?? "-"} other Sentinels; ${sentinel.quorumMessage ?? "CKQUORUM was not answered"}`,
-    ...replicaTable(topology, sentinel, colours).map((line) => `  ${line}`),
+    ...renderReplicaTable(topology, sentinel, colors).map((line) => `  ${line}`),
   ];
 }
 
-function replicaTable(topology: Topology, { replicas }: SentinelSeen, colours: Colours): string[] {
-  if (replicas.length === 0) return [colours.dim("knows no replicas")];
+function renderReplicaTable(topology: Topology, { replicas }: SentinelStatus, colors: Colors): string[] {
+  if (replicas.length === 0) return [colors.dim("knows no replicas")];
   const rows = replicas.map((replica) => [
-    nameAt(topology, replica),
+    formatNodeOrAddress(topology, replica),
     `${replica.host}:${replica.port}`,
-    replica.linkUp ? "up" : colours.red("down"),
+    replica.linkUp ? "up" : colors.red("down"),
     String(replica.priority),
     replica.flags.join(","),
   ]);
   rows.sort((one, other) => (one[0] ?? "").localeCompare(other[0] ?? ""));
-  return table(["REPLICA", "ADDRESS", "LINK", right("PRIORITY"), "FLAGS"], rows);
+  return renderTable(["REPLICA", "ADDRESS", "LINK", alignRight("PRIORITY"), "FLAGS"], rows);
 }
 
 /** Findings about no single node that a Sentinel is the cause or the cure of. */
-const CLUSTER_WIDE: readonly FindingCode[] = [
+const SENTINEL_RELATED_CODES: readonly FindingCode[] = [
   "NOT_STARTED",
   "ALL_DOWN",
   "NO_QUORUM",

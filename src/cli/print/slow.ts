@@ -1,75 +1,80 @@
 import prettyMs from "pretty-ms";
-import type { SlowEvent } from "../../operations/inspect/slow-watch.ts";
-import { harmless, localStamp, nodeColumn } from "./text.ts";
-import type { Colours } from "./colours.ts";
+import type { MonitorEvent } from "../../operations/inspect/slow-watch.ts";
+import { escapeControlChars, formatPreciseTimestamp, createNodeNameFormatter } from "./text.ts";
+import type { Colors } from "./colours.ts";
 
-const LONGEST_COMMAND = 160;
+const MAX_COMMAND_LENGTH = 160;
 
 /** One line an event of `vedette monitor`. */
-export function slowPrinter(
+export function createSlowEventFormatter(
   names: readonly string[],
-  colours: Colours,
-): (event: SlowEvent, now: number) => string {
-  const column = nodeColumn(names, colours);
+  colors: Colors,
+): (event: MonitorEvent, now: number) => string {
+  const formatNode = createNodeNameFormatter(names, colors);
   return (event, now) => {
-    const line = (time: number, what: string, text: string) =>
-      `${column(event.node)}  ${colours.dim(localStamp(time))}  ${what}  ${text}`;
+    const formatLine = (time: number, label: string, text: string) =>
+      `${formatNode(event.node)}  ${colors.dim(formatPreciseTimestamp(time))}  ${label}  ${text}`;
     switch (event.kind) {
       case "slow": {
-        const { time, micros, command, client, clientName } = event.entry;
-        const who = [client, clientName === null ? null : `(${harmless(clientName)})`].filter(
-          (part) => part !== null,
+        const { time, durationMicros, command, client, clientName } = event.entry;
+        const clientParts = [
+          client,
+          clientName === null ? null : `(${escapeControlChars(clientName)})`,
+        ].filter((part) => part !== null);
+        const from = clientParts.length === 0 ? "" : colors.dim(`  from ${clientParts.join(" ")}`);
+        return formatLine(
+          time,
+          colors.yellow("slow   "),
+          `${formatMicros(durationMicros)}  ${formatCommand(command)}${from}`,
         );
-        const from = who.length === 0 ? "" : colours.dim(`  from ${who.join(" ")}`);
-        return line(time, colours.yellow("slow   "), `${duration(micros)}  ${commandText(command)}${from}`);
       }
       case "latency":
-        return line(
+        return formatLine(
           event.sample.time,
-          colours.magenta("latency"),
-          `${duration(event.sample.ms * 1000)}  ${event.sample.event}`,
+          colors.magenta("latency"),
+          `${formatMicros(event.sample.ms * 1000)}  ${event.sample.event}`,
         );
       case "missed":
-        return line(
+        return formatLine(
           now,
-          colours.yellow("missed "),
+          colors.yellow("missed "),
           `${event.count} entries: they come faster than slowlog-max-len keeps them`,
         );
       case "lost":
-        return line(now, colours.red("lost   "), event.reason);
+        return formatLine(now, colors.red("lost   "), event.reason);
       case "back":
-        return line(
+        return formatLine(
           now,
-          colours.green("back   "),
+          colors.green("back   "),
           event.restarted ? "the server was restarted" : "connected again",
         );
       case "thresholds":
-        return line(now, "notes  ", thresholdText(event.slowlogMicros, event.latencyMs));
+        return formatLine(now, "notes  ", describeThresholds(event.slowlogMicros, event.latencyMs));
     }
   };
 }
 
-function thresholdText(slowlogMicros: number | null, latencyMs: number | null): string {
+function describeThresholds(slowlogMicros: number | null, latencyMs: number | null): string {
   const slow =
     slowlogMicros === null || slowlogMicros < 0
       ? "no commands (slowlog-log-slower-than is off)"
-      : `commands from ${duration(slowlogMicros)} on (slowlog-log-slower-than ${slowlogMicros})`;
+      : `commands from ${formatMicros(slowlogMicros)} on (slowlog-log-slower-than ${slowlogMicros})`;
   const latency =
     latencyMs === null || latencyMs === 0
       ? "no latency events (latency-monitor-threshold is 0)"
-      : `latency events from ${duration(latencyMs * 1000)} on (latency-monitor-threshold ${latencyMs})`;
+      : `latency events from ${formatMicros(latencyMs * 1000)} on (latency-monitor-threshold ${latencyMs})`;
   return `${slow}, ${latency}`;
 }
 
 /** The command as one could type it, shortened. */
-function commandText(command: readonly string[]): string {
+function formatCommand(command: readonly string[]): string {
   const text = command
-    .map((word) => (/^[\w:.,*@/+-]+$/.test(word) ? word : harmless(JSON.stringify(word))))
+    .map((arg) => (/^[\w:.,*@/+-]+$/.test(arg) ? arg : escapeControlChars(JSON.stringify(arg))))
     .join(" ");
-  return text.length > LONGEST_COMMAND ? `${text.slice(0, LONGEST_COMMAND - 1)}…` : text;
+  return text.length > MAX_COMMAND_LENGTH ? `${text.slice(0, MAX_COMMAND_LENGTH - 1)}…` : text;
 }
 
-function duration(micros: number): string {
+function formatMicros(micros: number): string {
   if (micros < 1000) return `${micros} µs`;
   return prettyMs(micros / 1000, { millisecondsDecimalDigits: 1, unitCount: 2 }).replace(".0ms", "ms");
 }

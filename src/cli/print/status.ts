@@ -1,82 +1,91 @@
 import prettyBytes from "pretty-bytes";
 import type { Finding } from "../../cluster/finding.ts";
-import { isGuest } from "../../cluster/guest.ts";
-import type { RedisSeen, SentinelSeen, Snapshot } from "../../cluster/snapshot.ts";
-import { pauseSentence } from "../../cluster/pause.ts";
-import { percent } from "../../cluster/progress.ts";
-import { nameAt } from "../../cluster/view.ts";
-import { writesWords, type Writes } from "../../operations/inspect/writes.ts";
+import { isExternalMaster } from "../../cluster/guest.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { describePause } from "../../cluster/pause.ts";
+import { formatProgressPercent } from "../../cluster/progress.ts";
+import { formatNodeOrAddress } from "../../cluster/view.ts";
+import { formatWriteAvailability, type WriteAvailability } from "../../operations/inspect/writes.ts";
 import { isHiddenNode, type Topology } from "../../topology/model.ts";
-import type { Colours } from "./colours.ts";
-import { findingLines } from "./findings.ts";
-import { table, right, orDash } from "./table.ts";
-import { showBytes } from "../../topology/units.ts";
-import { companionLines } from "./companions.ts";
-import { age } from "./text.ts";
+import type { Colors } from "./colours.ts";
+import { renderFindingLines } from "./findings.ts";
+import { renderTable, alignRight, formatOrDash } from "./table.ts";
+import { formatBytes } from "../../topology/units.ts";
+import { renderAuxServiceLines } from "./companions.ts";
+import { formatAge } from "./text.ts";
 
 /** `vedette status`: who is what now, what the Sentinels think, and what to do. One screen, 100 columns. */
-export function printStatus(
+export function renderClusterStatus(
   topology: Topology,
   snapshot: Snapshot,
   findings: readonly Finding[],
-  writes: Writes,
-  colours: Colours,
+  writes: WriteAvailability,
+  colors: Colors,
 ): string {
-  const nothing = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
+  const isClusterDown = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
   return [
-    `${colours.bold(snapshot.cluster)}  ${firstLine(snapshot, writes, colours)}`,
-    ...headline(snapshot, colours),
-    ...(nothing
+    `${colors.bold(snapshot.cluster)}  ${formatHeadline(snapshot, writes, colors)}`,
+    ...renderHeadline(snapshot, colors),
+    ...(isClusterDown
       ? []
-      : ["", ...nodeTable(topology, snapshot, colours), "", ...sentinelTable(topology, snapshot, colours)]),
+      : [
+          "",
+          ...renderNodeTable(topology, snapshot, colors),
+          "",
+          ...renderSentinelTable(topology, snapshot, colors),
+        ]),
     "",
-    ...stewardLines(topology, snapshot, colours),
-    ...companionLines(snapshot, colours),
+    ...renderSupervisorLines(topology, snapshot, colors),
+    ...renderAuxServiceLines(snapshot, colors),
     "",
-    ...(findings.length > 0 ? findingLines(findings, colours) : [colours.green("nothing to report")]),
+    ...(findings.length > 0 ? renderFindingLines(findings, colors) : [colors.green("nothing to report")]),
     "",
   ].join("\n");
 }
 
 /** First, since it is what people ask in the middle of the night. */
-function firstLine({ observedAt }: Snapshot, writes: Writes, colours: Colours): string {
-  const words = writesWords(writes, observedAt);
-  if (writes.ok === true) return colours.green(words);
-  return `${writes.ok === null ? words : colours.red(words)}: ${writes.reason}`;
+function formatHeadline({ observedAt }: Snapshot, writes: WriteAvailability, colors: Colors): string {
+  const text = formatWriteAvailability(writes, observedAt);
+  if (writes.ok === true) return colors.green(text);
+  return `${writes.ok === null ? text : colors.red(text)}: ${writes.reason}`;
 }
 
-function headline(snapshot: Snapshot, colours: Colours): string[] {
+function renderHeadline(snapshot: Snapshot, colors: Colors): string[] {
   const { master, epoch, quorum } = snapshot;
-  const who =
+  const masterLine =
     master === null
-      ? colours.red("no master named")
-      : isGuest(snapshot, master)
-        ? `master ${colours.bold(`${master.host}:${master.port}`)}, whose place ${snapshot.cluster} is to take`
+      ? colors.red("no master named")
+      : isExternalMaster(snapshot, master)
+        ? `master ${colors.bold(`${master.host}:${master.port}`)}, whose place ${snapshot.cluster} is to take`
         : master.node === null
-          ? colours.red(`master ${master.host}:${master.port}, which is no node of this cluster`)
-          : `master ${colours.bold(master.node)} at ${master.host}:${master.port}`;
+          ? colors.red(`master ${master.host}:${master.port}, which is no node of this cluster`)
+          : `master ${colors.bold(master.node)} at ${master.host}:${master.port}`;
   const votes = `${quorum.reachable} of ${snapshot.sentinels.length} Sentinels answer, ${quorum.needed} needed`;
-  const state = quorum.ok ? "quorum ok" : colours.red("no quorum");
+  const state = quorum.ok ? "quorum ok" : colors.red("no quorum");
   const { pause, observedAt } = snapshot;
   return [
-    who,
+    masterLine,
     `epoch ${epoch ?? "-"}, ${state} (${votes})`,
-    ...(pause === null ? [] : [colours.yellow(pauseSentence(pause, observedAt))]),
+    ...(pause === null ? [] : [colors.yellow(describePause(pause, observedAt))]),
   ];
 }
 
-function nodeTable(topology: Topology, { nodes, master }: Snapshot, colours: Colours): string[] {
+function renderNodeTable(topology: Topology, { nodes, master }: Snapshot, colors: Colors): string[] {
   const rows = nodes.map((node) => [
     node.node,
-    roleCell(node, { named: master?.node === node.node, hidden: isHiddenNode(topology, node.node) }, colours),
+    formatRole(
+      node,
+      { isElected: master?.node === node.node, hidden: isHiddenNode(topology, node.node) },
+      colors,
+    ),
     `${node.host}:${node.port}`,
-    stateCell(node, colours),
-    linkCell(node, colours),
-    orDash(node.lagBytes, prettyBytes),
-    orDash(node.lagSeconds, (seconds) => `${seconds} s`),
-    orDash(node.memoryBytes, showBytes),
-    orDash(node.clients),
-    orDash(node.opsPerSecond),
+    formatNodeState(node, colors),
+    formatLinkState(node, colors),
+    formatOrDash(node.lagBytes, prettyBytes),
+    formatOrDash(node.lagSeconds, (seconds) => `${seconds} s`),
+    formatOrDash(node.memoryBytes, formatBytes),
+    formatOrDash(node.clients),
+    formatOrDash(node.opsPerSecond),
   ]);
   const columns = [
     "NODE",
@@ -84,54 +93,54 @@ function nodeTable(topology: Topology, { nodes, master }: Snapshot, colours: Col
     "ADDRESS",
     "STATE",
     "LINK",
-    right("LAG"),
-    right("LAST CONTACT"),
-    right("MEMORY"),
-    { ...right("CLIENTS"), optional: true },
-    { ...right("OPS/S"), optional: true },
+    alignRight("LAG"),
+    alignRight("LAST CONTACT"),
+    alignRight("MEMORY"),
+    { ...alignRight("CLIENTS"), optional: true },
+    { ...alignRight("OPS/S"), optional: true },
   ];
-  const note = colours.dim("A node's name is an address. Its role is what the ROLE column says now.");
-  return [...table(columns, rows), note];
+  const footnote = colors.dim("A node's name is an address. Its role is what the ROLE column says now.");
+  return [...renderTable(columns, rows), footnote];
 }
 
-function roleCell(
-  { role, fenced }: RedisSeen,
-  { named, hidden }: { named: boolean; hidden: boolean },
-  colours: Colours,
+function formatRole(
+  { role, fenced }: RedisStatus,
+  { isElected, hidden }: { isElected: boolean; hidden: boolean },
+  colors: Colors,
 ): string {
   if (role === null) return "-";
   if (role === "replica") return hidden ? `${role}, hidden` : role;
-  return named && !fenced ? colours.green(role) : colours.red(role);
+  return isElected && !fenced ? colors.green(role) : colors.red(role);
 }
 
-function stateCell(node: RedisSeen, colours: Colours): string {
+function formatNodeState(node: RedisStatus, colors: Colors): string {
   const { state, fenced, authError, gaveUp } = node;
-  if (state === "up") return fenced ? colours.yellow("fenced") : colours.green(state);
-  if (authError) return colours.red("no auth");
-  if (gaveUp) return colours.red("failing");
-  if (state === "loading") return colours.yellow(withShare(state, node));
-  return state === "down" || state === "unreachable" ? colours.red(state) : colours.yellow(state);
+  if (state === "up") return fenced ? colors.yellow("fenced") : colors.green(state);
+  if (authError) return colors.red("no auth");
+  if (gaveUp) return colors.red("failing");
+  if (state === "loading") return colors.yellow(withProgress(state, node));
+  return state === "down" || state === "unreachable" ? colors.red(state) : colors.yellow(state);
 }
 
-function linkCell(node: RedisSeen, colours: Colours): string {
+function formatLinkState(node: RedisStatus, colors: Colors): string {
   const { link } = node;
   if (link === null) return "-";
   if (link === "up") return link;
-  return link === "sync" ? colours.yellow(withShare(link, node)) : colours.red(link);
+  return link === "sync" ? colors.yellow(withProgress(link, node)) : colors.red(link);
 }
 
-function withShare(word: string, { progress }: RedisSeen): string {
-  return progress === null || progress.total === null ? word : `${word} ${percent(progress)}`;
+function withProgress(label: string, { progress }: RedisStatus): string {
+  return progress === null || progress.total === null ? label : `${label} ${formatProgressPercent(progress)}`;
 }
 
-function sentinelTable(topology: Topology, { sentinels, master }: Snapshot, colours: Colours): string[] {
+function renderSentinelTable(topology: Topology, { sentinels, master }: Snapshot, colors: Colors): string[] {
   const rows = sentinels.map((sentinel) => [
     sentinel.node,
     `${sentinel.host}:${sentinel.port}`,
-    sentinelState(sentinel, colours),
-    opinion(topology, sentinel, master, colours),
-    orDash(sentinel.epoch),
-    orDash(sentinel.otherSentinels),
+    formatSentinelState(sentinel, colors),
+    formatReportedMaster(topology, sentinel, master, colors),
+    formatOrDash(sentinel.epoch),
+    formatOrDash(sentinel.otherSentinels),
     sentinel.up ? String(sentinel.replicas.length) : "-",
     sentinel.flags.join(",") || "-",
   ]);
@@ -140,46 +149,53 @@ function sentinelTable(topology: Topology, { sentinels, master }: Snapshot, colo
     "ADDRESS",
     "STATE",
     "SAYS MASTER IS",
-    right("EPOCH"),
-    right("PEERS"),
-    { ...right("REPLICAS"), optional: true },
+    alignRight("EPOCH"),
+    alignRight("PEERS"),
+    { ...alignRight("REPLICAS"), optional: true },
     "FLAGS",
   ];
-  return table(columns, rows);
+  return renderTable(columns, rows);
 }
 
-export function sentinelState({ up, authError, gaveUp, tilt, pid }: SentinelSeen, colours: Colours): string {
-  if (tilt) return colours.yellow("tilt");
-  if (up) return colours.green("up");
-  if (authError) return colours.red("no auth");
-  if (gaveUp) return colours.red("failing");
-  return colours.red(pid === null ? "down" : "unreachable");
+export function formatSentinelState(
+  { up, authError, gaveUp, tilt, pid }: SentinelStatus,
+  colors: Colors,
+): string {
+  if (tilt) return colors.yellow("tilt");
+  if (up) return colors.green("up");
+  if (authError) return colors.red("no auth");
+  if (gaveUp) return colors.red("failing");
+  return colors.red(pid === null ? "down" : "unreachable");
 }
 
 /** The master that a Sentinel sends clients to, red where that is not the one that the majority names. */
-export function opinion(
+export function formatReportedMaster(
   topology: Topology,
-  { up, master }: SentinelSeen,
-  named: Snapshot["master"],
-  colours: Colours,
+  { up, master }: SentinelStatus,
+  majorityMaster: Snapshot["master"],
+  colors: Colors,
 ): string {
   if (!up) return "-";
-  if (master === null) return colours.red("nobody");
-  const name = nameAt(topology, master);
-  return named !== null && nameAt(topology, named) === name ? name : colours.red(name);
+  if (master === null) return colors.red("nobody");
+  const name = formatNodeOrAddress(topology, master);
+  return majorityMaster !== null && formatNodeOrAddress(topology, majorityMaster) === name
+    ? name
+    : colors.red(name);
 }
 
-function stewardLines(topology: Topology, snapshot: Snapshot, colours: Colours): string[] {
-  const { steward, operation, observedAt } = snapshot;
-  const pace = steward.running && topology.failover.fast && snapshot.pause === null ? "on" : "off";
-  const up = steward.startedAt === null ? "" : `, up ${age(observedAt - steward.startedAt)}`;
-  const pid = steward.pid === null ? "" : ` (process ${steward.pid}${up})`;
-  const line = steward.running
+function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
+  const { steward: supervisor, operation, observedAt } = snapshot;
+  const fastFailover = supervisor.running && topology.failover.fast && snapshot.pause === null ? "on" : "off";
+  const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
+  const pid = supervisor.pid === null ? "" : ` (process ${supervisor.pid}${uptime})`;
+  const line = supervisor.running
     ? `supervisor (steward) running${pid}`
-    : `supervisor (steward) ${colours.yellow("not running")}`;
+    : `supervisor (steward) ${colors.yellow("not running")}`;
   const { profile } = topology.failover;
-  const lines = [`${line}, fast failover ${pace}${profile === "standard" ? "" : `, failover: ${profile}`}`];
+  const lines = [
+    `${line}, fast failover ${fastFailover}${profile === "standard" ? "" : `, failover: ${profile}`}`,
+  ];
   if (operation === null) return lines;
-  const since = age(observedAt - operation.since);
-  return [...lines, `${colours.cyan(operation.name)} under way for ${since} (process ${operation.pid})`];
+  const elapsed = formatAge(observedAt - operation.since);
+  return [...lines, `${colors.cyan(operation.name)} under way for ${elapsed} (process ${operation.pid})`];
 }

@@ -1,13 +1,22 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { bundledPart, bundleManifest, readmePart } from "../../operations/support/manifest.ts";
-import { bundleName } from "../../operations/support/part.ts";
-import { bundleJson } from "../../operations/support/bundle.ts";
-import { printBundle } from "./support.ts";
-import { PLAIN } from "./colours.ts";
+import {
+  createManifestEntry,
+  createBundleManifest,
+  createBundleReadme,
+} from "../../operations/support/manifest.ts";
+import { formatBundleName } from "../../operations/support/part.ts";
+import { toSupportBundleJson } from "../../operations/support/bundle.ts";
+import { renderSupportBundleResult } from "./support.ts";
+import { NO_COLORS } from "./colours.ts";
 
 const NOW = Date.UTC(2026, 10, 23, 9, 2, 5);
-const ABOUT = { cluster: "mymaster", madeAt: new Date(NOW).toISOString(), since: null, vedette: "0.1.0" };
+const BUNDLE_INFO = {
+  cluster: "mymaster",
+  madeAt: new Date(NOW).toISOString(),
+  since: null,
+  vedette: "0.1.0",
+};
 const NO_DOCKER = "asking Docker for its version: no Docker engine answers at /var/run/docker.sock";
 
 const log = {
@@ -17,13 +26,13 @@ const log = {
   cut: "only its last 1 MiB",
 };
 const bundle = {
-  path: `/home/ann/it's here/${bundleName("mymaster", NOW)}.tar.gz`,
+  path: `/home/ann/it's here/${formatBundleName("mymaster", NOW)}.tar.gz`,
   bytes: 39_804,
-  manifest: bundleManifest(
-    ABOUT,
+  manifest: createBundleManifest(
+    BUNDLE_INFO,
     [
-      bundledPart(readmePart(ABOUT), 1939, { known: 0, looks: 0 }),
-      bundledPart(log, 1_048_576, { known: 2, looks: 1 }),
+      createManifestEntry(createBundleReadme(BUNDLE_INFO), 1939, { known: 0, looks: 0 }),
+      createManifestEntry(log, 1_048_576, { known: 2, looks: 1 }),
     ],
     [
       { part: "nodes/redis-slave-2", why: "connecting to 127.0.0.1:6381: connection refused" },
@@ -39,15 +48,21 @@ const bundle = {
 };
 
 it("says where it is, what is missing, once a reason, and what to look at before it is sent", async () => {
-  await expect(printBundle(bundle, PLAIN)).toMatchFileSnapshot("../../../test/golden/support-bundle.txt");
+  await expect(renderSupportBundleResult(bundle, NO_COLORS)).toMatchFileSnapshot(
+    "../../../test/golden/support-bundle.txt",
+  );
 });
 
 it("tells whoever is handed it where to look", async () => {
-  await expect(readmePart(ABOUT).content).toMatchFileSnapshot("../../../test/golden/support-readme.txt");
+  await expect(createBundleReadme(BUNDLE_INFO).content).toMatchFileSnapshot(
+    "../../../test/golden/support-readme.txt",
+  );
 });
 
 it("makes a name that any file system takes", () => {
-  expect(bundleName("my/cluster of mine", NOW)).toBe("vedette-support-my_cluster_of_mine-20261123T090205Z");
+  expect(formatBundleName("my/cluster of mine", NOW)).toBe(
+    "vedette-support-my_cluster_of_mine-20261123T090205Z",
+  );
 });
 
 it("is documented field by field in docs/json-output.md", () => {
@@ -55,15 +70,17 @@ it("is documented field by field in docs/json-output.md", () => {
   const section =
     text.split("\n## ").find((each) => each.startsWith("`vedette support-bundle --json`")) ?? "";
   const documented = section.replaceAll("`.", "`redaction.");
-  const missing = [...names(bundleJson(bundle), "")].filter((name) => !documented.includes(`\`${name}\``));
+  const missing = [...listFieldPaths(toSupportBundleJson(bundle), "")].filter(
+    (name) => !documented.includes(`\`${name}\``),
+  );
   expect(missing).toEqual([]);
 });
 
 /** `a`, `b.c`, `d[].e`, `f`: leaves, as the document names them. */
-function* names(value: unknown, at: string): Generator<string> {
-  if (Array.isArray(value) && typeof value[0] === "object") yield* names(value[0], `${at}[]`);
+function* listFieldPaths(value: unknown, prefix: string): Generator<string> {
+  if (Array.isArray(value) && typeof value[0] === "object") yield* listFieldPaths(value[0], `${prefix}[]`);
   else if (typeof value === "object" && value !== null && !Array.isArray(value))
-    for (const [name, below] of Object.entries(value))
-      yield* names(below, at === "" ? name : `${at}.${name}`);
-  else yield at;
+    for (const [name, child] of Object.entries(value))
+      yield* listFieldPaths(child, prefix === "" ? name : `${prefix}.${name}`);
+  else yield prefix;
 }

@@ -1,14 +1,14 @@
 import { stripVTControlCharacters } from "node:util";
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { planSwitchover } from "../../operations/plans/plan-switchover.ts";
 import type { SwitchoverResult } from "../../operations/switchover.ts";
-import { printSwitchover, printSwitchoverPlan } from "./switchover.ts";
-import { coloursFor, PLAIN } from "./colours.ts";
+import { renderSwitchoverResult, renderSwitchoverPlan } from "./switchover.ts";
+import { createColors, NO_COLORS } from "./colours.ts";
 
-const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
-const done: SwitchoverResult = {
+const result: SwitchoverResult = {
   cluster: "mymaster",
   from: "redis-master",
   to: "redis-slave-2",
@@ -20,28 +20,30 @@ const done: SwitchoverResult = {
   reason: null,
   pausedMs: 205.3,
   offset: 2047,
-  demotedAt: 2047,
+  demotionOffset: 2047,
   lost: 0,
   durationsMs: { caughtUp: 1.2, asked: 2, promoted: 199, spread: 204 },
   totalMs: 1049,
 };
 
 it("shows the plan with the cluster before and after", async () => {
-  const { topology, snapshot } = seedCluster();
+  const { topology, snapshot } = buildDefaultCluster();
   const plan = planSwitchover(topology, snapshot, "redis-slave-2");
   if (plan === null) throw new Error("no plan");
-  await expect(printSwitchoverPlan("mymaster", plan, PLAIN)).toMatchFileSnapshot(golden("switchover-plan"));
+  await expect(renderSwitchoverPlan("mymaster", plan, NO_COLORS)).toMatchFileSnapshot(
+    getGoldenPath("switchover-plan"),
+  );
 });
 
 it("shows how long writes waited and that none was lost", async () => {
-  await expect(printSwitchover(done, PLAIN)).toMatchFileSnapshot(golden("switchover"));
-  expect(stripVTControlCharacters(printSwitchover(done, coloursFor(true)))).toBe(
-    printSwitchover(done, PLAIN),
+  await expect(renderSwitchoverResult(result, NO_COLORS)).toMatchFileSnapshot(getGoldenPath("switchover"));
+  expect(stripVTControlCharacters(renderSwitchoverResult(result, createColors(true)))).toBe(
+    renderSwitchoverResult(result, NO_COLORS),
   );
 });
 
 it("does not claim what was not shown", () => {
-  const text = printSwitchover({ ...done, lost: null, demotedAt: 2061 }, PLAIN);
+  const text = renderSwitchoverResult({ ...result, lost: null, demotionOffset: 2061 }, NO_COLORS);
   expect(text).toContain("from offset 2047 to 2061");
   expect(text).not.toContain("0 acknowledged writes lost");
 });

@@ -1,59 +1,62 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Step } from "../../operations/steps.ts";
 import type { Topology } from "../../topology/model.ts";
-import { describeSource, tlsFilesOf } from "../../topology/security.ts";
-import { monitoringAddresses, type PasswordFiles } from "./companions.ts";
-import type { Colours } from "./colours.ts";
+import { describeSecretSource, getTlsFiles } from "../../topology/security.ts";
+import { renderAuxServiceUrls, type PasswordFiles } from "./companions.ts";
+import type { Colors } from "./colours.ts";
 
 /**
  * The closing summary of `up`: who is who, under which addresses, and what to type next. Where most ran already, the lines about what
  * was started or changed are all that is new.
  */
-export function printUpSummary(
+export function renderUpSummary(
   topology: Topology,
   snapshot: Snapshot,
   options: {
     steps: readonly Step[];
     ms: number;
-    colours: Colours;
+    colors: Colors;
     via: "make" | "vedette";
     passwords?: PasswordFiles;
   },
 ): string {
-  const { steps, ms, colours, via } = options;
-  const headline = `${colours.bold(topology.name)} is up after ${(ms / 1000).toFixed(1)} s`;
-  if (!isNew(topology, steps))
-    return `${headline}${steps.some(isChange) ? "" : ": no node had to be started or changed"}\n`;
-  const next = (command: string, what: string) => `  ${`${via} ${command}`.padEnd(24)}  ${what}`;
-  const master = snapshot.nodes.find((each) => each.node === snapshot.master?.node);
-  const replicas = snapshot.nodes.filter((each) => each.node !== master?.node);
-  const at = (seen: { node: string; host: string; port: number }) =>
-    `${seen.node.padEnd(17)} ${seen.host}:${seen.port}`;
-  const watched = monitoringAddresses(snapshot, options.passwords ?? {});
-  const branch = (i: number, count: number) => (i === count - 1 ? "└─" : "├─");
+  const { steps, ms, colors, via } = options;
+  const headline = `${colors.bold(topology.name)} is up after ${(ms / 1000).toFixed(1)} s`;
+  if (!needsFullSummary(topology, steps))
+    return `${headline}${steps.some(isChangeStep) ? "" : ": no node had to be started or changed"}\n`;
+  const formatSuggestion = (command: string, description: string) =>
+    `  ${`${via} ${command}`.padEnd(24)}  ${description}`;
+  const master = snapshot.nodes.find((server) => server.node === snapshot.master?.node);
+  const replicas = snapshot.nodes.filter((server) => server.node !== master?.node);
+  const formatAddress = (server: { node: string; host: string; port: number }) =>
+    `${server.node.padEnd(17)} ${server.host}:${server.port}`;
+  const serviceUrls = renderAuxServiceUrls(snapshot, options.passwords ?? {});
+  const getTreeBranch = (i: number, count: number) => (i === count - 1 ? "└─" : "├─");
   return [
     "",
     headline,
     "",
-    ...(master ? [`  ${colours.green("master")}      ${at(master)}`] : []),
-    ...replicas.map((each, i) => `  ${branch(i, replicas.length)} replica  ${at(each)}`),
+    ...(master ? [`  ${colors.green("master")}      ${formatAddress(master)}`] : []),
+    ...replicas.map(
+      (server, i) => `  ${getTreeBranch(i, replicas.length)} replica  ${formatAddress(server)}`,
+    ),
     "",
-    ...snapshot.sentinels.map((each) => `  ${colours.cyan("sentinel")}    ${at(each)}`),
+    ...snapshot.sentinels.map((server) => `  ${colors.cyan("sentinel")}    ${formatAddress(server)}`),
     "",
-    ...(watched.length > 0 ? [...watched, ""] : []),
+    ...(serviceUrls.length > 0 ? [...serviceUrls, ""] : []),
     `  state in ${topology.stateDir}`,
-    ...wayIn(topology),
+    ...renderAccessSettings(topology),
     "",
-    next("status", "how it is doing, now"),
-    next("console", "the same in the browser, live"),
-    next("connect-master", "redis-cli on whoever is master"),
-    next("test-failover", "kill the master and watch"),
+    formatSuggestion("status", "how it is doing, now"),
+    formatSuggestion("console", "the same in the browser, live"),
+    formatSuggestion("connect-master", "redis-cli on whoever is master"),
+    formatSuggestion("test-failover", "kill the master and watch"),
     "",
   ].join("\n");
 }
 
 /** Whether somebody may not know yet where everything is. */
-function isNew({ redis }: Topology, steps: readonly Step[]): boolean {
+function needsFullSummary({ redis }: Topology, steps: readonly Step[]): boolean {
   const started = new Set(steps.flatMap((step) => (step.do === "start" ? [step.node] : [])));
   return (
     redis.nodes.every(({ id }) => started.has(id)) ||
@@ -61,18 +64,18 @@ function isNew({ redis }: Topology, steps: readonly Step[]): boolean {
   );
 }
 
-function isChange({ do: what }: Step): boolean {
-  return ["start", "stop", "reconfigure", "reload-companion"].includes(what);
+function isChangeStep({ do: kind }: Step): boolean {
+  return ["start", "stop", "reconfigure", "reload-companion"].includes(kind);
 }
 
 /** The credentials and TLS files that clients need to be let in. */
-function wayIn({ security: { auth, password, application, tls } }: Topology): string[] {
-  const who =
+function renderAccessSettings({ security: { auth, password, application, tls } }: Topology): string[] {
+  const credentials =
     auth === "acl" ? `clients are ${application.name}, with the password` : "clients need the password";
-  const where = password?.from === "command" ? "that this prints:" : "in";
+  const sourcePrefix = password?.from === "command" ? "that this prints:" : "in";
   return [
-    ...(auth === "off" ? [] : [`  ${who} ${where} ${describeSource(password)}`]),
-    ...(tls === null ? [] : [`  clients speak TLS, and trust ${tlsFilesOf(tls, "client").ca}`]),
-    ...(tls?.clients === "required" ? [`  and show ${tlsFilesOf(tls, "client").cert} with its .key`] : []),
+    ...(auth === "off" ? [] : [`  ${credentials} ${sourcePrefix} ${describeSecretSource(password)}`]),
+    ...(tls === null ? [] : [`  clients speak TLS, and trust ${getTlsFiles(tls, "client").ca}`]),
+    ...(tls?.clients === "required" ? [`  and show ${getTlsFiles(tls, "client").cert} with its .key`] : []),
   ];
 }

@@ -1,28 +1,32 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import { cluster, NOW, seedCluster } from "../../../test/kit/cluster.ts";
+import { createClusterBuilder, FIXTURE_NOW, buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
-import { infoJson, type NodeInfo } from "../../operations/inspect/node-infos.ts";
-import { mergeByTime, parseLogLine } from "../../runtimes/logs/log-lines.ts";
-import { commandJson, slowJson, type SlowEvent } from "../../operations/inspect/slow-watch.ts";
+import { toNodeInfoJson, type NodeInfo } from "../../operations/inspect/node-infos.ts";
+import { mergeLogsByTime, parseLogLine } from "../../runtimes/logs/log-lines.ts";
+import {
+  formatMonitoredCommandJson,
+  formatMonitorEventJson,
+  type MonitorEvent,
+} from "../../operations/inspect/slow-watch.ts";
 import { parseInfo } from "../../redis/info.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { allNodes } from "../../topology/model.ts";
-import { logJson } from "../../operations/logs/logs.ts";
-import { processesJson, processRows } from "../../operations/inspect/processes.ts";
-import { printInfos } from "./info.ts";
-import { logPrinter } from "./logs.ts";
-import { printProcesses } from "./processes.ts";
-import { slowPrinter } from "./slow.ts";
-import { coloursFor, PLAIN, type Colours } from "./colours.ts";
+import { listAllNodes } from "../../topology/model.ts";
+import { formatLogLineJson } from "../../operations/logs/logs.ts";
+import { toProcessListJson, buildProcessRows } from "../../operations/inspect/processes.ts";
+import { renderNodeInfos } from "./info.ts";
+import { createLogFormatter } from "./logs.ts";
+import { renderProcessTable } from "./processes.ts";
+import { createSlowEventFormatter } from "./slow.ts";
+import { createColors, NO_COLORS, type Colors } from "./colours.ts";
 
-const golden = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
 /** Local times, as logs have them: the screens are the same in every time zone. */
-const at = (seconds: number, ms = 0) => new Date(2026, 10, 23, 9, 2, seconds, ms).getTime();
+const toLocalTime = (seconds: number, ms = 0) => new Date(2026, 10, 23, 9, 2, seconds, ms).getTime();
 
-const logLines = () => {
-  const node = (name: string, texts: string[]) => {
+const buildLogLines = () => {
+  const parseNodeLog = (name: string, texts: string[]) => {
     let time: number | null = null;
     return texts.map((text) => {
       const line = parseLogLine(name, text, time);
@@ -30,22 +34,22 @@ const logLines = () => {
       return line;
     });
   };
-  return mergeByTime([
-    node("redis-master", [
+  return mergeLogsByTime([
+    parseNodeLog("redis-master", [
       "77:M 23 Nov 2026 09:02:01.100 # === REDIS BUG REPORT START: Cut & paste starting from here ===",
       "77:M 23 Nov 2026 09:02:01.100 # Redis 7.0.15 crashed by signal: 11, si_code: 0",
       "------ STACK TRACE ------",
       "EIP:\u001b]0;gotcha\u0007 redis-server(+0x1)",
     ]),
-    node("redis-slave-1", [
+    parseNodeLog("redis-slave-1", [
       "78:S 23 Nov 2026 09:02:01.102 * Connection with master lost.",
       "78:M 23 Nov 2026 09:02:02.500 * MASTER MODE enabled (user request from 'id=7 addr=127.0.0.1:5')",
     ]),
-    node("redis-sentinel-1", [
+    parseNodeLog("redis-sentinel-1", [
       "80:X 23 Nov 2026 09:02:02.400 # +sdown master mymaster 127.0.0.1 6379",
       "80:X 23 Nov 2026 09:02:03.000 # +switch-master mymaster 127.0.0.1 6379 127.0.0.1 6380",
     ]),
-    node("redis-master", [
+    parseNodeLog("redis-master", [
       "23 Nov 2026 09:02:04 vedette[redis-master]: starts as a replica of 127.0.0.1 6380",
     ]),
   ]);
@@ -53,25 +57,25 @@ const logLines = () => {
 
 describe("logs", () => {
   const names = ["redis-master", "redis-slave-1", "redis-sentinel-1"];
-  const screen = (colours: Colours) => logLines().map(logPrinter(names, colours)).join("\n");
+  const render = (colors: Colors) => buildLogLines().map(createLogFormatter(names, colors)).join("\n");
 
   it("read well, merged, and cannot steer the terminal", async () => {
-    await expect(`${screen(PLAIN)}\n`).toMatchFileSnapshot(golden("logs"));
-    expect(stripVTControlCharacters(screen(coloursFor(true)))).toBe(screen(PLAIN));
+    await expect(`${render(NO_COLORS)}\n`).toMatchFileSnapshot(getGoldenPath("logs"));
+    expect(stripVTControlCharacters(render(createColors(true)))).toBe(render(NO_COLORS));
   });
 
   it("give each node a colour of its own", () => {
-    const begins = screen(coloursFor(true))
+    const colorPrefixes = render(createColors(true))
       .split("\n")
       .map((line) => line.slice(0, line.indexOf("redis-")));
-    expect(new Set(begins).size).toBe(names.length);
+    expect(new Set(colorPrefixes).size).toBe(names.length);
   });
 
   it("are one object a line for log shippers", () => {
-    const [first] = logLines();
-    expect(first && logJson(first)).toBe(
+    const [first] = buildLogLines();
+    expect(first && formatLogLineJson(first)).toBe(
       JSON.stringify({
-        time: new Date(at(1, 100)).toISOString(),
+        time: new Date(toLocalTime(1, 100)).toISOString(),
         node: "redis-master",
         pid: 77,
         role: "master",
@@ -79,55 +83,57 @@ describe("logs", () => {
         message: "=== REDIS BUG REPORT START: Cut & paste starting from here ===",
       }),
     );
-    expect(logJson(parseLogLine("redis-master", "no time", null))).toContain('"time":null');
+    expect(formatLogLineJson(parseLogLine("redis-master", "no time", null))).toContain('"time":null');
   });
 });
 
 describe("ps", () => {
-  const usage = (pid: number) =>
+  const getUsage = (pid: number) =>
     pid === 900 ? { rssBytes: 70_000_000, cpuMs: 3_723_000 } : { rssBytes: pid * 20_000, cpuMs: pid * 10 };
-  const process = (node: string, more: Partial<NodeProcess>): NodeProcess => ({
+  const createProcess = (node: string, overrides: Partial<NodeProcess>): NodeProcess => ({
     node,
     state: "running",
     pid: 701,
-    startedAt: NOW - 93_784_000,
+    startedAt: FIXTURE_NOW - 93_784_000,
     reason: null,
     wanted: true,
     gaveUp: false,
-    ...more,
+    ...overrides,
   });
   const stopped = { state: "stopped", pid: null, startedAt: null } as const;
-  const scene = () => {
-    const { topology, snapshot } = seedCluster();
+  const buildRows = () => {
+    const { topology, snapshot } = buildDefaultCluster();
     const processes = [
-      process("redis-master", {}),
-      process("redis-slave-1", {
+      createProcess("redis-master", {}),
+      createProcess("redis-slave-1", {
         pid: 702,
         state: "waiting",
-        startedAt: NOW - 2000,
+        startedAt: FIXTURE_NOW - 2000,
         reason: "only 1 of 3 Sentinels answer, and 2 must name the master",
       }),
-      process("redis-slave-2", {
+      createProcess("redis-slave-2", {
         ...stopped,
         gaveUp: true,
         reason: "it ended 6 times within 60s, the last time by SIGSEGV",
       }),
-      process("redis-slave-3", { ...stopped, wanted: false }),
-      process("redis-sentinel-1", { pid: 800 }),
-      process("redis-sentinel-2", { ...stopped }),
-      process("redis-sentinel-3", { pid: 802 }),
+      createProcess("redis-slave-3", { ...stopped, wanted: false }),
+      createProcess("redis-sentinel-1", { pid: 800 }),
+      createProcess("redis-sentinel-2", { ...stopped }),
+      createProcess("redis-sentinel-3", { pid: 802 }),
     ];
-    return processRows(topology, processes, snapshot.steward, usage);
+    return buildProcessRows(topology, processes, snapshot.steward, getUsage);
   };
 
   it("reads well", async () => {
-    const screen = printProcesses(scene(), NOW, PLAIN);
-    await expect(screen).toMatchFileSnapshot(golden("ps"));
-    expect(stripVTControlCharacters(printProcesses(scene(), NOW, coloursFor(true)))).toBe(screen);
+    const output = renderProcessTable(buildRows(), FIXTURE_NOW, NO_COLORS);
+    await expect(output).toMatchFileSnapshot(getGoldenPath("ps"));
+    expect(stripVTControlCharacters(renderProcessTable(buildRows(), FIXTURE_NOW, createColors(true)))).toBe(
+      output,
+    );
   });
 
   it("has the same as JSON, in seconds and bytes", () => {
-    const { processes } = processesJson("mymaster", scene(), NOW);
+    const { processes } = toProcessListJson("mymaster", buildRows(), FIXTURE_NOW);
     expect(processes[0]).toEqual({
       node: "redis-master",
       kind: "redis",
@@ -136,7 +142,7 @@ describe("ps", () => {
       reason: null,
       wanted: true,
       gaveUp: false,
-      startedAt: new Date(NOW - 93_784_000).toISOString(),
+      startedAt: new Date(FIXTURE_NOW - 93_784_000).toISOString(),
       uptimeSeconds: 93_784,
       rssBytes: 14_020_000,
       cpuSeconds: 7.01,
@@ -145,12 +151,12 @@ describe("ps", () => {
   });
 
   it("does not miss a steward where nothing is meant to be up", () => {
-    const { topology } = cluster().master("redis-master").sentinels(1);
-    const rows = processRows(
+    const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
+    const rows = buildProcessRows(
       topology,
-      [process("redis-master", { ...stopped, wanted: false })],
+      [createProcess("redis-master", { ...stopped, wanted: false })],
       { running: false, pid: null, startedAt: null },
-      usage,
+      getUsage,
     );
     expect(rows.at(-1)).toMatchObject({ node: "steward", state: "stopped", wanted: false, rssBytes: null });
   });
@@ -162,7 +168,7 @@ describe("info", () => {
     "/srv/vedette.yaml",
     "vedette.yaml",
   );
-  const [master, replica, sentinel] = allNodes(topology);
+  const [master, replica, sentinel] = listAllNodes(topology);
   if (!master || !replica || !sentinel) throw new Error("three nodes");
   const infos: NodeInfo[] = [
     {
@@ -176,13 +182,13 @@ describe("info", () => {
   ];
 
   it("reads well, with the role that each node has now", async () => {
-    const screen = printInfos(infos, PLAIN);
-    await expect(screen).toMatchFileSnapshot(golden("info"));
-    expect(stripVTControlCharacters(printInfos(infos, coloursFor(true)))).toBe(screen);
+    const output = renderNodeInfos(infos, NO_COLORS);
+    await expect(output).toMatchFileSnapshot(getGoldenPath("info"));
+    expect(stripVTControlCharacters(renderNodeInfos(infos, createColors(true)))).toBe(output);
   });
 
   it("is parsed into sections as JSON", () => {
-    const { nodes } = infoJson("mymaster", infos);
+    const { nodes } = toNodeInfoJson("mymaster", infos);
     expect(nodes[0]).toMatchObject({
       node: "redis-master",
       role: "replica",
@@ -195,13 +201,13 @@ describe("info", () => {
 describe("monitor", () => {
   const entry = {
     id: 7,
-    time: at(5),
-    micros: 12_345,
+    time: toLocalTime(5),
+    durationMicros: 12_345,
     command: ["KEYS", "*"],
     client: "127.0.0.1:50000",
     clientName: null,
   };
-  const events: SlowEvent[] = [
+  const events: MonitorEvent[] = [
     { node: "redis-master", kind: "thresholds", slowlogMicros: 10_000, latencyMs: 100 },
     { node: "redis-slave-1", kind: "thresholds", slowlogMicros: -1, latencyMs: 0 },
     { node: "redis-master", kind: "slow", entry },
@@ -210,29 +216,35 @@ describe("monitor", () => {
       kind: "slow",
       entry: {
         ...entry,
-        micros: 900,
+        durationMicros: 900,
         command: ["SET", "a b", "\u001b[2J", "x".repeat(500)],
         clientName: "worker",
       },
     },
-    { node: "redis-master", kind: "latency", sample: { event: "aof-fsync-always", time: at(6), ms: 1250 } },
+    {
+      node: "redis-master",
+      kind: "latency",
+      sample: { event: "aof-fsync-always", time: toLocalTime(6), ms: 1250 },
+    },
     { node: "redis-master", kind: "missed", count: 12 },
     { node: "redis-slave-1", kind: "lost", reason: "SLOWLOG GET 127.0.0.1:6380: the connection was closed" },
     { node: "redis-slave-1", kind: "back", restarted: true },
   ];
-  const screen = (colours: Colours) => {
-    const print = slowPrinter(["redis-master", "redis-slave-1"], colours);
-    return `${events.map((event) => print(event, at(9))).join("\n")}\n`;
+  const render = (colors: Colors) => {
+    const format = createSlowEventFormatter(["redis-master", "redis-slave-1"], colors);
+    return `${events.map((event) => format(event, toLocalTime(9))).join("\n")}\n`;
   };
 
   it("reads well, and cannot steer the terminal", async () => {
-    await expect(screen(PLAIN)).toMatchFileSnapshot(golden("monitor"));
-    expect(stripVTControlCharacters(screen(coloursFor(true)))).toBe(screen(PLAIN));
+    await expect(render(NO_COLORS)).toMatchFileSnapshot(getGoldenPath("monitor"));
+    expect(stripVTControlCharacters(render(createColors(true)))).toBe(render(NO_COLORS));
   });
 
   it("is one object a line as JSON", () => {
-    const objects: unknown[] = events.map((event) => JSON.parse(slowJson(event, at(9))));
-    const times = { time: new Date(at(9)).toISOString() };
+    const objects: unknown[] = events.map((event) =>
+      JSON.parse(formatMonitorEventJson(event, toLocalTime(9))),
+    );
+    const times = { time: new Date(toLocalTime(9)).toISOString() };
     expect(objects[0]).toEqual({
       ...times,
       node: "redis-master",
@@ -241,7 +253,7 @@ describe("monitor", () => {
       latencyMonitorThresholdMilliseconds: 100,
     });
     expect(objects[2]).toEqual({
-      time: new Date(at(5)).toISOString(),
+      time: new Date(toLocalTime(5)).toISOString(),
       node: "redis-master",
       kind: "slow",
       id: 7,
@@ -261,8 +273,8 @@ describe("monitor", () => {
       },
       { ...times, node: "redis-slave-1", kind: "back", restarted: true },
     ]);
-    const command = { time: at(5), database: 2, client: "lua", command: ["get", "a"] };
-    expect(JSON.parse(commandJson("redis-master", command))).toMatchObject({
+    const command = { time: toLocalTime(5), database: 2, client: "lua", command: ["get", "a"] };
+    expect(JSON.parse(formatMonitoredCommandJson("redis-master", command))).toMatchObject({
       node: "redis-master",
       kind: "command",
       database: 2,

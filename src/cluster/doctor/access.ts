@@ -1,70 +1,77 @@
-import { describeSource } from "../../topology/security.ts";
-import { listed } from "../view.ts";
-import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
-import type { Refusal, UserExamined } from "./examination.ts";
-import { agoOf, within } from "./ages.ts";
-import { userName, USERS } from "../../topology/users.ts";
+import { describeSecretSource } from "../../topology/security.ts";
+import { formatList } from "../view.ts";
+import {
+  createDoctorFinding,
+  type DoctorContext,
+  type DoctorNodeContext,
+  type DoctorFinding,
+} from "./diagnosis.ts";
+import type { AclDenial, AclUserDiagnostics } from "./examination.ts";
+import { formatTimeAgo, isRecent } from "./ages.ts";
+import { getAclUserName, ACL_USERS } from "../../topology/users.ts";
 
 /** Refused logins and commands older than this are history: ms. */
-const REFUSALS_MS = 3_600_000;
+const ACL_LOG_WINDOW_MS = 3_600_000;
 
 /** Access: plain text beside TLS, logins, and recent refusals. */
-export function judgeAccess(given: Case): Symptom[] {
-  const found = [...plainText(given), ...masterLogin(given), applicationPassword(given)];
-  return [...found, ...given.nodes.map((node) => refusedOfLate(given, node))].filter((each) => each !== null);
+export function diagnoseAccess(ctx: DoctorContext): DoctorFinding[] {
+  const results = [...checkPlaintextPorts(ctx), ...checkMasterAuth(ctx), checkApplicationPassword(ctx)];
+  return [...results, ...ctx.nodes.map((node) => checkRecentDenials(ctx, node))].filter(
+    (each) => each !== null,
+  );
 }
 
-function plainText({ topology, nodes }: Case): Symptom[] {
+function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[] {
   if (topology.security.tls === null) return [];
   return nodes
-    .filter(({ examined }) => !["0", undefined].includes(examined.settings["port"]))
-    .map(({ id, examined }) =>
-      symptom("PLAIN_TEXT_OPEN", "error", id, {
-        message: `${id} also listens in plain text, on port ${examined.settings["port"] ?? ""}, though security.tls is on`,
+    .filter(({ diagnostics }) => !["0", undefined].includes(diagnostics.settings["port"]))
+    .map(({ id, diagnostics }) =>
+      createDoctorFinding("PLAIN_TEXT_OPEN", "error", id, {
+        message: `${id} also listens in plain text, on port ${diagnostics.settings["port"] ?? ""}, though security.tls is on`,
         action: "vedette doctor --fix",
         risk: "passwords and data of whoever connects there can be read on the way",
-        evidence: { port: examined.settings["port"] ?? "" },
+        evidence: { port: diagnostics.settings["port"] ?? "" },
         remedy: { do: "set-config", node: id, settings: [["port", "0"]] },
       }),
     );
 }
 
 /** Nothing is wrong today: the first failover makes this node a replica that its new master refuses. */
-function masterLogin({ nodes, snapshot }: Case): Symptom[] {
+function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
   if (snapshot.operation !== null) return [];
   return nodes
-    .filter(({ examined, seen }) => examined.masterLogin === false && seen.link !== "down")
-    .map(({ id, examined }) =>
-      symptom("MASTER_LOGIN_WRONG", "warning", id, {
-        message: `${id} would go to a master with ${examined.settings["masterauth"] === "" ? "no password" : "a login that nobody lets in"} (masterauth, masteruser)`,
+    .filter(({ diagnostics, status }) => diagnostics.masterLogin === false && status.link !== "down")
+    .map(({ id, diagnostics }) =>
+      createDoctorFinding("MASTER_LOGIN_WRONG", "warning", id, {
+        message: `${id} would go to a master with ${diagnostics.settings["masterauth"] === "" ? "no password" : "a login that nobody lets in"} (masterauth, masteruser)`,
         action: "vedette doctor --fix",
         risk: `after the next failover ${id} cannot join the new master: it keeps old data and one replica is missing`,
-        evidence: { masterauth: examined.settings["masterauth"] ?? "" },
+        evidence: { masterauth: diagnostics.settings["masterauth"] ?? "" },
         remedy: { do: "use-passwords", node: id },
       }),
     );
 }
 
 /** Somebody has changed it where it is kept, and nowhere else. */
-function applicationPassword({ topology, nodes, snapshot }: Case): Symptom | null {
+function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext): DoctorFinding | null {
   const { application, password } = topology.security;
-  const strict = nodes.filter(
-    ({ examined: { users, pendingUsers } }) =>
+  const rejecting = nodes.filter(
+    ({ diagnostics: { users, pendingUsers } }) =>
       pendingUsers.includes(application.name) &&
       users?.some(({ name, refused: isRefused }) => isRefused && name === application.name),
   );
-  const busy = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
-  if (busy || strict.length === 0) return null;
-  const names = listed(strict.map(({ id }) => id));
-  return symptom("PASSWORD_NOT_IN_FORCE", "error", null, {
-    message: `${names} ${strict.length === 1 ? "does" : "do"} not let ${application.name} in with the password in ${describeSource(password)}: it was changed there alone`,
+  const isChanging = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
+  if (isChanging || rejecting.length === 0) return null;
+  const names = formatList(rejecting.map(({ id }) => id));
+  return createDoctorFinding("PASSWORD_NOT_IN_FORCE", "error", null, {
+    message: `${names} ${rejecting.length === 1 ? "does" : "do"} not let ${application.name} in with the password in ${describeSecretSource(password)}: it was changed there alone`,
     action: `vedette up, from which on it is the only one; or put the former one back there, and have vedette rotate password --user ${application.name} change it without refusing anybody`,
     risk: "clients that read it there are refused",
   });
 }
 
 /** The exporter has no switch for it, and asks at every scrape. */
-function isMeant({ user, what }: Refusal): boolean {
+function isExpectedDenial({ user, what }: AclDenial): boolean {
   return user === "exporter" && what === "slowlog|get";
 }
 
@@ -72,26 +79,31 @@ function isMeant({ user, what }: Refusal): boolean {
  * The setting that lets the application listen to all that it was refused, as one line: several libraries subscribe to a pattern at their start, and
  * servers compare those with the rules letter by letter (ACLCheckChannelAgainstList).
  */
-function missingChannels({ topology }: Case, recent: readonly Refusal[]): string | null {
+function suggestChannelSetting({ topology }: DoctorContext, recent: readonly AclDenial[]): string | null {
   const { application } = topology.security;
-  const refusals = recent.filter(({ reason, user }) => reason === "channel" && user === application.name);
-  if (refusals.length === 0) return null;
-  const all = new Set([...application.channels, ...refusals.map(({ what }) => what)]);
+  const denials = recent.filter(({ reason, user }) => reason === "channel" && user === application.name);
+  if (denials.length === 0) return null;
+  const all = new Set([...application.channels, ...denials.map(({ what }) => what)]);
   return `if ${application.name} may listen there, write security.application.channels: ${JSON.stringify([...all])} into vedette.yaml, then vedette up`;
 }
 
-function refusedOfLate(given: Case, { id, examined }: NodeCase): Symptom | null {
-  const { now } = given;
-  const recent = examined.refusals.filter((each) => within(each.time, REFUSALS_MS, now) && !isMeant(each));
+function checkRecentDenials(
+  ctx: DoctorContext,
+  { id, diagnostics }: DoctorNodeContext,
+): DoctorFinding | null {
+  const { now } = ctx;
+  const recent = diagnostics.refusals.filter(
+    (entry) => isRecent(entry.time, ACL_LOG_WINDOW_MS, now) && !isExpectedDenial(entry),
+  );
   const [last] = recent;
   if (last === undefined) return null;
-  const count = recent.reduce((sum, each) => sum + each.count, 0);
+  const count = recent.reduce((sum, entry) => sum + entry.count, 0);
   const users = [...new Set(recent.map(({ user }) => user))];
-  const what = last.reason === "auth" ? "a login" : `${last.what} (${last.reason})`;
-  return symptom("LOGINS_REFUSED", "warning", id, {
-    message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${listed(users)} in the last hour; the last, ${agoOf(last.time, now)}, was ${what}${last.client === null ? "" : ` from ${last.client}`}`,
+  const request = last.reason === "auth" ? "a login" : `${last.what} (${last.reason})`;
+  return createDoctorFinding("LOGINS_REFUSED", "warning", id, {
+    message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${formatList(users)} in the last hour; the last, ${formatTimeAgo(last.time, now)}, was ${request}${last.client === null ? "" : ` from ${last.client}`}`,
     action:
-      missingChannels(given, recent) ??
+      suggestChannelSetting(ctx, recent) ??
       `give that client the right password or rule (vedette acl), then vedette connect ${id} -- ACL LOG RESET`,
     risk: "a client with an old password or too few rights fails, or somebody tries passwords",
     evidence: { refused: count, users: users.join(", "), reason: last.reason },
@@ -102,33 +114,41 @@ function refusedOfLate(given: Case, { id, examined }: NodeCase): Symptom | null 
  * Does every node let in the same users, with the same rules? A client follows the master, and must be known there. Nodes are
  * compared with each other, and with the topology for anything that they grant beyond it.
  */
-export function judgeUsers(given: Case): Symptom[] {
-  const { topology, snapshot, nodes } = given;
+export function diagnoseAclUsers(ctx: DoctorContext): DoctorFinding[] {
+  const { topology, snapshot, nodes } = ctx;
   // While passwords are rotated nodes take turns; and each version has its own words for the same rules.
-  const busy = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
-  const versions = new Set(nodes.map(({ seen }) => `${seen.product} ${seen.version}`));
-  if (topology.security.auth !== "acl" || busy) return [];
-  const comparable = (node: NodeCase) => (versions.size > 1 ? [node] : nodes);
-  const differing = nodes.flatMap((node) => usersDiffer({ ...given, nodes: comparable(node) }, node) ?? []);
-  return [...differing, ...findUnmanagedUsers(given, versions.size > 1)];
+  const isChanging = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
+  const versions = new Set(nodes.map(({ status }) => `${status.product} ${status.version}`));
+  if (topology.security.auth !== "acl" || isChanging) return [];
+  const getComparableNodes = (node: DoctorNodeContext) => (versions.size > 1 ? [node] : nodes);
+  const differing = nodes.flatMap(
+    (node) => checkUserDrift({ ...ctx, nodes: getComparableNodes(node) }, node) ?? [],
+  );
+  return [...differing, ...findUnmanagedUsers(ctx, versions.size > 1)];
 }
 
 /** Users outside the topology. `usersDiffer` already reports one that only a minority of nodes has, unless versions differ. */
-function findUnmanagedUsers({ topology, snapshot, nodes }: Case, hasMixedVersions: boolean): Symptom[] {
+function findUnmanagedUsers(
+  { topology, snapshot, nodes }: DoctorContext,
+  hasMixedVersions: boolean,
+): DoctorFinding[] {
   if (snapshot.oldWay != null) return []; // an access migration keeps the previous users on purpose
-  const managed = new Set(["default", ...USERS.map((user) => userName(user, topology.security.application))]);
+  const managed = new Set([
+    "default",
+    ...ACL_USERS.map((user) => getAclUserName(user, topology.security.application)),
+  ]);
   const users = nodes.flatMap((node) =>
-    (node.examined.users ?? []).filter(
+    (node.diagnostics.users ?? []).filter(
       ({ name, excess }) =>
-        !managed.has(name) && excess === undefined && (hasMixedVersions || !isAlone(nodes, node, name)),
+        !managed.has(name) && excess === undefined && (hasMixedVersions || !isUserOutlier(nodes, node, name)),
     ),
   );
   if (users.length === 0) return [];
   const names = [...new Set(users.map(({ name }) => name))];
   const admins = names.filter((name) => users.some((user) => user.name === name && user.isAdmin === true));
   return [
-    symptom("USER_UNMANAGED", admins.length > 0 ? "warning" : "info", null, {
-      message: `the nodes have users that are not in vedette.yaml: ${listed(names)}${admins.length > 0 ? `; ${listed(admins)} may run administrative commands` : ""}`,
+    createDoctorFinding("USER_UNMANAGED", admins.length > 0 ? "warning" : "info", null, {
+      message: `the nodes have users that are not in vedette.yaml: ${formatList(names)}${admins.length > 0 ? `; ${formatList(admins)} may run administrative commands` : ""}`,
       action:
         "define your own users in redis.config.user; for any other, run ACL DELUSER and CONFIG REWRITE on every node, then vedette rotate password",
       risk: "such a user keeps its access when passwords are rotated",
@@ -137,58 +157,67 @@ function findUnmanagedUsers({ topology, snapshot, nodes }: Case, hasMixedVersion
   ];
 }
 
-function usersDiffer({ topology, snapshot, nodes }: Case, node: NodeCase): Symptom | null {
-  const { users, pendingUsers } = node.examined;
+function checkUserDrift(
+  { topology, snapshot, nodes }: DoctorContext,
+  node: DoctorNodeContext,
+): DoctorFinding | null {
+  const { users, pendingUsers } = node.diagnostics;
   if (users === null) return null;
-  const ours = new Set(USERS.map((user) => userName(user, topology.security.application)));
+  const managed = new Set(ACL_USERS.map((user) => getAclUserName(user, topology.security.application)));
   // A refused user has another password, and an access migration keeps the previous ones on purpose.
   const exceeding = users.filter(
     ({ name, refused, excess = [] }) =>
       excess.length > 0 && !refused && !pendingUsers.includes(name) && snapshot.oldWay == null,
   );
-  const wrong = {
-    unknown: missing(nodes, node, ours),
+  const mismatches = {
+    unknown: listMissingUsers(nodes, node, managed),
     refused: users
       .filter(({ refused, name }) => refused && !pendingUsers.includes(name))
       .map(({ name }) => name),
-    open: open(users),
-    unlike: unlike(nodes, node),
+    open: listPasswordlessUsers(users),
+    unlike: listDifferingUsers(nodes, node),
     exceeding: exceeding.map(({ name }) => name),
   };
-  const names = Object.values(wrong).flat();
+  const names = Object.values(mismatches).flat();
   if (names.length === 0) return null;
-  const isDefined = (name: string) => ours.has(name) || name === "default" || wrong.exceeding.includes(name);
-  const strangers = names.filter((name) => !isDefined(name));
-  const mends = strangers.length < names.length;
-  const severity = wrong.open.length + wrong.refused.length + exceeding.length > 0 ? "error" : "warning";
-  return symptom("USERS_DIFFER", severity, node.id, {
-    message: `${node.id} ${inWords(wrong, exceeding)}`,
+  const isDefined = (name: string) =>
+    managed.has(name) || name === "default" || mismatches.exceeding.includes(name);
+  const unmanaged = names.filter((name) => !isDefined(name));
+  const isFixable = unmanaged.length < names.length;
+  const severity =
+    mismatches.open.length + mismatches.refused.length + exceeding.length > 0 ? "error" : "warning";
+  return createDoctorFinding("USERS_DIFFER", severity, node.id, {
+    message: `${node.id} ${describeUserMismatches(mismatches, exceeding)}`,
     action: [
-      ...(mends ? ["vedette doctor --fix"] : []),
-      ...(strangers.length > 0
-        ? [`have ${listed(strangers)} at every node or at none (ACL SETUSER, ACL DELUSER), with a password`]
+      ...(isFixable ? ["vedette doctor --fix"] : []),
+      ...(unmanaged.length > 0
+        ? [
+            `have ${formatList(unmanaged)} at every node or at none (ACL SETUSER, ACL DELUSER), with a password`,
+          ]
         : []),
     ].join("; "),
     risk: "after a failover clients are refused, or may do what they should not",
-    evidence: Object.fromEntries(Object.entries(wrong).map(([what, who]) => [what, who.join(", ")])),
+    evidence: Object.fromEntries(
+      Object.entries(mismatches).map(([kind, userNames]) => [kind, userNames.join(", ")]),
+    ),
     // Of nodes that differ in rules nobody can tell which is right, but all can be made so.
-    remedy: mends
-      ? { do: "set-users", nodes: wrong.unlike.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
+    remedy: isFixable
+      ? { do: "set-users", nodes: mismatches.unlike.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
       : null,
   });
 }
 
-type Wrong = "unknown" | "refused" | "open" | "unlike";
+type UserMismatchKind = "unknown" | "refused" | "open" | "unlike";
 
-function inWords(
-  { unknown, refused, open, unlike }: Record<Wrong, string[]>,
-  exceeding: readonly UserExamined[],
+function describeUserMismatches(
+  { unknown, refused, open, unlike }: Record<UserMismatchKind, string[]>,
+  exceeding: readonly AclUserDiagnostics[],
 ): string {
   const parts = [
-    unknown.length > 0 ? `does not know ${listed(unknown)}` : null,
-    refused.length > 0 ? `refuses ${listed(refused)}, with the password of vedette.yaml` : null,
-    open.length > 0 ? `lets ${listed(open)} in without a password` : null,
-    unlike.length > 0 ? `has other rules or passwords for ${listed(unlike)} than the other nodes` : null,
+    unknown.length > 0 ? `does not know ${formatList(unknown)}` : null,
+    refused.length > 0 ? `refuses ${formatList(refused)}, with the password of vedette.yaml` : null,
+    open.length > 0 ? `lets ${formatList(open)} in without a password` : null,
+    unlike.length > 0 ? `has other rules or passwords for ${formatList(unlike)} than the other nodes` : null,
     ...exceeding.map(
       ({ name, excess = [] }) =>
         `grants ${name} more than vedette.yaml does (${excess.slice(0, 5).join(", ")}${excess.length > 5 ? ", ..." : ""})`,
@@ -198,33 +227,40 @@ function inWords(
 }
 
 /** Users of the topology, and those that most other nodes know. */
-function missing(nodes: readonly NodeCase[], node: NodeCase, ours: ReadonlySet<string>): string[] {
-  const anywhere = nodes.flatMap(({ examined }) => examined.users ?? []).map(({ name }) => name);
-  return [...new Set([...ours, ...anywhere])].filter(
-    (name) => markAt(node, name) === undefined && (ours.has(name) || isAlone(nodes, node, name)),
+function listMissingUsers(
+  nodes: readonly DoctorNodeContext[],
+  node: DoctorNodeContext,
+  managed: ReadonlySet<string>,
+): string[] {
+  const allNames = nodes.flatMap(({ diagnostics }) => diagnostics.users ?? []).map(({ name }) => name);
+  return [...new Set([...managed, ...allNames])].filter(
+    (name) =>
+      getUserFingerprint(node, name) === undefined && (managed.has(name) || isUserOutlier(nodes, node, name)),
   );
 }
 
 /** Of `default` OPEN_TO_ALL tells. */
-function open(users: readonly UserExamined[]): string[] {
+function listPasswordlessUsers(users: readonly AclUserDiagnostics[]): string[] {
   return users.filter((user) => user.open && user.name !== "default").map(({ name }) => name);
 }
 
-function unlike(nodes: readonly NodeCase[], node: NodeCase): string[] {
-  const closed = node.examined.users?.filter((user) => !user.open && !user.refused) ?? [];
-  return closed.map(({ name }) => name).filter((name) => isAlone(nodes, node, name));
+function listDifferingUsers(nodes: readonly DoctorNodeContext[], node: DoctorNodeContext): string[] {
+  const passwordProtected = node.diagnostics.users?.filter((user) => !user.open && !user.refused) ?? [];
+  return passwordProtected.map(({ name }) => name).filter((name) => isUserOutlier(nodes, node, name));
 }
 
 /** Whether most others that do not refuse this user have it in another way, or not at all; of two nobody can tell which is right. */
-function isAlone(nodes: readonly NodeCase[], node: NodeCase, name: string): boolean {
-  const others = nodes.filter(({ id, examined }) => {
-    const user = examined.users?.find((each) => each.name === name);
-    return id !== node.id && examined.users !== null && user?.refused !== true;
+function isUserOutlier(nodes: readonly DoctorNodeContext[], node: DoctorNodeContext, name: string): boolean {
+  const others = nodes.filter(({ id, diagnostics }) => {
+    const user = diagnostics.users?.find((each) => each.name === name);
+    return id !== node.id && diagnostics.users !== null && user?.refused !== true;
   });
-  const unlike = others.filter((other) => markAt(other, name) !== markAt(node, name));
-  return unlike.length * 2 > others.length;
+  const differing = others.filter(
+    (other) => getUserFingerprint(other, name) !== getUserFingerprint(node, name),
+  );
+  return differing.length * 2 > others.length;
 }
 
-function markAt({ examined }: NodeCase, name: string): string | undefined {
-  return examined.users?.find((user) => user.name === name)?.mark;
+function getUserFingerprint({ diagnostics }: DoctorNodeContext, name: string): string | undefined {
+  return diagnostics.users?.find((user) => user.name === name)?.mark;
 }

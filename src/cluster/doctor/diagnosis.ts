@@ -1,12 +1,12 @@
 import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import type { Finding, FindingCode, Severity } from "../finding.ts";
-import { containerView } from "../../topology/container-view.ts";
-import type { Examination, NodeExamined } from "./examination.ts";
-import type { RedisSeen, Snapshot } from "../snapshot.ts";
-import { viewOf, type View } from "../view.ts";
+import { toContainerView } from "../../topology/container-view.ts";
+import type { ClusterDiagnostics, NodeDiagnostics } from "./examination.ts";
+import type { RedisStatus, Snapshot } from "../snapshot.ts";
+import { createClusterView, type ClusterView } from "../view.ts";
 
 /** The remedies that `doctor --fix` applies by itself: steps that lose nothing, and that can be taken back. */
-export type Remedy =
+export type DoctorFix =
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "use-passwords"; node: NodeId }
   | { do: "set-users"; nodes: NodeId[] }
@@ -20,26 +20,26 @@ export interface Diagnosis extends Omit<Finding, "code"> {
   risk: string;
   /** The figures behind it, by name; units are in the names. Empty where the message has them all. */
   evidence: Record<string, number | string>;
-  remedy: Remedy | null;
+  remedy: DoctorFix | null;
 }
 
 /** A diagnosis as a closer look makes it: without figures, or without a remedy, where it has none. */
-export type Symptom = Omit<Diagnosis, "evidence" | "remedy"> & Partial<Diagnosis>;
+export type DoctorFinding = Omit<Diagnosis, "evidence" | "remedy"> & Partial<Diagnosis>;
 
 /** As `finding`, of what only `doctor` sees. */
-export function symptom(
+export function createDoctorFinding(
   code: DoctorCode,
   severity: Severity,
   node: NodeId | null,
-  told: Omit<Symptom, "code" | "severity" | "node">,
-): Symptom {
-  return { code, severity, node, ...told };
+  details: Omit<DoctorFinding, "code" | "severity" | "node">,
+): DoctorFinding {
+  return { code, severity, node, ...details };
 }
 
 /** The details that a closer look adds to a finding, if anything: the end of its message, and a remedy. */
-export interface Cause {
+export interface FindingCause {
   cause?: string;
-  remedy?: Remedy | null;
+  remedy?: DoctorFix | null;
 }
 
 /** The codes of the findings that only `doctor` sees, worst subjects first. As with other findings the codes are a contract. */
@@ -90,45 +90,51 @@ export const DOCTOR_CODES = [
 export type DoctorCode = (typeof DOCTOR_CODES)[number];
 
 /** All that is known when a diagnosis is made. */
-export interface Case {
+export interface DoctorContext {
   topology: Topology;
   snapshot: Snapshot;
-  examination: Examination;
-  view: View;
+  diagnostics: ClusterDiagnostics;
+  view: ClusterView;
   /** Wall clock ms. */
   now: number;
-  nodes: NodeCase[];
+  nodes: DoctorNodeContext[];
 }
 
 /** One data node that answered: what the topology wants of it, what was seen, and what was found on a closer look. */
-export interface NodeCase {
+export interface DoctorNodeContext {
   id: string;
   node: RedisNode;
   /** As it is started: in a container's network it listens, and is announced, in another way than the topology says. */
-  started: RedisNode;
-  seen: RedisSeen;
-  examined: NodeExamined;
+  launchConfig: RedisNode;
+  status: RedisStatus;
+  diagnostics: NodeDiagnostics;
 }
 
-export function caseOf(topology: Topology, snapshot: Snapshot, examination: Examination): Case {
-  const started = containerView(topology).redis.nodes;
-  const nodes = topology.redis.nodes.flatMap((node, at): NodeCase[] => {
-    const seen = snapshot.nodes.find((each) => each.node === node.id);
-    const found = examination.nodes.find((each) => each.node === node.id);
-    if (seen === undefined || found === undefined) return [];
-    return [{ id: node.id, node, started: started[at] ?? node, seen, examined: found }];
+export function createDoctorContext(
+  topology: Topology,
+  snapshot: Snapshot,
+  diagnostics: ClusterDiagnostics,
+): DoctorContext {
+  const launchConfigs = toContainerView(topology).redis.nodes;
+  const nodes = topology.redis.nodes.flatMap((node, index): DoctorNodeContext[] => {
+    const status = snapshot.nodes.find((each) => each.node === node.id);
+    const nodeDiagnostics = diagnostics.nodes.find((each) => each.node === node.id);
+    if (status === undefined || nodeDiagnostics === undefined) return [];
+    return [
+      { id: node.id, node, launchConfig: launchConfigs[index] ?? node, status, diagnostics: nodeDiagnostics },
+    ];
   });
   return {
     topology,
     snapshot,
-    examination,
-    view: viewOf(topology, snapshot),
-    now: examination.examinedAt,
+    diagnostics,
+    view: createClusterView(topology, snapshot),
+    now: diagnostics.examinedAt,
     nodes,
   };
 }
 
 /** The node that is master, by the Sentinels and by itself. */
-export function masterOf({ nodes, view }: Case): NodeCase | null {
-  return nodes.find(({ id, seen }) => id === view.master?.node && seen.role === "master") ?? null;
+export function findMasterContext({ nodes, view }: DoctorContext): DoctorNodeContext | null {
+  return nodes.find(({ id, status }) => id === view.master?.node && status.role === "master") ?? null;
 }

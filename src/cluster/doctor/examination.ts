@@ -1,25 +1,25 @@
 import type { NodeId } from "../../topology/model.ts";
-import type { Installed } from "../build.ts";
+import type { InstalledServer } from "../build.ts";
 
 /**
  * The evidence that `doctor` looks at beyond a snapshot: settings in force, logs, the host, backups. As a snapshot it is taken once and
  * judged afterwards, and what could not be seen is null. It holds no secrets: `CONFIG GET` gives them away, so they are
  * replaced when they are read.
  */
-export interface Examination {
+export interface ClusterDiagnostics {
   /** Wall clock ms. */
   examinedAt: number;
-  host: HostExamined;
+  host: HostDiagnostics;
   /** The data nodes that answered. */
-  nodes: NodeExamined[];
+  nodes: NodeDiagnostics[];
   /** The Sentinels that answered. */
-  sentinels: SentinelExamined[];
-  access: AccessExamined;
+  sentinels: SentinelDiagnostics[];
+  access: AccessDiagnostics;
   /** Addresses that Sentinels tell to clients and that nothing here can connect to. */
   deadAddresses: { host: string; port: number; node: NodeId; reason: string }[];
   /** Whether a client of the proxy comes to a master; null when none runs. */
   proxyLeads: boolean | null;
-  backups: BackupsExamined;
+  backups: BackupDiagnostics;
   /** The systemd unit that starts the cluster at boot, and its programs that are not there; null without one. */
   service: {
     file: string;
@@ -32,13 +32,13 @@ export interface Examination {
     supervisorPidOutside: number | null;
   } | null;
   /** The server with which nodes would start now; null where that cannot be had. */
-  installed: Installed | null;
+  installed: InstalledServer | null;
   /** With the local runtime: the server binary, with symbolic links resolved. Otherwise, or when it is not found, null. */
   serverPath: string | null;
 }
 
 /** The access that the running processes allow, regardless of the topology file. */
-export interface AccessExamined {
+export interface AccessDiagnostics {
   /** The data nodes and Sentinels that answered. */
   nodes: NodeAccess[];
   /** False if no proxy runs. */
@@ -52,7 +52,7 @@ export interface NodeAccess {
 }
 
 /** The machine on which `doctor` runs; with containers on Linux it is theirs, too. */
-export interface HostExamined {
+export interface HostDiagnostics {
   /** `MemTotal` and `MemAvailable`: bytes. */
   memoryBytes: number | null;
   availableBytes: number | null;
@@ -64,21 +64,21 @@ export interface HostExamined {
   somaxconn: number | null;
 }
 
-export interface NodeExamined {
+export interface NodeDiagnostics {
   node: NodeId;
   /** `CONFIG GET *`; a secret is "(set)" where there is one and "" where there is none. */
   settings: Record<string, string>;
   /** The fields of `INFO everything` as numbers, those that are. */
   figures: Record<string, number>;
   /** Per second, between two looks. Null when it restarted or stopped answering in between. */
-  rates: NodeRatesExamined | null;
+  rates: NodeActivityRates | null;
   /** The slow log, newest first. */
   slow: SlowCommand[];
   bigKeys: { sampled: number; found: BigKey[] } | null;
   /** Its users and their rights; null where it does not tell. */
-  users: UserExamined[] | null;
+  users: AclUserDiagnostics[] | null;
   /** The refusals by ACL or password, newest first. */
-  refusals: Refusal[];
+  refusals: AclDenial[];
   /** Clients that write to it though it is a replica. */
   astray: string[];
   /** Of a master: what waits in the connection of each replica that it has; the port is not the one at which it listens. Bytes. */
@@ -86,7 +86,7 @@ export interface NodeExamined {
   /** By how much its clock is ahead of the one of this machine: ms, at least so much; negative when behind. */
   clockAheadMs: number | null;
   /** The last lines of its log, oldest first. */
-  log: LogLineExamined[];
+  log: DiagnosticLogLine[];
   /** How many files its process may have open (the soft limit). */
   fileLimit: number | null;
   /** Of the file system that holds its data: bytes. */
@@ -103,7 +103,7 @@ export interface NodeExamined {
   healthCheck: readonly string[] | null;
 }
 
-export interface NodeRatesExamined {
+export interface NodeActivityRates {
   seconds: number;
   /** Connections that were opened, without those of the exporter and the steward as far as they can be told. */
   connections: number;
@@ -128,7 +128,7 @@ export interface BigKey {
   bytes: number;
 }
 
-export interface UserExamined {
+export interface AclUserDiagnostics {
   name: string;
   /** It comes in without a password. */
   open: boolean;
@@ -142,7 +142,7 @@ export interface UserExamined {
   isAdmin?: boolean;
 }
 
-export interface Refusal {
+export interface AclDenial {
   reason: string;
   /** The command, key or channel that was asked for; `AUTH` of a login. */
   what: string;
@@ -153,34 +153,34 @@ export interface Refusal {
   client: string | null;
 }
 
-export interface LogLineExamined {
+export interface DiagnosticLogLine {
   /** Wall clock ms. */
   time: number | null;
   message: string;
 }
 
-export interface SentinelExamined {
+export interface SentinelDiagnostics {
   node: NodeId;
   quorum: number | null;
   failoverTimeoutMs: number | null;
   parallelSyncs: number | null;
   /** Where it tells others to find it: "" and 0 when they are to find out; null before Redis 6.2. */
   announced: { host: string; port: number } | null;
-  log: LogLineExamined[];
+  log: DiagnosticLogLine[];
 }
 
 /** `failed`: why the place of the backups could not be asked. */
-export type BackupsExamined =
+export type BackupDiagnostics =
   | {
-      newest: BackupSeen | null;
-      newestGood: BackupSeen | null;
+      newest: BackupStatus | null;
+      newestGood: BackupStatus | null;
       /** Those that say they were made later than now; they are not the newest. */
       ahead: { id: string; time: number }[];
       expectedEveryMs: number | null;
     }
   | { failed: string };
 
-export interface BackupSeen {
+export interface BackupStatus {
   /** Wall clock ms. */
   time: number;
   bytes: number;

@@ -1,28 +1,33 @@
 import prettyBytes from "pretty-bytes";
-import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
-import { agoOf, spanOf } from "./ages.ts";
+import {
+  createDoctorFinding,
+  type DoctorContext,
+  type DoctorNodeContext,
+  type DoctorFinding,
+} from "./diagnosis.ts";
+import { formatTimeAgo, formatCoarseDuration } from "./ages.ts";
 
 /** A backup by a schedule is late after so many of its periods. */
-const LATE = 2;
+const OVERDUE_INTERVALS = 2;
 /** How old the last good one may be where there is no schedule: ms. */
-const OLD_MS = 7 * 86_400_000;
+const MAX_UNSCHEDULED_AGE_MS = 7 * 86_400_000;
 
 /** Would there be something to restore? What nobody has promised is advice. */
-export function judgeKeeping({ topology, examination: { backups }, now }: Case): Symptom[] {
+export function diagnoseBackups({ topology, diagnostics: { backups }, now }: DoctorContext): DoctorFinding[] {
   if ("failed" in backups)
     return [
-      symptom("NO_BACKUP", "warning", null, {
+      createDoctorFinding("NO_BACKUP", "warning", null, {
         message: `the place of the backups cannot be asked: ${backups.failed}`,
         action: "vedette backup list",
         risk: "nobody knows whether there is anything to restore",
       }),
     ];
   const { newest, newestGood, ahead, expectedEveryMs } = backups;
-  const found: Symptom[] = [];
+  const results: DoctorFinding[] = [];
   const [first] = ahead;
   if (first !== undefined)
-    found.push(
-      symptom("BACKUP_IN_FUTURE", "warning", null, {
+    results.push(
+      createDoctorFinding("BACKUP_IN_FUTURE", "warning", null, {
         message: `${first.id} says that it was made at ${new Date(first.time).toISOString()}, which is later than now${ahead.length === 1 ? "" : `, and so do ${ahead.length - 1} more`}`,
         action: `set this machine's clock, if that is wrong; else vedette backup delete ${first.id}, once you know who made it`,
         risk: "a clock was wrong when it was made, or somebody else wants it to be the newest; until it is deleted it is never the latest, and no other goes for it",
@@ -31,8 +36,8 @@ export function judgeKeeping({ topology, examination: { backups }, now }: Case):
     );
   if (newest === null)
     return [
-      ...found,
-      symptom("NO_BACKUP", "info", null, {
+      ...results,
+      createDoctorFinding("NO_BACKUP", "info", null, {
         message: `${topology.name} has no backup${expectedEveryMs === null ? " and no schedule for one" : " yet"}`,
         action:
           expectedEveryMs === null
@@ -42,49 +47,50 @@ export function judgeKeeping({ topology, examination: { backups }, now }: Case):
       }),
     ];
   if (!newest.good)
-    found.push(
-      symptom("BACKUP_UNVERIFIED", "warning", null, {
-        message: `the newest backup (${agoOf(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been proven good${newestGood === null ? ", and there is no other" : `; the newest good one is from ${agoOf(newestGood.time, now)}`}`,
+    results.push(
+      createDoctorFinding("BACKUP_UNVERIFIED", "warning", null, {
+        message: `the newest backup (${formatTimeAgo(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been proven good${newestGood === null ? ", and there is no other" : `; the newest good one is from ${formatTimeAgo(newestGood.time, now)}`}`,
         action: "vedette backup verify --all, or vedette backup for a new one",
         risk: "a backup that was never loaded may not load when it is needed",
         evidence: { newest: new Date(newest.time).toISOString() },
       }),
     );
-  const allowed = expectedEveryMs === null ? OLD_MS : LATE * expectedEveryMs;
+  const maxAgeMs = expectedEveryMs === null ? MAX_UNSCHEDULED_AGE_MS : OVERDUE_INTERVALS * expectedEveryMs;
   const last = newestGood ?? newest;
-  if (now - last.time > allowed)
-    found.push(
-      symptom("BACKUP_OLD", expectedEveryMs === null ? "info" : "warning", null, {
-        message: `the newest good backup is from ${agoOf(last.time, now)}${expectedEveryMs === null ? ", and there is no schedule" : `, and one is due every ${spanOf(expectedEveryMs)}`}`,
+  if (now - last.time > maxAgeMs)
+    results.push(
+      createDoctorFinding("BACKUP_OLD", expectedEveryMs === null ? "info" : "warning", null, {
+        message: `the newest good backup is from ${formatTimeAgo(last.time, now)}${expectedEveryMs === null ? ", and there is no schedule" : `, and one is due every ${formatCoarseDuration(expectedEveryMs)}`}`,
         action: "vedette backup; vedette logs steward tells why the schedule made none",
-        risk: `a restore loses what was written in the last ${spanOf(now - last.time)}`,
+        risk: `a restore loses what was written in the last ${formatCoarseDuration(now - last.time)}`,
         evidence: { ageSeconds: Math.round((now - last.time) / 1000) },
       }),
     );
-  return found;
+  return results;
 }
 
 /** Does each node find at its next start what it has written? An unlinked file goes on being written. */
-export function judgeFiles({ nodes, snapshot }: Case): Symptom[] {
+export function diagnoseMissingDataFiles({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
   if (snapshot.operation !== null) return [];
-  const gone = nodes.filter(isGone);
-  const replicas = gone.filter(({ seen }) => seen.role === "replica").map(({ id }) => id);
-  return gone.map((node) =>
-    symptom("FILES_GONE", "error", node.id, {
+  const affected = nodes.filter(isAofMissing);
+  const replicas = affected.filter(({ status }) => status.role === "replica").map(({ id }) => id);
+  return affected.map((node) =>
+    createDoctorFinding("FILES_GONE", "error", node.id, {
       message: `the files of ${node.id} are gone from ${node.node.dataDir}: what it holds is in memory alone`,
-      action: node.seen.role === "master" ? ofMaster(node.id, replicas) : `vedette reinit ${node.id}`,
+      action:
+        node.status.role === "master" ? suggestMasterRebuild(node.id, replicas) : `vedette reinit ${node.id}`,
       risk: "at its next start it is empty; if all nodes are so, everything is gone",
     }),
   );
 }
 
 /** While a replica copies its master its file is made anew. */
-function isGone({ node, seen, examined }: NodeCase): boolean {
-  const appends = node.appendOnly && seen.persistence?.aofEnabled === true;
-  return appends && examined.files === false && (seen.role === "master" || seen.link === "up");
+function isAofMissing({ node, status, diagnostics }: DoctorNodeContext): boolean {
+  const usesAof = node.appendOnly && status.persistence?.aofEnabled === true;
+  return usesAof && diagnostics.files === false && (status.role === "master" || status.link === "up");
 }
 
-function ofMaster(id: string, replicas: readonly string[]): string {
-  const first = replicas.map((each) => `vedette reinit ${each}, then `).join("");
-  return `${first}vedette switchover, then vedette reinit ${id}`;
+function suggestMasterRebuild(id: string, replicas: readonly string[]): string {
+  const replicaSteps = replicas.map((replica) => `vedette reinit ${replica}, then `).join("");
+  return `${replicaSteps}vedette switchover, then vedette reinit ${id}`;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { diagnosed, rates, withMaster } from "../../../test/kit/diagnosed.ts";
+import { diagnoseFixture, createNodeRates, buildClusterWithMaster } from "../../../test/kit/diagnosed.ts";
 
 const MB = 2 ** 20;
 
@@ -8,9 +8,12 @@ it.each([
   ["EVICTING", 50],
 ])("names the replication backlog in %s when it takes more than a third of maxmemory", (code, evicted) => {
   const readMessage = (backlogBytes: number) => {
-    const built = withMaster({ memoryBytes: 64 * MB, maxMemoryBytes: 64 * MB });
-    const master = { figures: { mem_replication_backlog: backlogBytes }, rates: rates({ evicted }) };
-    return diagnosed({ built, master }).find((each) => each.code === code)?.message;
+    const built = buildClusterWithMaster({ memoryBytes: 64 * MB, maxMemoryBytes: 64 * MB });
+    const master = {
+      figures: { mem_replication_backlog: backlogBytes },
+      rates: createNodeRates({ evicted }),
+    };
+    return diagnoseFixture({ fixture: built, master }).find((each) => each.code === code)?.message;
   };
   expect(readMessage(47 * MB)).toMatch(/the replication backlog takes 47 MiB.*repl-backlog-size to 16mb/);
   expect(readMessage(16 * MB)).not.toContain("backlog");

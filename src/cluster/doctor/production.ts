@@ -1,13 +1,13 @@
-import { allNodes, majority, type ClusterNode, type Topology } from "../../topology/model.ts";
-import { waysOf } from "../../topology/monitoring.ts";
-import type { Examination, NodeAccess } from "./examination.ts";
+import { listAllNodes, getSentinelMajority, type ClusterNode, type Topology } from "../../topology/model.ts";
+import { listAlertChannels } from "../../topology/monitoring.ts";
+import type { ClusterDiagnostics, NodeAccess } from "./examination.ts";
 import type { Snapshot } from "../snapshot.ts";
-import { listed } from "../view.ts";
-import { agoOf, spanOf, within } from "./ages.ts";
-import { checkVersions } from "./versions.ts";
+import { formatList } from "../view.ts";
+import { formatTimeAgo, formatCoarseDuration, isRecent } from "./ages.ts";
+import { diagnoseServerVersions } from "./versions.ts";
 
 /** When what a person should try was last tried with success: wall clock ms, null for never. */
-export interface Tried {
+export interface LastSuccessfulTests {
   failover: number | null;
   restore: number | null;
 }
@@ -25,187 +25,209 @@ export interface ChecklistItem {
 }
 
 /** A trial that is older proves little of what runs today: ms. */
-const TRIAL_MS = 90 * 86_400_000;
+const MAX_TEST_AGE_MS = 90 * 86_400_000;
 
-type Judged = Pick<ChecklistItem, "result" | "seen" | "how">;
-interface Given {
+type ChecklistResult = Pick<ChecklistItem, "result" | "seen" | "how">;
+interface ChecklistInputs {
   topology: Topology;
   snapshot: Snapshot;
-  examination: Examination;
-  tried: Tried;
+  diagnostics: ClusterDiagnostics;
+  lastTests: LastSuccessfulTests;
 }
 
 /** The High Availability Checklist, and what a Sentinel group needs beside it, as far as one can see from here. */
-export function productionChecklist(given: Given): ChecklistItem[] {
-  const silent = given.examination.nodes.length === 0;
-  return ITEMS.map(([item, title, judge]) => ({
+export function evaluateProductionChecklist(inputs: ChecklistInputs): ChecklistItem[] {
+  const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
+  return CHECKLIST.map(([item, title, check]) => ({
     item,
     title,
-    ...(silent && AT_NODES.has(item) ? NO_ANSWER : judge(given)),
+    ...(isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item) ? NO_NODE_REACHABLE : check(inputs)),
   }));
 }
 
 /** The checklist items that only nodes can answer. */
-const AT_NODES: ReadonlySet<string> = new Set(["limits", "pooling", "writes", "memory", "versions"]);
-const NO_ANSWER: Judged = { result: "unseen", seen: "no node answers", how: "vedette up" };
+const ITEMS_REQUIRING_NODES: ReadonlySet<string> = new Set([
+  "limits",
+  "pooling",
+  "writes",
+  "memory",
+  "versions",
+]);
+const NO_NODE_REACHABLE: ChecklistResult = { result: "unseen", seen: "no node answers", how: "vedette up" };
 
-const ITEMS: readonly (readonly [item: string, title: string, judge: (given: Given) => Judged])[] = [
-  ["authentication", "Redis authentication is on", authentication],
-  ["encryption", "TLS encrypts what is said", encryption],
+const CHECKLIST: readonly (readonly [
+  item: string,
+  title: string,
+  judge: (inputs: ChecklistInputs) => ChecklistResult,
+])[] = [
+  ["authentication", "Redis authentication is on", checkAuthentication],
+  ["encryption", "TLS encrypts what is said", checkEncryption],
   ["versions", "Servers have known security fixes", checkSecurityFixes],
-  ["alerts", "Alerts reach somebody", alerts],
-  ["backups", "Backups are made by a schedule", backups],
-  ["failover-tested", "A failover has been tried", failoverTested],
-  ["runbooks", "There are runbooks for incidents", runbooks],
-  ["limits", "Resources have limits", limits],
+  ["alerts", "Alerts reach somebody", checkAlerting],
+  ["backups", "Backups are made by a schedule", checkBackupSchedule],
+  ["failover-tested", "A failover has been tried", checkFailoverTested],
+  ["runbooks", "There are runbooks for incidents", checkRunbooks],
+  ["limits", "Resources have limits", checkResourceLimits],
   ["application-overload", "An overloading application is contained", checkOverloadPolicy],
-  ["logs", "Logs are collected elsewhere", logs],
-  ["pooling", "Clients use a connection pool", pooling],
-  ["restore-tested", "A restore has been tried", restoreTested],
-  ["machines", "One machine may die", machines],
-  ["writes", "Acknowledged writes survive a partition", writes],
-  ["memory", "No key is dropped when memory is full", memory],
+  ["logs", "Logs are collected elsewhere", checkLogCollection],
+  ["pooling", "Clients use a connection pool", checkConnectionPooling],
+  ["restore-tested", "A restore has been tried", checkRestoreTested],
+  ["machines", "One machine may die", checkHostRedundancy],
+  ["writes", "Acknowledged writes survive a partition", checkWriteDurability],
+  ["memory", "No key is dropped when memory is full", checkEvictionPolicy],
 ];
 
-function pass(seen: string): Judged {
-  return { result: "pass", seen, how: "" };
+function pass(observed: string): ChecklistResult {
+  return { result: "pass", seen: observed, how: "" };
 }
 
-function fail(seen: string, how: string): Judged {
-  return { result: "fail", seen, how };
+function fail(observed: string, action: string): ChecklistResult {
+  return { result: "fail", seen: observed, how: action };
 }
 
-const FINISH_MIGRATION = "update the clients (vedette connect-info), then vedette up --finish";
-const APPLY_SECURITY = "vedette up applies vedette.yaml; vedette doctor reports nodes that differ from it";
+const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then vedette up --finish";
+const APPLY_SECURITY_HINT =
+  "vedette up applies vedette.yaml; vedette doctor reports nodes that differ from it";
 
 /** A security check cannot pass for a node that did not answer. Null if all answered. */
-function failIfUnanswered({ topology, examination: { access } }: Given): Judged | null {
-  const unanswered = allNodes(topology)
+function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs): ChecklistResult | null {
+  const unanswered = listAllNodes(topology)
     .map(({ id }) => id)
     .filter((id) => !access.nodes.some(({ node }) => node === id));
   if (unanswered.length === 0) return null;
-  return fail(`cannot tell: ${listed(unanswered)} did not answer`, "vedette status, then vedette up");
+  return fail(`cannot tell: ${formatList(unanswered)} did not answer`, "vedette status, then vedette up");
 }
 
 /** Names the nodes, or all of them in short. */
 function describeNodes(nodes: readonly NodeAccess[], topology: Topology): string {
-  return nodes.length === allNodes(topology).length ? "all nodes" : listed(nodes.map(({ node }) => node));
+  return nodes.length === listAllNodes(topology).length
+    ? "all nodes"
+    : formatList(nodes.map(({ node }) => node));
 }
 
-function authentication(given: Given): Judged {
-  const { topology, snapshot, examination } = given;
+function checkAuthentication(inputs: ChecklistInputs): ChecklistResult {
+  const { topology, snapshot, diagnostics } = inputs;
   const hasLegacyUsers = snapshot.oldWay?.hasUsers === true;
-  const apply = hasLegacyUsers ? FINISH_MIGRATION : APPLY_SECURITY;
-  const how =
+  const applyHint = hasLegacyUsers ? FINISH_MIGRATION_HINT : APPLY_SECURITY_HINT;
+  const action =
     topology.security.auth === "acl"
-      ? apply
+      ? applyHint
       : "security.auth: acl in vedette.yaml, then vedette up: clients go on as before until they are told";
-  const { nodes } = examination.access;
-  const open = nodes.filter(({ enabledUsers }) => enabledUsers.some(({ needsPassword }) => !needsPassword));
-  if (open.length > 0) return fail(`passwordless access is allowed on ${describeNodes(open, topology)}`, how);
-  const shared = nodes.filter(({ enabledUsers }) => enabledUsers.some(({ name }) => name === "default"));
-  if (shared.length > 0)
-    return fail(`the shared default user is enabled on ${describeNodes(shared, topology)}`, how);
-  if (hasLegacyUsers) return fail("previous users or passwords are still valid", FINISH_MIGRATION);
-  return failIfUnanswered(given) ?? pass("every node and Sentinel requires an ACL user with a password");
+  const { nodes } = diagnostics.access;
+  const passwordless = nodes.filter(({ enabledUsers }) =>
+    enabledUsers.some(({ needsPassword }) => !needsPassword),
+  );
+  if (passwordless.length > 0)
+    return fail(`passwordless access is allowed on ${describeNodes(passwordless, topology)}`, action);
+  const withDefaultUser = nodes.filter(({ enabledUsers }) =>
+    enabledUsers.some(({ name }) => name === "default"),
+  );
+  if (withDefaultUser.length > 0)
+    return fail(`the shared default user is enabled on ${describeNodes(withDefaultUser, topology)}`, action);
+  if (hasLegacyUsers) return fail("previous users or passwords are still valid", FINISH_MIGRATION_HINT);
+  return failIfUnanswered(inputs) ?? pass("every node and Sentinel requires an ACL user with a password");
 }
 
-function encryption(given: Given): Judged {
-  const { topology, snapshot, examination } = given;
-  const plaintext = examination.access.nodes.filter(({ acceptsPlaintext }) => acceptsPlaintext);
+function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
+  const { topology, snapshot, diagnostics } = inputs;
+  const plaintext = diagnostics.access.nodes.filter(({ acceptsPlaintext }) => acceptsPlaintext);
   if (plaintext.length > 0)
     return fail(
       `plaintext is accepted on ${describeNodes(plaintext, topology)}`,
       topology.security.tls === null
         ? "security.tls: on in vedette.yaml, then vedette up; see docs/security.md for the migration"
-        : APPLY_SECURITY,
+        : APPLY_SECURITY_HINT,
     );
   if (snapshot.oldWay?.doors.some(({ plain }) => plain))
-    return fail("the previous ports still accept plaintext", FINISH_MIGRATION);
-  if (examination.access.proxyAcceptsPlaintext) return fail("the proxy accepts plaintext", FINISH_MIGRATION);
-  return failIfUnanswered(given) ?? pass("nodes and Sentinels speak TLS");
+    return fail("the previous ports still accept plaintext", FINISH_MIGRATION_HINT);
+  if (diagnostics.access.proxyAcceptsPlaintext)
+    return fail("the proxy accepts plaintext", FINISH_MIGRATION_HINT);
+  return failIfUnanswered(inputs) ?? pass("nodes and Sentinels speak TLS");
 }
 
-function checkSecurityFixes(given: Given): Judged {
-  const found = checkVersions(given);
-  const outdated = found.find(({ code }) => code === "VERSION_OUTDATED");
+function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
+  const results = diagnoseServerVersions(inputs);
+  const outdated = results.find(({ code }) => code === "VERSION_OUTDATED");
   if (outdated !== undefined) return fail(outdated.message, outdated.action);
-  const [unverified] = found;
+  const [unverified] = results;
   return unverified === undefined
     ? pass("every server that answers has at least the minimum version of its release line")
     : { result: "unseen", seen: unverified.message, how: unverified.action };
 }
 
-function alerts({ topology, snapshot }: Given): Judged {
+function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   const { monitoring } = topology;
-  const runs = (kind: string) =>
+  const isRunning = (kind: string) =>
     snapshot.companions.some((each) => each.kind === kind && each.state === "running");
-  if (monitoring === null || !runs("prometheus"))
+  if (monitoring === null || !isRunning("prometheus"))
     return fail("no Prometheus watches the cluster", "monitoring in vedette.yaml, then vedette up");
   const { alertmanager } = monitoring;
-  if (alertmanager === null || waysOf(alertmanager).length === 0)
+  if (alertmanager === null || listAlertChannels(alertmanager).length === 0)
     return fail(
       "alerts fire in Prometheus, and nobody is told",
       "monitoring.alertmanager with a webhook, email or slack",
     );
-  return runs("alertmanager")
+  return isRunning("alertmanager")
     ? pass("Alertmanager runs and has a receiver")
     : fail("Alertmanager does not run", "vedette up");
 }
 
-function backups({ topology, examination: { backups: found, examinedAt } }: Given): Judged {
+function checkBackupSchedule({
+  topology,
+  diagnostics: { backups, examinedAt },
+}: ChecklistInputs): ChecklistResult {
   if (topology.backup.schedule === null)
     return fail("there is no schedule", 'backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up');
-  if ("failed" in found)
-    return fail(`the backups cannot be asked for: ${found.failed}`, "vedette backup list");
-  const { newestGood, expectedEveryMs } = found;
+  if ("failed" in backups)
+    return fail(`the backups cannot be asked for: ${backups.failed}`, "vedette backup list");
+  const { newestGood, expectedEveryMs } = backups;
   if (newestGood === null) return fail("no backup has been proven good", "vedette backup");
   if (expectedEveryMs !== null && examinedAt - newestGood.time > 2 * expectedEveryMs)
     return fail(
-      `the newest good one is from ${agoOf(newestGood.time, examinedAt)}`,
+      `the newest good one is from ${formatTimeAgo(newestGood.time, examinedAt)}`,
       "vedette logs steward, then vedette backup",
     );
   return pass(
-    `every ${spanOf(expectedEveryMs ?? 0)}, the newest good one from ${agoOf(newestGood.time, examinedAt)}`,
+    `every ${formatCoarseDuration(expectedEveryMs ?? 0)}, the newest good one from ${formatTimeAgo(newestGood.time, examinedAt)}`,
   );
 }
 
-function failoverTested({ tried, examination }: Given): Judged {
-  return trial(
-    tried.failover,
-    examination.examinedAt,
+function checkFailoverTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
+  return checkTestedRecently(
+    lastTests.failover,
+    diagnostics.examinedAt,
     "vedette test-failover, or vedette drill all --sandbox",
   );
 }
 
-function restoreTested({ tried, examination }: Given): Judged {
-  return trial(
-    tried.restore,
-    examination.examinedAt,
+function checkRestoreTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
+  return checkTestedRecently(
+    lastTests.restore,
+    diagnostics.examinedAt,
     'vedette drill restore --sandbox; backup.drill: "0 3 1 * *" does it monthly',
   );
 }
 
-function trial(time: number | null, now: number, how: string): Judged {
-  if (time === null) return fail("never, as far as the history goes", how);
-  const seen = `${agoOf(time, now)}, with success`;
-  return within(time, TRIAL_MS, now) ? pass(seen) : fail(seen, how);
+function checkTestedRecently(time: number | null, now: number, action: string): ChecklistResult {
+  if (time === null) return fail("never, as far as the history goes", action);
+  const observed = `${formatTimeAgo(time, now)}, with success`;
+  return isRecent(time, MAX_TEST_AGE_MS, now) ? pass(observed) : fail(observed, action);
 }
 
-function runbooks({ topology }: Given): Judged {
+function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
   const { monitoring } = topology;
   if (monitoring === null)
     return fail("no alert links to one", "monitoring in vedette.yaml, then vedette up");
   return pass(`each alert links to its page under ${monitoring.runbooks}`);
 }
 
-function limits({ topology, examination }: Given): Judged {
-  const open = examination.nodes
+function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
+  const unlimited = diagnostics.nodes
     .filter(({ settings }) => settings["maxmemory"] === "0")
     .map(({ node }) => node);
-  if (open.length > 0)
+  if (unlimited.length > 0)
     return fail(
-      `${open.join(", ")} may take all memory`,
+      `${unlimited.join(", ")} may take all memory`,
       "maxmemory under redis.config in vedette.yaml, then vedette up",
     );
   const { docker, runtime } = topology;
@@ -220,7 +242,7 @@ function limits({ topology, examination }: Given): Judged {
 }
 
 /** Reporting without acting is a valid choice, so the default does not fail the checklist. */
-function checkOverloadPolicy({ topology: { supervise, security } }: Given): Judged {
+function checkOverloadPolicy({ topology: { supervise, security } }: ChecklistInputs): ChecklistResult {
   if (!supervise.restrictApplication)
     return {
       result: "unseen",
@@ -235,50 +257,53 @@ function checkOverloadPolicy({ topology: { supervise, security } }: Given): Judg
       );
 }
 
-function logs({ topology }: Given): Judged {
-  const where =
+function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
+  const location =
     topology.runtime === "docker" ? "the containers' logs" : `the files in ${topology.stateDir}/log`;
   return {
     result: "unseen",
     seen: "they are rotated, and kept on this machine",
-    how: `have your collector read ${where}`,
+    how: `have your collector read ${location}`,
   };
 }
 
-function pooling({ examination }: Given): Judged {
-  const rates = examination.nodes.map(({ rates: seen }) => seen?.connections ?? 0);
-  const most = Math.round(Math.max(0, ...rates));
-  const seen = `${most} new connections a second at most, in the second that was looked at`;
-  return most < 20 ? pass(seen) : fail(seen, "keep connections open in the client: vedette connect-info");
+function checkConnectionPooling({ diagnostics }: ChecklistInputs): ChecklistResult {
+  const rates = diagnostics.nodes.map(({ rates: nodeRates }) => nodeRates?.connections ?? 0);
+  const maxRate = Math.round(Math.max(0, ...rates));
+  const observed = `${maxRate} new connections a second at most, in the second that was looked at`;
+  return maxRate < 20
+    ? pass(observed)
+    : fail(observed, "keep connections open in the client: vedette connect-info");
 }
 
-function machines({ topology, snapshot }: Given): Judged {
+function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   if (topology.runtime !== "kubernetes")
     return fail(
       "all nodes are on this machine",
       "run replicas and Sentinels on at least three machines (runtime: kubernetes); until then backups must lie on another one (backup.s3)",
     );
-  const of = ({ id }: ClusterNode) => snapshot.machines?.get(id);
-  const all = new Set(allNodes(topology).flatMap((node) => of(node) ?? []));
-  const beside = (machine: string, nodes: readonly ClusterNode[]) =>
-    nodes.filter((node) => (of(node) ?? machine) !== machine).length;
-  const needed = [...all].find(
-    (each) =>
-      beside(each, topology.redis.nodes) === 0 || beside(each, topology.sentinel.nodes) < majority(topology),
+  const getHost = ({ id }: ClusterNode) => snapshot.machines?.get(id);
+  const hosts = new Set(listAllNodes(topology).flatMap((node) => getHost(node) ?? []));
+  const countOnOtherHosts = (host: string, nodes: readonly ClusterNode[]) =>
+    nodes.filter((node) => (getHost(node) ?? host) !== host).length;
+  const criticalHost = [...hosts].find(
+    (host) =>
+      countOnOtherHosts(host, topology.redis.nodes) === 0 ||
+      countOnOtherHosts(host, topology.sentinel.nodes) < getSentinelMajority(topology),
   );
-  return all.size > 0 && needed === undefined
-    ? pass(`nodes and Sentinels are on ${all.size} machines`)
+  return hosts.size > 0 && criticalHost === undefined
+    ? pass(`nodes and Sentinels are on ${hosts.size} machines`)
     : fail(
-        `without ${needed ?? "a machine"} no data node is left, or no majority of the Sentinels`,
+        `without ${criticalHost ?? "a machine"} no data node is left, or no majority of the Sentinels`,
         "have three machines; vedette status says who is to move",
       );
 }
 
-function writes({ topology, examination }: Given): Judged {
+function checkWriteDurability({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
   const isConfigured = topology.redis.nodes.every(({ minReplicas }) => minReplicas.toWrite > 0);
   if (
     isConfigured &&
-    examination.nodes.every(({ settings }) => Number(settings["min-replicas-to-write"]) > 0)
+    diagnostics.nodes.every(({ settings }) => Number(settings["min-replicas-to-write"]) > 0)
   )
     return pass(`durability: ${topology.durability}; a master without replicas refuses writes`);
   return fail(
@@ -287,21 +312,23 @@ function writes({ topology, examination }: Given): Judged {
   );
 }
 
-function memory({ examination }: Given): Judged {
+function checkEvictionPolicy({ diagnostics }: ChecklistInputs): ChecklistResult {
   const policies = new Set(
-    examination.nodes.map(({ settings }) => settings["maxmemory-policy"] ?? "unknown"),
+    diagnostics.nodes.map(({ settings }) => settings["maxmemory-policy"] ?? "unknown"),
   );
-  const seen = `maxmemory-policy ${[...policies].join(", ") || "unknown"}`;
-  const keeps = [...policies].every((policy) => policy === "noeviction" || policy.startsWith("volatile-"));
-  return keeps && policies.size > 0
-    ? pass(seen)
-    : fail(seen, "profile: store in vedette.yaml, then vedette up; right as it is for a cache");
+  const observed = `maxmemory-policy ${[...policies].join(", ") || "unknown"}`;
+  const keepsPersistentKeys = [...policies].every(
+    (policy) => policy === "noeviction" || policy.startsWith("volatile-"),
+  );
+  return keepsPersistentKeys && policies.size > 0
+    ? pass(observed)
+    : fail(observed, "profile: store in vedette.yaml, then vedette up; right as it is for a cache");
 }
 
-export function isReady(items: readonly ChecklistItem[]): boolean {
+export function isProductionReady(items: readonly ChecklistItem[]): boolean {
   return items.every(({ result }) => result !== "fail");
 }
 
-export function checklistJson(cluster: string, items: readonly ChecklistItem[]) {
-  return { schema: 1, cluster, ready: isReady(items), items };
+export function toChecklistJson(cluster: string, items: readonly ChecklistItem[]) {
+  return { schema: 1, cluster, ready: isProductionReady(items), items };
 }

@@ -1,20 +1,24 @@
 import { describe, expect, it } from "vitest";
-import { cluster, seedCluster } from "../../../test/kit/cluster.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import {
-  type Look,
-  diagnosed,
-  only,
-  seen,
-  settings,
-  withMaster,
-  withReplica,
+  type DoctorCase,
+  diagnoseFixture,
+  expectOneDiagnosis,
+  summarizeDiagnoses,
+  createNodeSettings,
+  buildClusterWithMaster,
+  buildClusterWithReplica,
 } from "../../../test/kit/diagnosed.ts";
-import { examination } from "../../../test/kit/examination.ts";
+import { createClusterDiagnostics } from "../../../test/kit/examination.ts";
 
 describe("settings in force", () => {
-  const configured = (directives: Record<string, string[]>) => withReplica({}, { directives });
-  const drift = (is: Record<string, string>, directives: Record<string, string[]>): string[] =>
-    seen({ built: configured(directives), replica: { settings: settings(is) } });
+  const withDirectives = (directives: Record<string, string[]>) =>
+    buildClusterWithReplica({}, { directives });
+  const listDrift = (actual: Record<string, string>, directives: Record<string, string[]>): string[] =>
+    summarizeDiagnoses({
+      fixture: withDirectives(directives),
+      replica: { settings: createNodeSettings(actual) },
+    });
 
   it.each([
     ["sizes in other units", { maxmemory: "268435456" }, { maxmemory: ["256mb"] }],
@@ -33,23 +37,23 @@ describe("settings in force", () => {
       { "search-oss-global-password": ["hunter2"] },
     ],
     ["what this server does not know", {}, { "some-new-setting": ["1"] }],
-  ])("are the same with %s", (_, is, directives) => expect(drift(is, directives)).toEqual([]));
+  ])("are the same with %s", (_, actual, directives) => expect(listDrift(actual, directives)).toEqual([]));
 
   it("are compared with what a container is started with: protected mode would shut its peers out", () => {
-    const look: Look = {
-      built: configured({ "protected-mode": ["yes"] }),
-      replica: { settings: settings({ "protected-mode": "no" }) },
+    const scenario: DoctorCase = {
+      fixture: withDirectives({ "protected-mode": ["yes"] }),
+      replica: { settings: createNodeSettings({ "protected-mode": "no" }) },
     };
-    expect(seen(look)).toContain("warning SETTING_DRIFT redis-slave-1");
-    expect(seen({ ...look, topology: () => ({ runtime: "docker" }) })).toEqual([]);
+    expect(summarizeDiagnoses(scenario)).toContain("warning SETTING_DRIFT redis-slave-1");
+    expect(summarizeDiagnoses({ ...scenario, topology: () => ({ runtime: "docker" }) })).toEqual([]);
   });
 
   it("differ, and are set back with all their values", () => {
-    const look: Look = {
-      built: configured({ maxmemory: ["256mb"], appendfsync: ["everysec"] }),
-      replica: { settings: settings({ maxmemory: "104857600", appendfsync: "no" }) },
+    const scenario: DoctorCase = {
+      fixture: withDirectives({ maxmemory: ["256mb"], appendfsync: ["everysec"] }),
+      replica: { settings: createNodeSettings({ maxmemory: "104857600", appendfsync: "no" }) },
     };
-    expect(only(look)).toMatchObject({
+    expect(expectOneDiagnosis(scenario)).toMatchObject({
       code: "SETTING_DRIFT",
       node: "redis-slave-1",
       remedy: {
@@ -60,36 +64,41 @@ describe("settings in force", () => {
         ],
       },
     });
-    expect(seen({ ...look, built: configured({ maxmemory: ["256mb"] }).operation("switchover") })).toEqual(
-      [],
-    );
+    expect(
+      summarizeDiagnoses({
+        ...scenario,
+        fixture: withDirectives({ maxmemory: ["256mb"] }).operation("switchover"),
+      }),
+    ).toEqual([]);
   });
 
   it("that would delete keys are not set back by themselves", () => {
-    const usual = { "maxmemory-policy": ["allkeys-lru"], appendfsync: ["everysec"] };
-    const look = (memoryBytes: number) =>
-      diagnosed({
-        built: withReplica(
+    const common = { "maxmemory-policy": ["allkeys-lru"], appendfsync: ["everysec"] };
+    const diagnoseWithUsage = (memoryBytes: number) =>
+      diagnoseFixture({
+        fixture: buildClusterWithReplica(
           { memoryBytes, maxMemoryBytes: 300_000_000 },
-          { directives: { ...usual, maxmemory: ["256mb"] } },
+          { directives: { ...common, maxmemory: ["256mb"] } },
         ),
-        replica: { settings: settings({ maxmemory: "300000000", appendfsync: "no" }) },
+        replica: { settings: createNodeSettings({ maxmemory: "300000000", appendfsync: "no" }) },
       }).find(({ code }) => code === "SETTING_DRIFT");
-    expect(look(200_000_000)?.remedy).toMatchObject({
+    expect(diagnoseWithUsage(200_000_000)?.remedy).toMatchObject({
       settings: [
         ["appendfsync", "everysec"],
         ["maxmemory", "256mb"],
       ],
     });
-    const full = look(290_000_000);
+    const full = diagnoseWithUsage(290_000_000);
     expect(full?.remedy).toMatchObject({ settings: [["appendfsync", "everysec"]] });
     expect(full?.action).toContain("write maxmemory: 300000000 into vedette.yaml");
     expect(full?.action).toContain("would drop 20.6 MiB of keys at once");
   });
 
   it("that have a master refuse writes are set back", () => {
-    const built = withMaster({ minReplicas: { toWrite: 5, good: 1 } });
-    expect(diagnosed({ built }).find(({ code }) => code === "TOO_FEW_REPLICAS")?.remedy).toEqual({
+    const built = buildClusterWithMaster({ minReplicas: { toWrite: 5, good: 1 } });
+    expect(
+      diagnoseFixture({ fixture: built }).find(({ code }) => code === "TOO_FEW_REPLICAS")?.remedy,
+    ).toEqual({
       do: "set-config",
       node: "redis-master",
       settings: [["min-replicas-to-write", "0"]],
@@ -98,42 +107,45 @@ describe("settings in force", () => {
 
   it("that append no more are set back, unless the topology wants them", () => {
     const off = { aofEnabled: false, lastSaveOk: true, lastAofWriteOk: true, lastAofRewriteOk: true };
-    expect(only({ built: withReplica({ persistence: off }) })).toMatchObject({
+    expect(expectOneDiagnosis({ fixture: buildClusterWithReplica({ persistence: off }) })).toMatchObject({
       code: "AOF_OFF",
       severity: "error",
       remedy: { settings: [["appendonly", "yes"]] },
     });
-    expect(seen({ built: withReplica({ persistence: off }, { appendOnly: false }) })).toEqual([]);
+    expect(
+      summarizeDiagnoses({ fixture: buildClusterWithReplica({ persistence: off }, { appendOnly: false }) }),
+    ).toEqual([]);
   });
 
   it("that Redis reads at its start wait for one, and keep no other from being set", () => {
-    const built = configured({ databases: ["32"], maxmemory: ["256mb"] });
-    const look = (is: Record<string, string>) => only({ built, replica: { settings: settings(is) } });
-    expect(look({ databases: "16", maxmemory: "0" })).toMatchObject({
+    const built = withDirectives({ databases: ["32"], maxmemory: ["256mb"] });
+    const diagnoseWithSettings = (actual: Record<string, string>) =>
+      expectOneDiagnosis({ fixture: built, replica: { settings: createNodeSettings(actual) } });
+    expect(diagnoseWithSettings({ databases: "16", maxmemory: "0" })).toMatchObject({
       action: expect.stringContaining("vedette doctor --fix, then vedette restart redis-slave-1"),
       remedy: { settings: [["maxmemory", "256mb"]] },
     });
-    expect(look({ databases: "16" })).toMatchObject({
+    expect(diagnoseWithSettings({ databases: "16" })).toMatchObject({
       action: expect.stringContaining("vedette restart redis-slave-1"),
       remedy: null,
     });
   });
 
   it("of a master with priority 0", () => {
-    const zero = { settings: settings({ "replica-priority": "0" }) };
-    expect(seen({ master: zero })).toEqual(["warning MASTER_PRIORITY_ZERO redis-master"]);
-    expect(seen({ built: withMaster({}, { configuredPriority: 0 }), master: zero })).toEqual([
-      "info MASTER_PRIORITY_ZERO redis-master",
-    ]);
+    const zero = { settings: createNodeSettings({ "replica-priority": "0" }) };
+    expect(summarizeDiagnoses({ master: zero })).toEqual(["warning MASTER_PRIORITY_ZERO redis-master"]);
+    expect(
+      summarizeDiagnoses({ fixture: buildClusterWithMaster({}, { configuredPriority: 0 }), master: zero }),
+    ).toEqual(["info MASTER_PRIORITY_ZERO redis-master"]);
   });
 
   it("of a Sentinel", () => {
-    const good = examination(seedCluster());
+    const good = createClusterDiagnostics(buildDefaultCluster());
     const [first, ...others] = good.sentinels;
     if (first === undefined) throw new Error("no Sentinel");
-    const found = only({ change: { sentinels: [{ ...first, quorum: 3 }, ...others] } });
-    expect(found).toMatchObject({ code: "SENTINEL_SETTING", node: "redis-sentinel-1" });
-    expect(found.remedy).toEqual({
+    const diagnosis = expectOneDiagnosis({ overrides: { sentinels: [{ ...first, quorum: 3 }, ...others] } });
+    expect(diagnosis).toMatchObject({ code: "SENTINEL_SETTING", node: "redis-sentinel-1" });
+    expect(diagnosis.remedy).toEqual({
       do: "set-sentinel",
       node: "redis-sentinel-1",
       option: "quorum",
@@ -142,16 +154,19 @@ describe("settings in force", () => {
   });
 
   it("of a Sentinel that wants more votes than there are is what is behind a lost quorum", () => {
-    const built = cluster()
+    const built = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
       .sentinel("redis-sentinel-1", { quorumOk: false, quorumMessage: "NOQUORUM 3 usable Sentinels." })
       .sentinel("redis-sentinel-2")
       .sentinel("redis-sentinel-3");
-    const [first, ...others] = examination(built).sentinels;
+    const [first, ...others] = createClusterDiagnostics(built).sentinels;
     if (first === undefined) throw new Error("no Sentinel");
-    const found = diagnosed({ built, change: { sentinels: [{ ...first, quorum: 5 }, ...others] } });
-    expect(found[0]).toMatchObject({
+    const diagnoses = diagnoseFixture({
+      fixture: built,
+      overrides: { sentinels: [{ ...first, quorum: 5 }, ...others] },
+    });
+    expect(diagnoses[0]).toMatchObject({
       code: "NO_QUORUM",
       action: "vedette doctor --fix",
       remedy: { do: "set-sentinel", node: "redis-sentinel-1", option: "quorum", value: "2" },

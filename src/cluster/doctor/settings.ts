@@ -1,54 +1,62 @@
-import { containerView } from "../../topology/container-view.ts";
+import { toContainerView } from "../../topology/container-view.ts";
 import type { Topology } from "../../topology/model.ts";
-import { symptom, type Case, type NodeCase, type Symptom } from "./diagnosis.ts";
-import { drift } from "./drift.ts";
-import type { SentinelExamined } from "./examination.ts";
+import {
+  createDoctorFinding,
+  type DoctorContext,
+  type DoctorNodeContext,
+  type DoctorFinding,
+} from "./diagnosis.ts";
+import { checkSettingDrift } from "./drift.ts";
+import type { SentinelDiagnostics } from "./examination.ts";
 
 /** Is in force what the topology says? */
-export function judgeSettings(given: Case): Symptom[] {
+export function diagnoseSettings(ctx: DoctorContext): DoctorFinding[] {
   // An operation sets things for a while: a pause of writes, a fence, a method of saving.
-  if (given.snapshot.operation !== null) return [];
+  if (ctx.snapshot.operation !== null) return [];
   return [
-    ...given.nodes.flatMap((node) => [drift(given, node), priorityZero(given, node)]),
-    ...given.examination.sentinels.flatMap((sentinel) => sentinelSettings(given, sentinel)),
-    noWriteFence(given),
+    ...ctx.nodes.flatMap((node) => [checkSettingDrift(ctx, node), checkMasterPriority(ctx, node)]),
+    ...ctx.diagnostics.sentinels.flatMap((sentinel) => checkSentinelSettings(ctx, sentinel)),
+    checkWriteFence(ctx),
   ].filter((each) => each !== null);
 }
 
 /** `findings` tells of replicas; a master that became one with priority 0 was forced, or set by hand. */
-function priorityZero({ view }: Case, { id, node, examined }: NodeCase): Symptom | null {
-  if (view.master?.node !== id || examined.settings["replica-priority"] !== "0") return null;
-  const wanted = node.priority > 0;
-  return symptom("MASTER_PRIORITY_ZERO", wanted ? "warning" : "info", id, {
-    message: `${id} is master with replica-priority 0${wanted ? `, expected ${node.priority}` : ", as configured"}`,
-    action: wanted
+function checkMasterPriority(
+  { view }: DoctorContext,
+  { id, node, diagnostics }: DoctorNodeContext,
+): DoctorFinding | null {
+  if (view.master?.node !== id || diagnostics.settings["replica-priority"] !== "0") return null;
+  const isDrift = node.priority > 0;
+  return createDoctorFinding("MASTER_PRIORITY_ZERO", isDrift ? "warning" : "info", id, {
+    message: `${id} is master with replica-priority 0${isDrift ? `, expected ${node.priority}` : ", as configured"}`,
+    action: isDrift
       ? "vedette doctor --fix"
       : `vedette switchover, if ${id} is not to be master; else give it a priority in vedette.yaml`,
     risk: "once it has been replaced, no failover chooses it again",
     evidence: { priority: 0 },
-    remedy: wanted
+    remedy: isDrift
       ? { do: "set-config", node: id, settings: [["replica-priority", String(node.priority)]] }
       : null,
   });
 }
 
-function sentinelSettings({ topology }: Case, seen: SentinelExamined): Symptom[] {
+function checkSentinelSettings({ topology }: DoctorContext, reported: SentinelDiagnostics): DoctorFinding[] {
   const { sentinel } = topology;
-  const wanted: [option: string, is: number | string | null, wanted: number | string][] = [
-    ["quorum", seen.quorum, sentinel.quorum],
-    ["failover-timeout", seen.failoverTimeoutMs, sentinel.failoverTimeoutMs],
-    ["parallel-syncs", seen.parallelSyncs, sentinel.parallelSyncs],
-    ...announcement(topology, seen),
+  const comparisons: [option: string, is: number | string | null, wanted: number | string][] = [
+    ["quorum", reported.quorum, sentinel.quorum],
+    ["failover-timeout", reported.failoverTimeoutMs, sentinel.failoverTimeoutMs],
+    ["parallel-syncs", reported.parallelSyncs, sentinel.parallelSyncs],
+    ...compareAnnouncedAddress(topology, reported),
   ];
-  return wanted
-    .filter(([, is, value]) => is !== null && is !== value)
-    .map(([option, is, value]) =>
-      symptom("SENTINEL_SETTING", "warning", seen.node, {
-        message: `${seen.node} works with ${option} ${is === "" ? '""' : is}, expected ${value}`,
+  return comparisons
+    .filter(([, actual, value]) => actual !== null && actual !== value)
+    .map(([option, actual, value]) =>
+      createDoctorFinding("SENTINEL_SETTING", "warning", reported.node, {
+        message: `${reported.node} works with ${option} ${actual === "" ? '""' : actual}, expected ${value}`,
         action: "vedette doctor --fix",
-        risk: riskOf(option),
-        evidence: { [option]: is ?? "", expected: value },
-        remedy: { do: "set-sentinel", node: seen.node, option, value: String(value) },
+        risk: describeSettingRisk(option),
+        evidence: { [option]: actual ?? "", expected: value },
+        remedy: { do: "set-sentinel", node: reported.node, option, value: String(value) },
       }),
     );
 }
@@ -57,20 +65,20 @@ function sentinelSettings({ topology }: Case, seen: SentinelExamined): Symptom[]
  * Never "" as what to set: unlike in its file, that is then the address that it tells the others (sentinel.c,
  * sentinelSendHello). Its own address does as well.
  */
-function announcement(
+function compareAnnouncedAddress(
   topology: Topology,
-  { node: id, announced }: SentinelExamined,
+  { node: id, announced }: SentinelDiagnostics,
 ): [option: string, is: number | string, wanted: number | string][] {
-  const node = containerView(topology).sentinel.nodes.find((each) => each.id === id);
+  const node = toContainerView(topology).sentinel.nodes.find((each) => each.id === id);
   if (announced === null || node === undefined) return [];
-  const free = node.announced === null;
+  const canBeUnset = node.announced === null;
   return [
-    ["announce-ip", free && announced.host === "" ? node.host : announced.host, node.host],
-    ["announce-port", free && announced.port === 0 ? node.port : announced.port, node.port],
+    ["announce-ip", canBeUnset && announced.host === "" ? node.host : announced.host, node.host],
+    ["announce-port", canBeUnset && announced.port === 0 ? node.port : announced.port, node.port],
   ];
 }
 
-function riskOf(option: string): string {
+function describeSettingRisk(option: string): string {
   if (option === "quorum")
     return "Sentinels with different quorums disagree on when a master is down: failovers come too early or never";
   return option.startsWith("announce-")
@@ -78,10 +86,10 @@ function riskOf(option: string): string {
     : "a failover that this Sentinel leads goes differently from what was tested";
 }
 
-function noWriteFence({ topology }: Case): Symptom | null {
+function checkWriteFence({ topology }: DoctorContext): DoctorFinding | null {
   const { nodes } = topology.redis;
   if (nodes.length < 2 || nodes.some(({ minReplicas }) => minReplicas.toWrite > 0)) return null;
-  return symptom("NO_WRITE_FENCE", "info", null, {
+  return createDoctorFinding("NO_WRITE_FENCE", "info", null, {
     message:
       "min-replicas-to-write is 0: a master that is cut off goes on taking writes that a failover throws away",
     action: "for data you must keep set durability: fenced (or confirmed) in vedette.yaml, then vedette up",

@@ -1,19 +1,19 @@
-import type { Engine } from "../../topology/docker.ts";
-import type { Build } from "../build.ts";
-import { compareFeatureVersions, isOlder } from "../compatibility.ts";
-import { listed } from "../view.ts";
-import { symptom, type Case, type Symptom } from "./diagnosis.ts";
+import type { ServerEngine } from "../../topology/docker.ts";
+import type { ServerBuild } from "../build.ts";
+import { compareFeatureVersions, isOlderRelease } from "../compatibility.ts";
+import { formatList } from "../view.ts";
+import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
 
 /**
  * The minimum version of each maintained release line: the Redis security releases of August 2026
  * (https://github.com/redis/redis/releases) and the Valkey security releases of July 2026 (https://github.com/valkey-io/valkey/releases).
  */
-const MINIMUM_VERSIONS: Record<Engine, readonly string[]> = {
+const MINIMUM_VERSIONS: Record<ServerEngine, readonly string[]> = {
   redis: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.6", "8.8.2", "8.10.1"],
   valkey: ["7.2.14", "8.0.10", "8.1.9", "9.0.5", "9.1.1"],
 };
 
-const PRODUCT_NAMES: Record<Engine, string> = { redis: "Redis", valkey: "Valkey" };
+const PRODUCT_NAMES: Record<ServerEngine, string> = { redis: "Redis", valkey: "Valkey" };
 
 /** Package managers install here. Builds from source go to /usr/local or /opt. */
 const SYSTEM_BINARY = /^(?:\/usr)?\/(?:s?bin|lib(?:64|exec)?)\//;
@@ -21,15 +21,15 @@ const SYSTEM_BINARY = /^(?:\/usr)?\/(?:s?bin|lib(?:64|exec)?)\//;
 /** An image from the makers of Redis or Valkey. The group is the release line in its tag, if there is one. */
 const OFFICIAL_IMAGE = /^(?:docker\.io\/)?(?:(?:library\/)?redis|valkey\/valkey):(\d+\.\d+)?/;
 
-type Inputs = Pick<Case, "topology" | "snapshot" | "examination">;
+type Inputs = Pick<DoctorContext, "topology" | "snapshot" | "diagnostics">;
 
-interface Server extends Build {
-  product: Engine;
+interface Server extends ServerBuild {
+  product: ServerEngine;
   version: string;
 }
 
 /** Checks the versions of all nodes and Sentinels that answer. Returns at most one diagnosis per product and version. */
-export function checkVersions(inputs: Inputs): Symptom[] {
+export function diagnoseServerVersions(inputs: Inputs): DoctorFinding[] {
   const groups = new Map<string, { server: Server; nodes: string[] }>();
   for (const { node, product: name, version, build } of [
     ...inputs.snapshot.nodes,
@@ -46,20 +46,24 @@ export function checkVersions(inputs: Inputs): Symptom[] {
   return [...groups.values()].flatMap(({ server, nodes }) => checkServer(inputs, server, nodes) ?? []);
 }
 
-function checkServer(inputs: Inputs, server: Server, nodes: string[]): Symptom | null {
+function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFinding | null {
   const { product, version } = server;
-  const minimums = MINIMUM_VERSIONS[product].map((each): Build => ({ product, version: each, build: null }));
+  const minimums = MINIMUM_VERSIONS[product].map((each): ServerBuild => ({
+    product,
+    version: each,
+    build: null,
+  }));
   const ownLine = minimums.find((each) => compareFeatureVersions(each, server) === 0);
-  if (ownLine !== undefined && !isOlder(server, ownLine)) return null;
+  if (ownLine !== undefined && !isOlderRelease(server, ownLine)) return null;
   // A line that is missing from the table but older than another one is no longer maintained.
-  const target = ownLine ?? minimums.find((each) => isOlder(server, each));
+  const target = ownLine ?? minimums.find((each) => isOlderRelease(server, each));
   const name = `${PRODUCT_NAMES[product]} ${version}`;
   const unverifiable =
     target === undefined
       ? "its release line is newer than Vedette's table"
       : explainUnknownOrigin(inputs, server);
   if (unverifiable !== null)
-    return symptom("VERSION_UNVERIFIED", "info", null, {
+    return createDoctorFinding("VERSION_UNVERIFIED", "info", null, {
       message: `cannot tell whether ${name} has the known security fixes: ${unverifiable}`,
       action: "check the vendor's security advisories, and keep the package or image updated",
       risk: "the server may have known vulnerabilities",
@@ -68,8 +72,8 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): Symptom |
   const minimum = target?.version ?? "";
   const reason =
     ownLine === undefined ? "its release line is no longer maintained" : `the minimum is ${minimum}`;
-  return symptom("VERSION_OUTDATED", "warning", null, {
-    message: `${name} on ${listed(nodes)} lacks security fixes: ${reason}`,
+  return createDoctorFinding("VERSION_OUTDATED", "warning", null, {
+    message: `${name} on ${formatList(nodes)} lacks security fixes: ${reason}`,
     action:
       inputs.topology.runtime === "local"
         ? `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then vedette upgrade`
@@ -81,7 +85,7 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): Symptom |
 
 /** Returns why the server may contain backported fixes that its version does not show, or null for an upstream build. */
 function explainUnknownOrigin(
-  { topology, examination: { serverPath } }: Inputs,
+  { topology, diagnostics: { serverPath } }: Inputs,
   server: Server,
 ): string | null {
   if (topology.runtime === "local") {

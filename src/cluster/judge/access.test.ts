@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { findings } from "../findings.ts";
-import type { OldWaySeen } from "../upkeep-seen.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { evaluateFindings } from "../findings.ts";
+import type { LegacyAccessStatus } from "../upkeep-seen.ts";
 
 it("one finding stands for a cluster that lets us in nowhere", () => {
-  const { topology, snapshot } = seedCluster();
+  const { topology, snapshot } = buildDefaultCluster();
   const nodes = snapshot.nodes.map((node) => ({
     ...node,
     state: "unreachable" as const,
@@ -12,21 +12,24 @@ it("one finding stands for a cluster that lets us in nowhere", () => {
   }));
   const sentinels = snapshot.sentinels.map((sentinel) => ({ ...sentinel, up: false, authError: true }));
   const quorum = { ok: false, needed: 2, reachable: 0 };
-  const shut = { ...snapshot, master: null, quorum, nodes, sentinels };
-  expect(findings(topology, shut)).toMatchObject([
+  const allRejecting = { ...snapshot, master: null, quorum, nodes, sentinels };
+  expect(evaluateFindings(topology, allRejecting)).toMatchObject([
     { code: "NODE_AUTH", node: null, message: "all 7 nodes and Sentinels that run reject our password" },
   ]);
-  const [one] = snapshot.sentinels;
-  const open = { ...shut, sentinels: [one, ...sentinels.slice(1)].flatMap((each) => each ?? []) };
-  expect(findings(topology, open).length).toBeGreaterThan(1);
+  const [healthySentinel] = snapshot.sentinels;
+  const oneAccepting = {
+    ...allRejecting,
+    sentinels: [healthySentinel, ...sentinels.slice(1)].flatMap((each) => each ?? []),
+  };
+  expect(evaluateFindings(topology, oneAccepting).length).toBeGreaterThan(1);
 });
 
-function listAccessFindings(legacy: Partial<OldWaySeen>, built = seedCluster()): string[] {
-  const { topology, snapshot } = built;
+function listAccessFindings(legacy: Partial<LegacyAccessStatus>, builder = buildDefaultCluster()): string[] {
+  const { topology, snapshot } = builder;
   const nodes = snapshot.nodes.map((node, i) => ({ ...node, open: i === 0 }));
   const flags = { hasUsers: true, hasAnonymousUser: true, isClosing: false };
-  const oldWay = { since: 0, last: 0, doors: [], clients: [], ...flags, ...legacy };
-  return findings(topology, { ...snapshot, nodes, oldWay })
+  const legacyAccess = { since: 0, last: 0, doors: [], clients: [], ...flags, ...legacy };
+  return evaluateFindings(topology, { ...snapshot, nodes, oldWay: legacyAccess })
     .filter(({ code }) => code === "OPEN_TO_ALL" || code === "OLD_WAY_OPEN")
     .map(({ code, severity }) => `${severity} ${code}`)
     .toSorted();
@@ -39,6 +42,6 @@ it("accepts a passwordless node only while a migration keeps the passwordless us
 
 it("reports errors when disabling legacy access was interrupted, but not while it runs", () => {
   expect(listAccessFindings({ isClosing: true })).toEqual(["error OLD_WAY_OPEN", "error OPEN_TO_ALL"]);
-  const running = seedCluster().operation("up", "change");
+  const running = buildDefaultCluster().operation("up", "change");
   expect(listAccessFindings({ isClosing: true }, running)).toEqual(["info OLD_WAY_OPEN"]);
 });

@@ -1,76 +1,78 @@
-import { finding, type Finding } from "../finding.ts";
-import type { View } from "../view.ts";
-import type { OldDoor } from "../upkeep-seen.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import type { ClusterView } from "../view.ts";
+import type { LegacyEndpoint } from "../upkeep-seen.ts";
 
 /** Does the password keep out who does not have it? */
-export function judgeAccess(view: View): Finding[] {
-  const { nodes, sentinels, oldWay } = view.snapshot;
+export function checkAnonymousAccess(view: ClusterView): Finding[] {
+  const { nodes, sentinels, oldWay: legacyAccess } = view.snapshot;
   // As long as clients may come as before, which is told in a finding of its own.
-  if (oldWay?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
+  if (legacyAccess?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
   return [...nodes, ...sentinels]
     .filter(({ open }) => open)
     .map(({ node }) =>
-      finding("OPEN_TO_ALL", "error", node, {
+      createFinding("OPEN_TO_ALL", "error", node, {
         message: `${node} lets in everybody, though security.auth asks for a password`,
-        action: oldWay?.hasAnonymousUser ? "vedette up --finish" : cureOfWayIn(view, node),
+        action: legacyAccess?.hasAnonymousUser ? "vedette up --finish" : getPasswordMismatchHint(view, node),
       }),
     );
 }
 
 /** The steward has taken them from the application: that is for a person to undo, who knows which script it was. */
-export function judgeScripts({ topology, snapshot: { scriptsRefused } }: View): Finding | null {
+export function checkScriptBlock({ topology, snapshot: { scriptsRefused } }: ClusterView): Finding | null {
   if (!scriptsRefused) return null;
   const { since, ended } = scriptsRefused;
-  return finding("SCRIPTS_REFUSED", "error", null, {
+  return createFinding("SCRIPTS_REFUSED", "error", null, {
     message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${ended} that did not end held nodes within minutes`,
     action: "fix the script, then vedette acl --allow-scripts",
   });
 }
 
 /** Instead of one finding a node, and all that follows from it: nothing can be told of a cluster that does not let us in. */
-export function judgeShut(view: View): Finding | null {
-  const running = runningOf(view);
+export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
+  const running = listRunningServers(view);
   if (running.length < 2 || !running.every(({ authError }) => authError)) return null;
-  return finding("NODE_AUTH", "error", null, {
+  return createFinding("NODE_AUTH", "error", null, {
     message: `all ${running.length} nodes and Sentinels that run reject our password`,
-    action: CURE_OF_ALL,
+    action: RESTART_ALL_HINT,
   });
 }
 
 /** The cure for a node with another password. Alone with a new one it could neither follow the others nor be followed. */
-export function cureOfWayIn(view: View, node: string): string {
-  const running = runningOf(view);
-  const all = running.length > 1 && running.every(({ authError, open }) => authError || open);
-  return all ? CURE_OF_ALL : `vedette restart ${node}, which has it take the password of vedette.yaml`;
+export function getPasswordMismatchHint(view: ClusterView, node: string): string {
+  const running = listRunningServers(view);
+  const isClusterWide = running.length > 1 && running.every(({ authError, open }) => authError || open);
+  return isClusterWide
+    ? RESTART_ALL_HINT
+    : `vedette restart ${node}, which has it take the password of vedette.yaml`;
 }
 
-const CURE_OF_ALL =
+const RESTART_ALL_HINT =
   "put the password back that it was started with; or vedette restart --all-at-once, which has all nodes take the one there is now";
 
-function runningOf({ snapshot: { nodes, sentinels } }: View) {
+function listRunningServers({ snapshot: { nodes, sentinels } }: ClusterView) {
   return [...nodes, ...sentinels].filter(({ pid, authError }) => pid !== null || authError);
 }
 
 /** Clients may come in as before the addresses, users or TLS were changed: somebody has to end that one day. */
-export function judgeOldWay(view: View): Finding | null {
-  const { oldWay, observedAt } = view.snapshot;
-  if (!oldWay) return null;
+export function checkLegacyAccess(view: ClusterView): Finding | null {
+  const { oldWay: legacyAccess, observedAt } = view.snapshot;
+  if (!legacyAccess) return null;
   if (isClosingInterrupted(view))
-    return finding("OLD_WAY_OPEN", "error", null, {
+    return createFinding("OLD_WAY_OPEN", "error", null, {
       message:
         "disabling legacy access did not complete: previous users, passwords or plaintext may still be accepted",
       action: "vedette up --finish; a running supervisor also completes it",
     });
-  const { clients, last, doors } = oldWay;
+  const { clients, last, doors: endpoints } = legacyAccess;
   const [first, ...others] = clients;
   const more = others.length === 0 ? "" : ` and ${others.length} more`;
   const minutes = Math.max(0, Math.floor((observedAt - last) / 60_000));
-  const who =
+  const usageText =
     first === undefined
       ? `nobody ${minutes === 0 ? "does" : `has for ${minutes} min`}`
       : `${first}${more} ${others.length === 0 ? "does" : "do"}`;
-  return finding("OLD_WAY_OPEN", "info", null, {
-    message: `clients may still come in ${wayThrough(doors)}, and ${who}`,
+  return createFinding("OLD_WAY_OPEN", "info", null, {
+    message: `clients may still come in ${describeLegacyAccess(endpoints)}, and ${usageText}`,
     action:
       first === undefined
         ? "vedette up ends it once nobody has for 10 minutes"
@@ -79,12 +81,12 @@ export function judgeOldWay(view: View): Finding | null {
 }
 
 /** Whether legacy access should be disabled by now, and no `vedette up` is still doing that. */
-function isClosingInterrupted({ snapshot: { oldWay, operation } }: View): boolean {
-  return oldWay?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "new-way";
+function isClosingInterrupted({ snapshot: { oldWay: legacyAccess, operation } }: ClusterView): boolean {
+  return legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "new-way";
 }
 
-function wayThrough(doors: readonly OldDoor[]): string {
-  if (doors.some(({ plain }) => plain)) return "without TLS";
-  if (doors.some(({ tls }) => tls !== undefined)) return "with TLS";
-  return doors.length > 0 ? "at the old addresses" : "as the users of before";
+function describeLegacyAccess(endpoints: readonly LegacyEndpoint[]): string {
+  if (endpoints.some(({ plain }) => plain)) return "without TLS";
+  if (endpoints.some(({ tls }) => tls !== undefined)) return "with TLS";
+  return endpoints.length > 0 ? "at the old addresses" : "as the users of before";
 }

@@ -1,16 +1,16 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { ALERTS } from "../../topology/alerts.ts";
-import { findings } from "../findings.ts";
-import { healthChecks } from "../health.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { ALERT_DEFAULTS } from "../../topology/alerts.ts";
+import { evaluateFindings } from "../findings.ts";
+import { buildHealthChecks } from "../health.ts";
 import type { Snapshot } from "../snapshot.ts";
 
 function listErrors(change: (snapshot: Snapshot) => void): string[] {
-  const { topology, snapshot } = seedCluster();
+  const { topology, snapshot } = buildDefaultCluster();
   change(snapshot);
-  const found = findings({ ...topology, security: { ...topology.security, auth: "acl" } }, snapshot);
+  const found = evaluateFindings({ ...topology, security: { ...topology.security, auth: "acl" } }, snapshot);
   const errors = found.filter(({ severity }) => severity === "error").map(({ code }) => code);
-  expect(healthChecks(topology, snapshot, found).every(({ ok }) => ok)).toBe(errors.length === 0);
+  expect(buildHealthChecks(topology, snapshot, found).every(({ ok }) => ok)).toBe(errors.length === 0);
   return errors;
 }
 
@@ -21,7 +21,9 @@ function recordOverload(ageMs: number) {
 }
 
 it("reports a single overload for long enough to fire VedetteFindingError, and then clears it", () => {
-  expect(listErrors(recordOverload(2 * ALERTS.VedetteFindingError.forMs))).toEqual(["APPLICATION_OVERLOAD"]);
+  expect(listErrors(recordOverload(2 * ALERT_DEFAULTS.VedetteFindingError.forMs))).toEqual([
+    "APPLICATION_OVERLOAD",
+  ]);
   expect(listErrors(recordOverload(6 * 60_000))).toEqual([]);
   expect(listErrors(recordOverload(-3_600_000))).toEqual([]);
 });

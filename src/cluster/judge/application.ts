@@ -1,13 +1,13 @@
 import type { Topology } from "../../topology/model.ts";
-import { showBytes } from "../../topology/units.ts";
-import { finding, type Finding } from "../finding.ts";
-import { areHeldUp } from "../replaceable.ts";
-import type { RedisSeen } from "../snapshot.ts";
+import { formatBytes } from "../../topology/units.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import { areSentinelsStalled } from "../replaceable.ts";
+import type { RedisStatus } from "../snapshot.ts";
 import type { OverloadEvent } from "../upkeep-seen.ts";
-import { acting, type View } from "../view.ts";
+import { getActiveOperation, type ClusterView } from "../view.ts";
 
 /** Far more than the scripts of a normal application need (bytes). */
-const SCRIPT_CACHE_LIMIT = 64 * 1024 * 1024;
+const SCRIPT_CACHE_LIMIT_BYTES = 64 * 1024 * 1024;
 
 /** How long a recorded overload is reported (ms). It must exceed the `for` of VedetteFindingError, or a single event never alerts. */
 const OVERLOAD_VISIBLE_MS = 5 * 60_000;
@@ -37,33 +37,33 @@ export function describeOverload({ cause, node }: OverloadEvent): string {
 }
 
 /** True when the node's cache of Lua scripts, which counts toward `maxmemory`, exceeds the limit. */
-export function hasLargeScriptCache({ scriptBytes }: RedisSeen): boolean {
-  return (scriptBytes ?? 0) > SCRIPT_CACHE_LIMIT;
+export function hasLargeScriptCache({ scriptBytes }: RedisStatus): boolean {
+  return (scriptBytes ?? 0) > SCRIPT_CACHE_LIMIT_BYTES;
 }
 
 /**
  * Reports the conditions that the supervisor acts on only with `supervise.restrictApplication: on`. All are errors, so that
  * VedetteFindingError alerts the operator.
  */
-export function checkApplicationLoad(view: View): Finding[] {
+export function checkApplicationLoad(view: ClusterView): Finding[] {
   return [...checkRecordedOverloads(view), ...checkScriptCaches(view), ...checkSentinelLoad(view)];
 }
 
-function checkRecordedOverloads({ topology, snapshot: { overloads, observedAt } }: View): Finding[] {
+function checkRecordedOverloads({ topology, snapshot: { overloads, observedAt } }: ClusterView): Finding[] {
   // The absolute value keeps a record from staying visible after the clock is set back.
   const recent = (overloads ?? []).filter(({ at }) => Math.abs(observedAt - at) < OVERLOAD_VISIBLE_MS);
   return recent.map((event) =>
-    finding("APPLICATION_OVERLOAD", "error", event.node, {
+    createFinding("APPLICATION_OVERLOAD", "error", event.node, {
       message: `${describeOverload(event)} (last seen ${new Date(event.at).toISOString()})`,
       action: withOptInHint(topology, OVERLOADS[event.cause].fix),
     }),
   );
 }
 
-function checkScriptCaches({ topology, snapshot }: View): Finding[] {
+function checkScriptCaches({ topology, snapshot }: ClusterView): Finding[] {
   return snapshot.nodes.filter(hasLargeScriptCache).map(({ node, scriptBytes }) =>
-    finding("APPLICATION_OVERLOAD", "error", node, {
-      message: `${node} caches ${showBytes(scriptBytes ?? 0)} of Lua scripts (limit ${showBytes(SCRIPT_CACHE_LIMIT)}), which count toward maxmemory`,
+    createFinding("APPLICATION_OVERLOAD", "error", node, {
+      message: `${node} caches ${formatBytes(scriptBytes ?? 0)} of Lua scripts (limit ${formatBytes(SCRIPT_CACHE_LIMIT_BYTES)}), which count toward maxmemory`,
       action: withOptInHint(
         topology,
         `run SCRIPT FLUSH on ${node}, and pass values to scripts as arguments instead of generating scripts`,
@@ -72,14 +72,14 @@ function checkScriptCaches({ topology, snapshot }: View): Finding[] {
   );
 }
 
-function checkSentinelLoad({ topology, snapshot }: View): Finding[] {
-  const isExpected = acting(snapshot.operation) !== null || snapshot.pause !== null;
+function checkSentinelLoad({ topology, snapshot }: ClusterView): Finding[] {
+  const isExpected = getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null;
   const hasOtherCause = snapshot.sentinels.some(({ authError, foreign }) => authError || foreign !== null);
   if (topology.security.auth !== "acl" || isExpected || hasOtherCause) return [];
   // One snapshot does not show how long the master has been missing. A report needs no grace period.
-  if (!areHeldUp(topology, snapshot, Infinity)) return [];
+  if (!areSentinelsStalled(topology, snapshot, Infinity)) return [];
   return [
-    finding("SENTINELS_UNRESPONSIVE", "error", null, {
+    createFinding("SENTINELS_UNRESPONSIVE", "error", null, {
       message:
         "there is no master, and too many Sentinels are running but unresponsive or in TILT mode; clients may be flooding them with requests",
       action: withOptInHint(topology, "stop clients that flood the Sentinels, or block them with a firewall"),

@@ -1,19 +1,19 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import type { Topology } from "../../topology/model.ts";
-import { findings } from "../findings.ts";
+import { evaluateFindings } from "../findings.ts";
 
-const { topology, snapshot } = seedCluster();
+const { topology, snapshot } = buildDefaultCluster();
 const DAY_MS = 86_400_000;
 const tls = { clients: "optional", own: null, dir: "/tls" } as const;
 const secured: Topology = { ...topology, security: { ...topology.security, tls } };
 
-function found(days: number | null, of = secured, reason: string | null = null): string[] {
-  const until = days === null ? null : snapshot.observedAt + days * DAY_MS;
-  const nodes = snapshot.nodes.map((each, at) =>
-    at === 1 ? { ...each, certificateUntil: until, reason } : each,
+function listExpiryFindings(days: number | null, config = secured, reason: string | null = null): string[] {
+  const expiresAt = days === null ? null : snapshot.observedAt + days * DAY_MS;
+  const nodes = snapshot.nodes.map((node, index) =>
+    index === 1 ? { ...node, certificateUntil: expiresAt, reason } : node,
   );
-  return findings(of, { ...snapshot, nodes })
+  return evaluateFindings(config, { ...snapshot, nodes })
     .filter(({ code }) => code === "CERTIFICATE_EXPIRES")
     .map(
       ({ severity, node, message, action }) =>
@@ -22,23 +22,23 @@ function found(days: number | null, of = secured, reason: string | null = null):
 }
 
 it("a certificate is told of 30 days before its end, urgently 3 days before, and afterwards", () => {
-  expect([found(null), found(31)]).toEqual([[], []]);
-  expect(found(29)).toEqual(["warning redis-slave-1 is valid: vedette certs renew"]);
-  expect(found(2)).toEqual(["error redis-slave-1 is valid: vedette certs renew"]);
-  expect(found(null, secured, "connecting to 127.0.0.1:6380: certificate has expired")).toEqual([
+  expect([listExpiryFindings(null), listExpiryFindings(31)]).toEqual([[], []]);
+  expect(listExpiryFindings(29)).toEqual(["warning redis-slave-1 is valid: vedette certs renew"]);
+  expect(listExpiryFindings(2)).toEqual(["error redis-slave-1 is valid: vedette certs renew"]);
+  expect(listExpiryFindings(null, secured, "connecting to 127.0.0.1:6380: certificate has expired")).toEqual([
     "error redis-slave-1 has run out: vedette restart --all-at-once, which makes new ones where they are Vedette's own",
   ]);
-  expect(found(2, topology)).toEqual([]);
+  expect(listExpiryFindings(2, topology)).toEqual([]);
   const own = { ca: "/ca", cert: "/my.crt", key: "/key" };
   const withOwn = { ...secured, security: { ...secured.security, tls: { ...tls, own } } };
-  expect(found(2, withOwn)[0]).toContain("put a new certificate into /my.crt");
+  expect(listExpiryFindings(2, withOwn)[0]).toContain("put a new certificate into /my.crt");
 });
 
 it("certificates that have all run out are one finding, and the only one: everything else follows from it", () => {
   const reason = "connecting: certificate has expired";
   const nodes = snapshot.nodes.map((each) => ({ ...each, state: "unreachable" as const, reason }));
   const sentinels = snapshot.sentinels.map((each) => ({ ...each, up: false, reason }));
-  expect(findings(secured, { ...snapshot, nodes, sentinels })).toMatchObject([
+  expect(evaluateFindings(secured, { ...snapshot, nodes, sentinels })).toMatchObject([
     { code: "CERTIFICATE_EXPIRES", severity: "error", node: null },
   ]);
 });

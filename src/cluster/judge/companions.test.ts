@@ -1,68 +1,81 @@
 import { describe, expect, it } from "vitest";
-import { companionSeen as seen, NOW, seedCluster } from "../../../test/kit/cluster.ts";
-import { findings } from "../findings.ts";
-import { healthChecks } from "../health.ts";
-import type { CompanionSeen } from "../snapshot.ts";
+import {
+  createAuxServiceStatus as seen,
+  FIXTURE_NOW,
+  buildDefaultCluster,
+} from "../../../test/kit/cluster.ts";
+import { evaluateFindings } from "../findings.ts";
+import { buildHealthChecks } from "../health.ts";
+import type { AuxServiceStatus } from "../snapshot.ts";
 import { parseTopology } from "../../topology/load.ts";
-import type { UndeliveredSeen } from "../upkeep-seen.ts";
+import type { AlertDeliveryFailures } from "../upkeep-seen.ts";
 
-const gone = (more: Partial<CompanionSeen> = {}) => seen({ state: "stopped", pid: null, ...more });
+const createStopped = (overrides: Partial<AuxServiceStatus> = {}) =>
+  seen({ state: "stopped", pid: null, ...overrides });
 
-function judged(...companions: CompanionSeen[]) {
-  const { topology, snapshot } = seedCluster();
-  const watched = { ...snapshot, companions };
-  const all = findings(topology, watched);
+function evaluateServices(...auxServices: AuxServiceStatus[]) {
+  const { topology, snapshot } = buildDefaultCluster();
+  const withServices = { ...snapshot, companions: auxServices };
+  const all = evaluateFindings(topology, withServices);
   const found = all.filter(({ code }) => code.startsWith("COMPANION"));
-  const check = healthChecks(topology, watched, all).find((each) => each.check === "monitoring");
+  const check = buildHealthChecks(topology, withServices, all).find((each) => each.check === "monitoring");
   return { found, check };
 }
 
 describe("what watches the cluster", () => {
   it("is no finding while it runs", () => {
-    expect(judged(seen())).toMatchObject({ found: [], check: { ok: true } });
-    expect(judged()).toEqual({ found: [], check: undefined });
+    expect(evaluateServices(seen())).toMatchObject({ found: [], check: { ok: true } });
+    expect(evaluateServices()).toEqual({ found: [], check: undefined });
   });
 
   it("is missed when it is meant to be up, and only then", () => {
-    expect(judged(gone({ reason: "exit code 1" }))).toMatchObject({
+    expect(evaluateServices(createStopped({ reason: "exit code 1" }))).toMatchObject({
       found: [
         { code: "COMPANION_DOWN", severity: "warning", message: expect.stringContaining("exit code 1") },
       ],
       check: { ok: false },
     });
-    const failing = { why: "it ended 6 times within 60 s: opening storage failed", nextTryAt: NOW + 20_000 };
-    expect(judged(gone({ gaveUp: true, failing })).found).toMatchObject([
+    const crashLoop = {
+      why: "it ended 6 times within 60 s: opening storage failed",
+      nextTryAt: FIXTURE_NOW + 20_000,
+    };
+    expect(evaluateServices(createStopped({ gaveUp: true, failing: crashLoop })).found).toMatchObject([
       {
-        message: `redis-prometheus does not stay up: ${failing.why}; the steward tries again in 20s`,
+        message: `redis-prometheus does not stay up: ${crashLoop.why}; the steward tries again in 20s`,
         action: expect.stringContaining("vedette logs"),
       },
     ]);
-    expect(judged(seen({ failing: { ...failing, nextTryAt: null } })).found).toMatchObject([
+    expect(evaluateServices(seen({ failing: { ...crashLoop, nextTryAt: null } })).found).toMatchObject([
       { message: expect.stringContaining("runs again, and did not stay up before") },
     ]);
-    expect(judged(gone({ wanted: false })).found).toEqual([]);
+    expect(evaluateServices(createStopped({ wanted: false })).found).toEqual([]);
   });
 
   it("is told once for all whose ports somebody else has, with the keys that give them others", () => {
-    const blocked = "cluster shop in /srv has the same ports";
-    const all = [1, 2, 3, 4].map((i) => gone({ node: `redis-exporter-${i}`, kind: "exporter", blocked }));
-    const { found, check } = judged(...all, gone({ blocked }));
+    const portConflict = "cluster shop in /srv has the same ports";
+    const all = [1, 2, 3, 4].map((i) =>
+      createStopped({ node: `redis-exporter-${i}`, kind: "exporter", blocked: portConflict }),
+    );
+    const { found, check } = evaluateServices(...all, createStopped({ blocked: portConflict }));
     expect(found).toMatchObject([
       {
         code: "COMPANION_BLOCKED",
         severity: "warning",
         node: null,
-        message: `4 exporters and redis-prometheus cannot run: ${blocked}`,
+        message: `4 exporters and redis-prometheus cannot run: ${portConflict}`,
         action: expect.stringContaining("monitoring.exporters.port and monitoring.prometheus.port"),
       },
     ]);
     expect(check?.ok).toBe(false);
-    expect(judged(gone({ blocked, wanted: false })).found).toEqual([]);
+    expect(evaluateServices(createStopped({ blocked: portConflict, wanted: false })).found).toEqual([]);
   });
 
   it("is no more than a note where it is the console alone", () => {
-    const blocked = "port 6500 is taken by node (pid 7)";
-    expect(judged(gone({ node: "redis-console", kind: "console", blocked })).found).toMatchObject([
+    const portConflict = "port 6500 is taken by node (pid 7)";
+    expect(
+      evaluateServices(createStopped({ node: "redis-console", kind: "console", blocked: portConflict }))
+        .found,
+    ).toMatchObject([
       {
         severity: "info",
         action: "set console.port to another and type vedette up, or set console: off",
@@ -71,42 +84,50 @@ describe("what watches the cluster", () => {
   });
 
   it("is told of where it still is, while the topology has it elsewhere", () => {
-    const { topology, snapshot } = seedCluster();
+    const { topology, snapshot } = buildDefaultCluster();
     const proxied = {
       ...topology,
       proxy: { bind: ["127.0.0.1"], writePort: 7001, readPort: 7002, statsPort: null, checkMs: 500 },
     };
-    const at = (url: string) =>
-      findings(proxied, { ...snapshot, companions: [seen({ node: "redis-proxy", kind: "proxy", url })] });
-    expect(at("redis://127.0.0.1:6400")).toContainEqual(
+    const getFindingsForUrl = (url: string) =>
+      evaluateFindings(proxied, {
+        ...snapshot,
+        companions: [seen({ node: "redis-proxy", kind: "proxy", url })],
+      });
+    expect(getFindingsForUrl("redis://127.0.0.1:6400")).toContainEqual(
       expect.objectContaining({ code: "PROXY_DOWN", severity: "error", node: "redis-proxy" }),
     );
-    expect(at("redis://127.0.0.1:7001").map(({ code }) => code)).not.toContain("PROXY_DOWN");
+    expect(getFindingsForUrl("redis://127.0.0.1:7001").map(({ code }) => code)).not.toContain("PROXY_DOWN");
   });
 
   it("does not take another steward's figures for ours without a word", () => {
-    const { topology, snapshot } = seedCluster();
-    const steward = { ...snapshot.steward, unserved: "its port is taken" };
-    const codes = findings(topology, { ...snapshot, steward }).map(({ code }) => code);
+    const { topology, snapshot } = buildDefaultCluster();
+    const supervisor = { ...snapshot.steward, unserved: "its port is taken" };
+    const codes = evaluateFindings(topology, { ...snapshot, steward: supervisor }).map(({ code }) => code);
     expect(codes).toContain("COMPANION_BLOCKED");
-    expect(findings(topology, snapshot).map(({ code }) => code)).not.toContain("COMPANION_BLOCKED");
+    expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).not.toContain("COMPANION_BLOCKED");
   });
 
   it("is advice, once for all, when the program is not here", () => {
     const exporters = Array.from({ length: 7 }, (_, i) =>
-      gone({ node: `redis-exporter-${i}`, kind: "exporter", wanted: false, missing: "there is none" }),
+      createStopped({
+        node: `redis-exporter-${i}`,
+        kind: "exporter",
+        wanted: false,
+        missing: "there is none",
+      }),
     );
-    const { found, check } = judged(...exporters);
+    const { found, check } = evaluateServices(...exporters);
     expect(found).toMatchObject([{ code: "COMPANION_MISSING", severity: "info", node: null }]);
     expect(found[0]?.message).toContain("7 exporters");
     expect(check?.ok).toBe(true);
   });
 });
 
-function told(alertmanager: string, ways: UndeliveredSeen["ways"]): string[] {
+function listDeliveryFindings(alertmanager: string, receivers: AlertDeliveryFailures["ways"]): string[] {
   const text = `monitoring: { alertmanager: ${alertmanager} }`;
   const { topology } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml");
-  return findings(topology, { ...seedCluster().snapshot, undelivered: { ways } })
+  return evaluateFindings(topology, { ...buildDefaultCluster().snapshot, undelivered: { ways: receivers } })
     .filter(({ code }) => code === "ALERTS_UNDELIVERED")
     .map(({ severity, message }) => `${severity}: ${message}`);
 }
@@ -115,16 +136,16 @@ const MAIL = 'email: { to: ops@example.com, from: r@example.com, smarthost: "mai
 const WEBHOOK = "webhook: https://hooks.example.com/secret";
 
 it("alerts that reach nobody are told with the reason, and without the link", () => {
-  const away = { id: "webhook[0]", why: "lookup hooks.example.com: no such host" };
-  expect(told(`{ ${WEBHOOK} }`, [away])).toEqual([
-    `warning: alerts reach nobody: the webhook at hooks.example.com: ${away.why}`,
+  const failure = { id: "webhook[0]", why: "lookup hooks.example.com: no such host" };
+  expect(listDeliveryFindings(`{ ${WEBHOOK} }`, [failure])).toEqual([
+    `warning: alerts reach nobody: the webhook at hooks.example.com: ${failure.why}`,
   ]);
-  expect(told(`{ ${WEBHOOK}, ${MAIL} }`, [away])).toEqual([
-    `warning: alerts do not reach all who are to get them: the webhook at hooks.example.com: ${away.why}`,
+  expect(listDeliveryFindings(`{ ${WEBHOOK}, ${MAIL} }`, [failure])).toEqual([
+    `warning: alerts do not reach all who are to get them: the webhook at hooks.example.com: ${failure.why}`,
   ]);
 });
 
 it("a way that the topology has no more is no matter", () => {
-  expect(told(`{ ${MAIL} }`, [{ id: "webhook[0]", why: null }])).toEqual([]);
-  expect(told("off", [{ id: "webhook[0]", why: null }])).toEqual([]);
+  expect(listDeliveryFindings(`{ ${MAIL} }`, [{ id: "webhook[0]", why: null }])).toEqual([]);
+  expect(listDeliveryFindings("off", [{ id: "webhook[0]", why: null }])).toEqual([]);
 });

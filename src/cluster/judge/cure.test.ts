@@ -1,14 +1,19 @@
 import { describe, expect, it } from "vitest";
-import { cluster, nothingSeen } from "../../../test/kit/cluster.ts";
-import { findings } from "../findings.ts";
+import { createClusterBuilder, createUnreachableStatus } from "../../../test/kit/cluster.ts";
+import { evaluateFindings } from "../findings.ts";
 
 /** The advice for a node that keeps ending with these words: of a replica beside its master, and of the only node. */
-function advised(end: string, runtime: "local" | "docker" = "local", appendOnly = true) {
-  const seen = { ...nothingSeen("down"), gaveUp: true, complaints: { end } };
-  const beside = cluster().master("redis-master").replica("redis-slave-1", seen, { appendOnly }).sentinels(3);
-  const alone = cluster().master("redis-master", seen, { appendOnly }).sentinels(3);
-  return [beside, alone].map(({ topology, snapshot }) => {
-    const found = findings({ ...topology, runtime }, snapshot).find(({ code }) => code === "NODE_GAVE_UP");
+function getActions(exitError: string, runtime: "local" | "docker" = "local", appendOnly = true) {
+  const status = { ...createUnreachableStatus("down"), gaveUp: true, complaints: { end: exitError } };
+  const withHealthyMaster = createClusterBuilder()
+    .master("redis-master")
+    .replica("redis-slave-1", status, { appendOnly })
+    .sentinels(3);
+  const singleNode = createClusterBuilder().master("redis-master", status, { appendOnly }).sentinels(3);
+  return [withHealthyMaster, singleNode].map(({ topology, snapshot }) => {
+    const found = evaluateFindings({ ...topology, runtime }, snapshot).find(
+      ({ code }) => code === "NODE_GAVE_UP",
+    );
     return found?.action ?? "";
   });
 }
@@ -29,8 +34,8 @@ describe("data that is whole", () => {
       "FATAL: Data file was created with a Redis server configured to handle more than 16 databases. Exiting",
       "set redis.config.databases to as many as there were",
     ],
-  ])("is never replaced, on no node: %s", (words, expected) => {
-    for (const action of [...advised(words), ...advised(words, "local", false)]) {
+  ])("is never replaced, on no node: %s", (logError, expected) => {
+    for (const action of [...getActions(logError), ...getActions(logError, "local", false)]) {
       expect(action).toContain(expected);
       expect(action).toMatch(/then vedette up: the data is well$/);
       expect(action).not.toMatch(/reinit|restore|redis-check|copy|empty/);
@@ -38,71 +43,78 @@ describe("data that is whole", () => {
   });
 
   it("is read again by another image in containers", () => {
-    expect(advised("Can't handle RDB format version 12", "docker")[0]).toContain(
+    expect(getActions("Can't handle RDB format version 12", "docker")[0]).toContain(
       "set docker.images.redis to",
     );
   });
 });
 
 describe("damaged data", () => {
-  const [TORN, BASE] = [
+  const [CORRUPT_AOF, CORRUPT_BASE] = [
     "Bad file format reading the append only file appendonly.aof.2.incr.aof",
     "Internal error in RDB reading offset 0, function at rdb.c:3241 -> Unexpected EOF reading RDB file",
   ];
 
   it("of a replica is replaced by its master's", () => {
-    expect(advised(TORN)[0]).toBe("vedette reinit redis-slave-1");
+    expect(getActions(CORRUPT_AOF)[0]).toBe("vedette reinit redis-slave-1");
   });
 
   it("of the only node is set aside before anything is changed", () => {
-    expect(advised(TORN)[1]).toMatch(
+    expect(getActions(CORRUPT_AOF)[1]).toMatch(
       /^cp -a (\S+\/appendonlydir) \1\.damaged && redis-check-aof --fix \1\/appendonly\.aof\.manifest,.* then vedette start redis-master$/,
     );
-    expect(advised(TORN, "docker")[1]).toMatch(
+    expect(getActions(CORRUPT_AOF, "docker")[1]).toMatch(
       /^docker run .* sh -c 'cp -a (\S+) \1\.damaged && redis-check-aof --fix /,
     );
-    expect(advised(TORN)[1]).toContain("as Valkey 9.1 does, pass it the last file that the manifest lists");
-    expect(advised(BASE)[1]).toMatch(/^vedette restore latest, which keeps the damaged data aside/);
-    expect(advised(TORN, "local", false)[1]).toMatch(/^vedette restore latest/);
+    expect(getActions(CORRUPT_AOF)[1]).toContain(
+      "as Valkey 9.1 does, pass it the last file that the manifest lists",
+    );
+    expect(getActions(CORRUPT_BASE)[1]).toMatch(
+      /^vedette restore latest, which keeps the damaged data aside/,
+    );
+    expect(getActions(CORRUPT_AOF, "local", false)[1]).toMatch(/^vedette restore latest/);
   });
 });
 
-type Built = ReturnType<typeof cluster>;
+type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
 
-const waits = (reason: string) => nothingSeen("waiting", reason);
+const createWaitingStatus = (reason: string) => createUnreachableStatus("waiting", reason);
 
-function actionOf(built: Built, code = "NODE_WAITING"): string | undefined {
-  return findings(built.topology, built.snapshot).find((each) => each.code === code)?.action;
+function getAction(builder: ClusterBuilder, code = "NODE_WAITING"): string | undefined {
+  return evaluateFindings(builder.topology, builder.snapshot).find((each) => each.code === code)?.action;
 }
 
 it("never advises to start a master that waits: it runs already", () => {
-  const held = cluster()
-    .master("redis-master", waits("it is held back from starting as master"))
+  const held = createClusterBuilder()
+    .master("redis-master", createWaitingStatus("it is held back from starting as master"))
     .down("redis-slave-1")
     .sentinels(3);
-  expect(actionOf(held, "MASTER_DOWN")).toMatch(/^vedette sentinel-status; if waiting does not end, /);
+  expect(getAction(held, "MASTER_DOWN")).toMatch(/^vedette sentinel-status; if waiting does not end, /);
 });
 
 it("brings the Sentinels back that a node waits for, and forces nobody", () => {
-  const alone = () =>
-    cluster()
-      .master("redis-master", waits("only 1 of 3 Sentinels answer, and 2 must name the master"))
+  const withOneSentinel = () =>
+    createClusterBuilder()
+      .master("redis-master", createWaitingStatus("only 1 of 3 Sentinels answer, and 2 must name the master"))
       .replica("redis-slave-1")
       .sentinels(1)
-      .names(null);
-  expect(actionOf(alone().sentinels(2, { up: false, pid: null }))).toMatch(
+      .reportedMaster(null);
+  expect(getAction(withOneSentinel().sentinels(2, { up: false, pid: null }))).toMatch(
     /^vedette up: it goes on by itself/,
   );
-  expect(actionOf(alone().sentinels(2, { up: false }))).toMatch(
+  expect(getAction(withOneSentinel().sentinels(2, { up: false }))).toMatch(
     /^vedette restart redis-sentinel-2, then vedette restart redis-sentinel-3: /,
   );
 });
 
 it("does not have an empty node become master, which would empty all others", () => {
-  const empty = cluster()
-    .master("redis-master", waits("its data directory is empty while redis-slave-1 holds 10 keys"))
+  const empty = createClusterBuilder()
+    .master(
+      "redis-master",
+      createWaitingStatus("its data directory is empty while redis-slave-1 holds 10 keys"),
+    )
     .replica("redis-slave-1", { priority: 0 })
     .sentinels(3);
-  expect(actionOf(empty, "MASTER_DOWN")).not.toContain("redis-master --force-master");
-  expect(actionOf(empty, "MASTER_DOWN")).toContain("with the node that has the data");
+  expect(getAction(empty, "MASTER_DOWN")).not.toContain("redis-master --force-master");
+  expect(getAction(empty, "MASTER_DOWN")).toContain("with the node that has the data");
 });

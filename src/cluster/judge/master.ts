@@ -1,96 +1,104 @@
 import prettyMs from "pretty-ms";
-import { finding, type Finding } from "../finding.ts";
-import type { RedisSeen, SentinelSeen } from "../snapshot.ts";
-import { cutShort, isGuest } from "../guest.ts";
-import { isAway } from "../stale.ts";
-import { pauseSentence } from "../pause.ts";
-import { isFull, NOT_YET } from "../trouble.ts";
-import { bestCandidate } from "../candidates.ts";
-import { replicasWithLink } from "../conditions.ts";
-import { configured, listed, nameAt, type View } from "../view.ts";
-import { whyIrreplaceable } from "../replaceable.ts";
-import { cureOf, cureOfWaiting } from "./cure.ts";
-import { overrule } from "./foreign.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
+import { checkInterruptedAdoption, isExternalMaster } from "../guest.ts";
+import { isFlaggedUnreachable } from "../stale.ts";
+import { describePause } from "../pause.ts";
+import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../trouble.ts";
+import { selectFailoverCandidate } from "../candidates.ts";
+import { listLinkedReplicas } from "../conditions.ts";
+import { findRedisNodeConfig, formatList, formatNodeOrAddress, type ClusterView } from "../view.ts";
+import { findFailoverBlocker } from "../replaceable.ts";
+import { getExitHint, getWaitingNodeHint } from "./cure.ts";
+import { getForcedFailoverCommand } from "./foreign.ts";
 
 /** Is there one master, the one that the Sentinels name, and does it take writes? */
-export function judgeMaster(view: View): Finding[] {
+export function checkMaster(view: ClusterView): Finding[] {
   return [
-    noMaster(view),
-    masterUnknown(view),
-    adopting(view),
-    masterDown(view),
-    masterIsReplica(view),
-    ...strayMasters(view),
-    ...fencedMasters(view),
-    tooFewReplicas(view),
-    failoverInProgress(view),
-  ].filter((each) => each !== null);
+    checkMasterMajority(view),
+    checkUnmanagedMaster(view),
+    checkAdoption(view),
+    checkMasterDown(view),
+    checkMasterRole(view),
+    ...checkStaleMasters(view),
+    ...checkFencedMasters(view),
+    checkMinReplicas(view),
+    checkFailoverInProgress(view),
+  ].filter((entry) => entry !== null);
 }
 
 /** Too few Sentinels to name anybody is NO_QUORUM, and a failover that has not been told yet is no dispute. */
-function noMaster({ topology, snapshot, reachable, failover }: View): Finding | null {
-  if (snapshot.master !== null || failover || snapshot.quorum.reachable < snapshot.quorum.needed) return null;
-  const opinions = reachable.map(
-    ({ node, master }) => `${node} names ${master === null ? "nobody" : nameAt(topology, master)}`,
+function checkMasterMajority({
+  topology,
+  snapshot,
+  reachableSentinels,
+  isFailingOver,
+}: ClusterView): Finding | null {
+  if (snapshot.master !== null || isFailingOver || snapshot.quorum.reachable < snapshot.quorum.needed)
+    return null;
+  const reports = reachableSentinels.map(
+    ({ node, master }) =>
+      `${node} names ${master === null ? "nobody" : formatNodeOrAddress(topology, master)}`,
   );
-  if (reachable.every(({ master }) => master === null)) return null;
-  return finding("NO_MASTER", "error", null, {
-    message: `no majority of the Sentinels names one master: ${listed(opinions)}`,
+  if (reachableSentinels.every(({ master }) => master === null)) return null;
+  return createFinding("NO_MASTER", "error", null, {
+    message: `no majority of the Sentinels names one master: ${formatList(reports)}`,
     action: "vedette sentinel-status",
   });
 }
 
-function masterUnknown(view: View): Finding | null {
+function checkUnmanagedMaster(view: ClusterView): Finding | null {
   const { master } = view.snapshot;
-  if (master === null || master.node !== null || isGuest(view.snapshot, master)) return null;
+  if (master === null || master.node !== null || isExternalMaster(view.snapshot, master)) return null;
   // A replica that the Sentinels have not polled yet is fit a moment later.
-  const heir = bestCandidate(view) ?? replicasWithLink(view)[0]?.node ?? null;
-  return finding("MASTER_UNKNOWN", "error", null, {
+  const candidate = selectFailoverCandidate(view) ?? listLinkedReplicas(view)[0]?.node ?? null;
+  return createFinding("MASTER_UNKNOWN", "error", null, {
     message: `the Sentinels name ${master.host}:${master.port} as master, which is no node of this cluster`,
     action:
-      heir === null
+      candidate === null
         ? "vedette down, then vedette up --force-master NODE, with the node whose data you want to keep"
         : view.topology.security.auth === "off"
-          ? `vedette switchover --to ${heir}`
-          : overrule(view),
+          ? `vedette switchover --to ${candidate}`
+          : getForcedFailoverCommand(view),
   });
 }
 
 /** Meant so, until the old server is not needed any more. */
-function adopting({ topology, snapshot, reachable }: View): Finding | null {
-  const { guest, master } = snapshot;
-  if (!guest) return null;
-  const server = `${guest.host}:${guest.port}`;
-  const found = (severity: Finding["severity"], message: string, action: string) =>
-    finding("ADOPTING", severity, null, { message, action });
-  const half = cutShort(guest);
-  if (half !== null) return found("warning", half.reason, half.next);
-  if (master !== null && isGuest(snapshot, master))
-    return found(
+function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView): Finding | null {
+  const { guest: externalMaster, master } = snapshot;
+  if (!externalMaster) return null;
+  const server = `${externalMaster.host}:${externalMaster.port}`;
+  const createAdoptionFinding = (severity: Finding["severity"], message: string, action: string) =>
+    createFinding("ADOPTING", severity, null, { message, action });
+  const interrupted = checkInterruptedAdoption(externalMaster);
+  if (interrupted !== null) return createAdoptionFinding("warning", interrupted.reason, interrupted.next);
+  if (master !== null && isExternalMaster(snapshot, master))
+    return createAdoptionFinding(
       "info",
       `the master is ${server}, which ${topology.name} copies to take its place`,
       "vedette switchover makes a node of the cluster master; vedette adopt --back leaves that server as it was",
     );
   // A failover makes each Sentinel forget what it knew of a replica: one without a run id it has not asked since.
-  const mayCopy = ({ linkUp, flags, runId }: SentinelSeen["replicas"][number]) =>
-    runId === null ? !flags.includes("s_down") : linkUp && !isAway(flags);
-  const copies = reachable.some(({ replicas }) =>
-    replicas.some((each) => isGuest(snapshot, each) && mayCopy(each)),
+  const canBeReplicating = ({ linkUp, flags, runId }: SentinelStatus["replicas"][number]) =>
+    runId === null ? !flags.includes("s_down") : linkUp && !isFlaggedUnreachable(flags);
+  const isReplicating = reachableSentinels.some(({ replicas }) =>
+    replicas.some((entry) => isExternalMaster(snapshot, entry) && canBeReplicating(entry)),
   );
   // The Sentinels' knowledge is up to ten seconds old: they may have asked while it waited for the proxy, as a master still.
-  const followers = snapshot.nodes.find(({ node }) => node === master?.node)?.connectedReplicas ?? 0;
+  const replicaCount = snapshot.nodes.find(({ node }) => node === master?.node)?.connectedReplicas ?? 0;
   const isCounted =
-    reachable.length > 0 &&
-    reachable.every(
-      ({ replicas }) => replicas.some((each) => isGuest(snapshot, each)) && replicas.length === followers,
+    reachableSentinels.length > 0 &&
+    reachableSentinels.every(
+      ({ replicas }) =>
+        replicas.some((entry) => isExternalMaster(snapshot, entry)) && replicas.length === replicaCount,
     );
-  if (!copies && !isCounted)
-    return found(
+  if (!isReplicating && !isCounted)
+    return createAdoptionFinding(
       "warning",
       `${server}, whose place ${topology.name} has taken, does not copy the master: what clients write there is lost`,
       "stop it, then vedette adopt --finish",
     );
-  return found(
+  return createAdoptionFinding(
     "info",
     `${server}, whose place ${topology.name} has taken, copies the master: the way back`,
     "once no client is there any more: stop it, then vedette adopt --finish; vedette adopt --back makes it master again",
@@ -98,82 +106,86 @@ function adopting({ topology, snapshot, reachable }: View): Finding | null {
 }
 
 /** A master that rejects our password, is full or still loads has its own finding. */
-function masterDown(view: View): Finding | null {
-  const { master, masterUp, failover, topology, snapshot } = view;
-  if (master === null || masterUp || master.authError || isFull(master)) return null;
-  const after = prettyMs(topology.sentinel.downAfterMs);
+function checkMasterDown(view: ClusterView): Finding | null {
+  const { master, masterUp, isFailingOver, topology, snapshot } = view;
+  if (master === null || masterUp || master.authError || isAtMaxClients(master)) return null;
+  const downAfterText = prettyMs(topology.sentinel.downAfterMs);
   const { pause } = snapshot;
   const others = snapshot.nodes.filter(({ node, state }) => node !== master.node && state === "up");
-  const why = whyIrreplaceable(topology, snapshot, master.node);
+  const blocker = findFailoverBlocker(topology, snapshot, master.node);
   // A Sentinel begins one also where there is nobody to promote (sentinelFailoverSelectSlave then gives it up).
-  const underWay = failover && others.length > 0;
-  const willFailOver = pause === null && why === null;
-  const outlook = underWay
+  const isInProgress = isFailingOver && others.length > 0;
+  const willFailOver = pause === null && blocker === null;
+  const forecast = isInProgress
     ? "a failover is under way"
     : willFailOver
-      ? `the Sentinels promote a replica once it has been silent for ${after}`
+      ? `the Sentinels promote a replica once it has been silent for ${downAfterText}`
       : pause === null
-        ? `no failover can happen: ${why}`
-        : `nobody is promoted: ${pauseSentence(pause, snapshot.observedAt)}`;
-  return finding("MASTER_DOWN", "error", master.node, {
-    message: `the master ${master.node} ${silence(master)}; ${outlook}`,
+        ? `no failover can happen: ${blocker}`
+        : `nobody is promoted: ${describePause(pause, snapshot.observedAt)}`;
+  return createFinding("MASTER_DOWN", "error", master.node, {
+    message: `the master ${master.node} ${describeDownState(master)}; ${forecast}`,
     action:
-      willFailOver || underWay
+      willFailOver || isInProgress
         ? "vedette status --watch"
-        : (cureOf(view, master) ??
-          `${bringBack(view, master)}${pause === null ? "" : ", or vedette resume"}`),
+        : (getExitHint(view, master) ??
+          `${getMasterRecoveryHint(view, master)}${pause === null ? "" : ", or vedette resume"}`),
   });
 }
 
 /** A node that hangs, or waits to start, runs already: `start` would do nothing. */
-function bringBack(view: View, seen: RedisSeen): string {
-  const { node, state, reason } = seen;
-  if (reason === NOT_YET) return "vedette status --watch";
-  if (state === "waiting") return cureOfWaiting(view, seen);
+function getMasterRecoveryHint(view: ClusterView, status: RedisStatus): string {
+  const { node, state, reason } = status;
+  if (reason === NOT_LISTENING_YET_REASON) return "vedette status --watch";
+  if (state === "waiting") return getWaitingNodeHint(view, status);
   return `vedette ${state === "unreachable" ? "restart" : "start"} ${node}`;
 }
 
-function silence({ state, reason }: RedisSeen): string {
-  const what =
+function describeDownState({ state, reason }: RedisStatus): string {
+  const stateText =
     state === "waiting"
       ? "waits to be started"
       : state === "unreachable"
         ? "does not answer"
         : "is not running";
-  return reason === null ? what : `${what} (${reason})`;
+  return reason === null ? stateText : `${stateText} (${reason})`;
 }
 
 /** The node that everybody is sent to refuses writes: configurations were put back after a failover. */
-function masterIsReplica({ master, topology, failover }: View): Finding | null {
-  if (master === null || master.role !== "replica" || failover) return null;
-  const follows = master.follows === null ? "another node" : nameAt(topology, master.follows);
-  return finding("MASTER_IS_REPLICA", "error", master.node, {
-    message: `the Sentinels name ${master.node} as master but it is a replica of ${follows}`,
+function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Finding | null {
+  if (master === null || master.role !== "replica" || isFailingOver) return null;
+  const sourceName = master.follows === null ? "another node" : formatNodeOrAddress(topology, master.follows);
+  return createFinding("MASTER_IS_REPLICA", "error", master.node, {
+    message: `the Sentinels name ${master.node} as master but it is a replica of ${sourceName}`,
     action: `vedette restart ${master.node}`,
   });
 }
 
 /** Masters beside the named one. A fenced one takes no writes and is reported as such. */
-function strayMasters(view: View): Finding[] {
-  const { snapshot, master, failover } = view;
+function checkStaleMasters(view: ClusterView): Finding[] {
+  const { snapshot, master, isFailingOver } = view;
   const writable = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
-  const strays = writable.filter((node) => node.node !== master?.node);
+  const stale = writable.filter((node) => node.node !== master?.node);
   if (writable.length > 1) {
-    const others = master !== null && strays.length < writable.length ? strays : writable;
-    return others.map((node) => twoMasters(view, node, writable));
+    const others = master !== null && stale.length < writable.length ? stale : writable;
+    return others.map((node) => createTwoMastersFinding(view, node, writable));
   }
-  if (failover || snapshot.master === null) return [];
-  return strays.map((node) => notNamed(view, node));
+  if (isFailingOver || snapshot.master === null) return [];
+  return stale.map((node) => createStaleMasterFinding(view, node));
 }
 
-function twoMasters({ master }: View, node: RedisSeen, writable: RedisSeen[]): Finding {
-  const names = listed(writable.map((each) => each.node));
-  const fate =
+function createTwoMastersFinding(
+  { master }: ClusterView,
+  node: RedisStatus,
+  writable: RedisStatus[],
+): Finding {
+  const names = formatList(writable.map((other) => other.node));
+  const consequence =
     master === null || master.node === node.node
       ? "only one of them keeps its writes"
       : `${master.node} is the named one, so ${node.node} will be demoted and loses what it takes now`;
-  return finding("TWO_MASTERS", "error", node.node, {
-    message: `${names} both take writes as master: ${fate}`,
+  return createFinding("TWO_MASTERS", "error", node.node, {
+    message: `${names} both take writes as master: ${consequence}`,
     action:
       master === null || master.node === node.node
         ? "vedette sentinel-status"
@@ -181,19 +193,19 @@ function twoMasters({ master }: View, node: RedisSeen, writable: RedisSeen[]): F
   });
 }
 
-function notNamed({ snapshot, topology }: View, node: RedisSeen): Finding {
-  const named = snapshot.master === null ? "nobody" : nameAt(topology, snapshot.master);
-  return finding("MASTER_NOT_NAMED", "error", node.node, {
-    message: `${node.node} takes writes as master but the Sentinels name ${named}: its writes will be lost`,
+function createStaleMasterFinding({ snapshot, topology }: ClusterView, node: RedisStatus): Finding {
+  const reportedMaster = snapshot.master === null ? "nobody" : formatNodeOrAddress(topology, snapshot.master);
+  return createFinding("MASTER_NOT_NAMED", "error", node.node, {
+    message: `${node.node} takes writes as master but the Sentinels name ${reportedMaster}: its writes will be lost`,
     action: `vedette restart ${node.node}`,
   });
 }
 
-function fencedMasters({ snapshot, master }: View): Finding[] {
+function checkFencedMasters({ snapshot, master }: ClusterView): Finding[] {
   return snapshot.nodes
     .filter((node) => node.fenced)
     .map((node) =>
-      finding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
+      createFinding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
         message: `${node.node} started as master and refuses writes until the Sentinels have confirmed it twice`,
         action: `vedette status --watch; if it stays, vedette logs ${node.node}`,
       }),
@@ -201,28 +213,32 @@ function fencedMasters({ snapshot, master }: View): Finding[] {
 }
 
 /** `min-replicas-to-write` unmet: the master answers NOREPLICAS to every write. A linked replica that hangs does not count. */
-function tooFewReplicas(view: View): Finding | null {
+function checkMinReplicas(view: ClusterView): Finding | null {
   const { master, snapshot } = view;
   if (master === null || master.minReplicas === null || master.fenced) return null;
   const { toWrite, good } = master.minReplicas;
   if (good >= toWrite) return null;
   const hung = snapshot.nodes.find(({ node, state }) => node !== master.node && state === "unreachable");
   // More than the topology asks for: `up` would change nothing.
-  const byHand = toWrite > (configured(view, master.node)?.minReplicas.toWrite ?? toWrite);
-  return finding("TOO_FEW_REPLICAS", "error", master.node, {
+  const isManuallyRaised = toWrite > (findRedisNodeConfig(view, master.node)?.minReplicas.toWrite ?? toWrite);
+  return createFinding("TOO_FEW_REPLICAS", "error", master.node, {
     message: `${master.node} refuses writes: ${good} replicas acknowledge them, min-replicas-to-write asks for ${toWrite}`,
     action:
-      hung === undefined ? (byHand ? "vedette doctor --fix" : "vedette up") : `vedette restart ${hung.node}`,
+      hung === undefined
+        ? isManuallyRaised
+          ? "vedette doctor --fix"
+          : "vedette up"
+        : `vedette restart ${hung.node}`,
   });
 }
 
-function failoverInProgress({ failover, reachable }: View): Finding | null {
-  if (!failover) return null;
-  const leaders = reachable
+function checkFailoverInProgress({ isFailingOver, reachableSentinels }: ClusterView): Finding | null {
+  if (!isFailingOver) return null;
+  const leaders = reachableSentinels
     .filter(({ flags }) => flags.includes("failover_in_progress"))
     .map(({ node }) => node);
-  return finding("FAILOVER_IN_PROGRESS", "warning", null, {
-    message: `a failover is under way, led by ${listed(leaders)}`,
+  return createFinding("FAILOVER_IN_PROGRESS", "warning", null, {
+    message: `a failover is under way, led by ${formatList(leaders)}`,
     action: "vedette status --watch",
   });
 }

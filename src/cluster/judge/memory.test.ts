@@ -1,15 +1,15 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { findings } from "../findings.ts";
-import type { RedisSeen } from "../snapshot.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { evaluateFindings } from "../findings.ts";
+import type { RedisStatus } from "../snapshot.ts";
 
 const FULL = { memoryBytes: 300e6, maxMemoryBytes: 256e6, evictionPolicy: "allkeys-lru" };
 
 /** The findings about one node: 0 is the master. */
-function checkNode(index: number, change: Partial<RedisSeen>) {
-  const { topology, snapshot } = seedCluster();
+function checkNode(index: number, change: Partial<RedisStatus>) {
+  const { topology, snapshot } = buildDefaultCluster();
   const { node } = Object.assign(snapshot.nodes[index]!, change);
-  return findings(topology, snapshot).filter((each) => each.node === node);
+  return evaluateFindings(topology, snapshot).filter((each) => each.node === node);
 }
 
 it("names the tracking table when it has more names than a full node has keys", () => {
@@ -30,12 +30,12 @@ it("reports an error when a full cache has no keys left to evict", () => {
 });
 
 it("advises resetting the ACL log when a master with ACL users refuses writes", () => {
-  const { topology, snapshot } = seedCluster();
+  const { topology, snapshot } = buildDefaultCluster();
   Object.assign(snapshot.nodes[0]!, { ...FULL, keys: {} });
-  const advise = (auth: "off" | "acl") =>
-    findings({ ...topology, security: { ...topology.security, auth } }, snapshot).find(
+  const getAction = (auth: "off" | "acl") =>
+    evaluateFindings({ ...topology, security: { ...topology.security, auth } }, snapshot).find(
       ({ code }) => code === "MEMORY_HIGH",
     )?.action;
-  expect(advise("acl")).toContain("vedette connect redis-master -- ACL LOG RESET");
-  expect(advise("off")).not.toContain("ACL LOG");
+  expect(getAction("acl")).toContain("vedette connect redis-master -- ACL LOG RESET");
+  expect(getAction("off")).not.toContain("ACL LOG");
 });

@@ -1,11 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { drillRun, drillSuite, HOSTILE } from "../../../test/kit/drill-suite.ts";
-import { byClock, sinceFault, x } from "../axis.ts";
-import { turningPoints } from "./run.ts";
-import { drillReport } from "./report.ts";
+import {
+  createDrillRunFixture,
+  createDrillSuiteFixture,
+  XSS_PAYLOAD,
+} from "../../../test/kit/drill-suite.ts";
+import { createWallClockAxis, createFaultRelativeAxis, timeToX } from "../axis.ts";
+import { selectKeyDrillEvents } from "./run.ts";
+import { renderDrillReportPage } from "./report.ts";
 
 const ESCAPED = "&lt;script&gt;alert(&quot;x&quot;)&lt;/script&gt;&#39;&amp;";
-const told = ({ text }: { text: string }) => text;
+const describeEvent = ({ text }: { text: string }) => text;
 
 describe("the time axis", () => {
   it.each([
@@ -14,7 +18,7 @@ describe("the time axis", () => {
     [-100, 250],
     [-600, 400_000],
   ])("from %d to %d has few round labels, the fault among them", (from, to) => {
-    const labels = sinceFault(from, to).ticks;
+    const labels = createFaultRelativeAxis(from, to).ticks;
     expect(labels.map(({ ms }) => ms)).toContain(0);
     expect(labels.length).toBeGreaterThan(1);
     expect(labels.length).toBeLessThan(13);
@@ -27,46 +31,68 @@ describe("the time axis", () => {
   ])("of %d h by the clock has round local times", (hours, labels) => {
     // The days are not all of one length: clocks go back in October in many places.
     const to = new Date(2026, 9, 21, 18, 0).getTime();
-    const shown = byClock(to - hours * 3_600_000, to).ticks.map(({ label }) => label);
-    expect(hours === 1 ? `${shown[0]},${shown.at(-1)}` : String(shown)).toBe(labels);
+    const actual = createWallClockAxis(to - hours * 3_600_000, to).ticks.map(({ label }) => label);
+    expect(hours === 1 ? `${actual[0]},${actual.at(-1)}` : String(actual)).toBe(labels);
   });
 
   it("keeps everything within the chart", () => {
-    const axis = sinceFault(0, 1_000);
-    expect([x(axis, -5), x(axis, 500), x(axis, 5_000)]).toEqual([128, 516, 904]);
+    const axis = createFaultRelativeAxis(0, 1_000);
+    expect([timeToX(axis, -5), timeToX(axis, 500), timeToX(axis, 5_000)]).toEqual([128, 516, 904]);
   });
 });
 
 describe("a drill's report", () => {
   it("needs nothing from elsewhere and runs nothing", async () => {
-    const page = await drillReport(drillSuite([drillRun()]), told, "1");
+    const page = await renderDrillReportPage(
+      createDrillSuiteFixture([createDrillRunFixture()]),
+      describeEvent,
+      "1",
+    );
     expect(page).not.toMatch(/https?:|src=|@import|url\(|<script|<link|<img/i);
     expect(page).toContain("default-src 'none'");
   });
 
   it("escapes what Sentinels, nodes and errors say", async () => {
-    const failed = drillRun({ caveat: HOSTILE, missing: [HOSTILE], promoted: [HOSTILE] });
-    const page = await drillReport({ ...drillSuite([failed], HOSTILE), cluster: HOSTILE }, told, "1");
+    const failed = createDrillRunFixture({
+      caveat: XSS_PAYLOAD,
+      missing: [XSS_PAYLOAD],
+      promoted: [XSS_PAYLOAD],
+    });
+    const page = await renderDrillReportPage(
+      { ...createDrillSuiteFixture([failed], XSS_PAYLOAD), cluster: XSS_PAYLOAD },
+      describeEvent,
+      "1",
+    );
     expect(page).not.toContain("<script");
     expect(page.split(ESCAPED).length).toBeGreaterThan(5);
   });
 
   it("says passed and failed, and why something was skipped", async () => {
-    expect(await drillReport(drillSuite([drillRun()]), told, "1")).toContain(">Passed<");
-    const page = await drillReport(drillSuite([drillRun({ ok: false })], "no backup"), told, "1");
+    expect(
+      await renderDrillReportPage(createDrillSuiteFixture([createDrillRunFixture()]), describeEvent, "1"),
+    ).toContain(">Passed<");
+    const page = await renderDrillReportPage(
+      createDrillSuiteFixture([createDrillRunFixture({ ok: false })], "no backup"),
+      describeEvent,
+      "1",
+    );
     expect(page).toContain(">Failed<");
     expect(page).toContain("no backup");
   });
 
   it("has medians and every run of several", async () => {
-    const page = await drillReport(drillSuite([drillRun(), drillRun(), drillRun()]), told, "1");
+    const page = await renderDrillReportPage(
+      createDrillSuiteFixture([createDrillRunFixture(), createDrillRunFixture(), createDrillRunFixture()]),
+      describeEvent,
+      "1",
+    );
     expect(page).toContain("3 runs");
     expect(page.split("<svg").length).toBeGreaterThan(3 * 2);
   });
 
   it("tells the turning points, each once", () => {
-    const { events } = drillRun();
+    const { events } = createDrillRunFixture();
     const twice = [...events, ...events.filter((event) => event.kind === "sentinel")];
-    expect(turningPoints(twice).map((event) => event.ms)).toEqual([0, 20, 30]);
+    expect(selectKeyDrillEvents(twice).map((event) => event.ms)).toEqual([0, 20, 30]);
   });
 });

@@ -1,27 +1,39 @@
 import { html } from "hono/html";
 import type { DrillSuite, ScenarioResult } from "../../operations/drill/suite.ts";
-import { headings, number, row, sheet, styled, table, type Html } from "../html.ts";
-import { stamp } from "../times.ts";
-import { runReport, type Told } from "./run.ts";
-import { rangeRows, medianOf } from "../../operations/drill/figures.ts";
+import {
+  renderHeaderRow,
+  createNumberCell,
+  renderTableRow,
+  renderStandalonePage,
+  createStyledCell,
+  renderHtmlTable,
+  type Html,
+} from "../html.ts";
+import { formatDateAndMinute } from "../times.ts";
+import { renderDrillRunSection, type DrillEventDescriber } from "./run.ts";
+import { listMetricRangeRows, formatMetricMedian } from "../../operations/drill/figures.ts";
 
 /** A drill's report, of the same record that `--json` prints. */
-export function drillReport(suite: DrillSuite, told: Told, version: string): Promise<string> {
+export function renderDrillReportPage(
+  suite: DrillSuite,
+  describeEvent: DrillEventDescriber,
+  version: string,
+): Promise<string> {
   const { cluster, scenarios } = suite;
-  const several = scenarios.length > 1;
-  const shown = scenarios.filter((each) => each.runs.length > 0 || each.failed !== null);
-  return sheet(
+  const hasManyScenarios = scenarios.length > 1;
+  const shown = scenarios.filter((scenario) => scenario.runs.length > 0 || scenario.failed !== null);
+  return renderStandalonePage(
     `${cluster}: drill report`,
-    html`${header(suite)} ${several ? overview(suite) : null}
-    ${shown.map((each) => section(each, told, several))}`,
+    html`${renderHeader(suite)} ${hasManyScenarios ? renderOverview(suite) : null}
+    ${shown.map((scenario) => renderScenario(scenario, describeEvent, hasManyScenarios))}`,
     `Made by Vedette ${version}. Times on the charts are seconds since the first fault.`,
   );
 }
 
-function header({ cluster, ok, startedAt, scenarios, sandbox, through, slo }: DrillSuite): Html {
-  const ran = scenarios.filter((each) => each.ok !== null);
-  const passed = ran.filter((each) => each.ok).length;
-  const what =
+function renderHeader({ cluster, ok, startedAt, scenarios, sandbox, through, slo }: DrillSuite): Html {
+  const ran = scenarios.filter((scenario) => scenario.ok !== null);
+  const passed = ran.filter((scenario) => scenario.ok).length;
+  const countText =
     scenarios.length === 1 ? "" : `${ran.length} practised ${ran.length === 1 ? "failure" : "failures"} · `;
   const verdict = ran.length > 1 ? `${passed} of ${ran.length} passed` : ok ? "Passed" : "Failed";
   return html`<header>
@@ -32,52 +44,59 @@ function header({ cluster, ok, startedAt, scenarios, sandbox, through, slo }: Dr
       </p>
       <h1>${cluster}</h1>
       <p class="meta">
-        ${what}${stamp(startedAt)} · write gap at most ${slo.writeGapMs / 1_000} s, lost writes at most
-        ${slo.lostWrites}
+        ${countText}${formatDateAndMinute(startedAt)} · write gap at most ${slo.writeGapMs / 1_000} s, lost
+        writes at most ${slo.lostWrites}
       </p>
     </div>
     <span class="badge large ${ok ? "good" : "bad"}">${verdict}</span>
   </header>`;
 }
 
-const OVERVIEW_HEADINGS = headings(
+const OVERVIEW_HEADINGS = renderHeaderRow(
   "Failure",
   "Verdict",
-  number("Write gap"),
-  number("Lost"),
-  styled("wide", "Promoted"),
-  number("Whole after"),
+  createNumberCell("Write gap"),
+  createNumberCell("Lost"),
+  createStyledCell("wide", "Promoted"),
+  createNumberCell("Whole after"),
 );
 
-function overview({ scenarios }: DrillSuite): Html {
-  const rows = scenarios.map((each) => {
-    const name = each.runs.length > 0 ? html`<a href="#${each.id}">${each.title}</a>` : html`${each.title}`;
-    const why = each.failed ?? each.skipped ?? unjudgedLoss(each);
-    const promoted = [...new Set(each.runs.flatMap((run) => run.promoted))].join(", ");
-    return row(
-      html`${name}${why === null ? null : html`<small>${why}</small>`}`,
-      badge(each),
-      number(medianOf("writeGapMs", each.summary) ?? "–"),
-      number(medianOf("lost", each.summary) ?? "–"),
-      styled("wide", promoted || "–"),
-      number(medianOf("backMs", each.summary) ?? "–"),
+function renderOverview({ scenarios }: DrillSuite): Html {
+  const rows = scenarios.map((scenario) => {
+    const name =
+      scenario.runs.length > 0
+        ? html`<a href="#${scenario.id}">${scenario.title}</a>`
+        : html`${scenario.title}`;
+    const remark = scenario.failed ?? scenario.skipped ?? explainToleratedLoss(scenario);
+    const promoted = [...new Set(scenario.runs.flatMap((run) => run.promoted))].join(", ");
+    return renderTableRow(
+      html`${name}${remark === null ? null : html`<small>${remark}</small>`}`,
+      renderVerdictBadge(scenario),
+      createNumberCell(formatMetricMedian("writeGapMs", scenario.summary) ?? "–"),
+      createNumberCell(formatMetricMedian("lost", scenario.summary) ?? "–"),
+      createStyledCell("wide", promoted || "–"),
+      createNumberCell(formatMetricMedian("backMs", scenario.summary) ?? "–"),
     );
   });
   return html`<section class="card">
     <div class="top"><h2>Overview</h2></div>
-    ${scenarios.some((each) => each.runs.length > 1) ? html`<p class="soft">Figures are medians.</p>` : null}
-    ${table(OVERVIEW_HEADINGS, rows)}
+    ${scenarios.some((scenario) => scenario.runs.length > 1) ? html`<p class="soft">Figures are medians.</p>` : null}
+    ${renderHtmlTable(OVERVIEW_HEADINGS, rows)}
   </section>`;
 }
 
 /** A passed drill with lost writes must say why that is no failure. */
-function unjudgedLoss({ runs }: ScenarioResult): string | null {
+function explainToleratedLoss({ runs }: ScenarioResult): string | null {
   const checks = runs.filter((run) => run.writes.lost !== 0).flatMap((run) => run.checks);
-  const told = checks.find((check) => check.id === "lostWrites" && check.ok === null);
-  return told === undefined ? null : `lost writes are ${told.expected}`;
+  const skippedCheck = checks.find((check) => check.id === "lostWrites" && check.ok === null);
+  return skippedCheck === undefined ? null : `lost writes are ${skippedCheck.expected}`;
 }
 
-function section(result: ScenarioResult, told: Told, several: boolean): Html {
+function renderScenario(
+  result: ScenarioResult,
+  describeEvent: DrillEventDescriber,
+  hasManyScenarios: boolean,
+): Html {
   const [first, ...others] = result.runs;
   return html`<section class="card" id="${result.id}">
     <div class="top">
@@ -85,28 +104,31 @@ function section(result: ScenarioResult, told: Told, several: boolean): Html {
         <p class="over"><code>${result.id}</code></p>
         <h2>${result.title}</h2>
       </div>
-      ${several ? badge(result) : null}
+      ${hasManyScenarios ? renderVerdictBadge(result) : null}
     </div>
     <p>${result.shows}</p>
     ${result.failed === null ? null : html`<p class="note">${result.failed}</p>`}
-    ${result.runs.length > 1 ? medians(result) : null} ${first === undefined ? null : runReport(told, first)}
+    ${result.runs.length > 1 ? renderRunStatistics(result) : null}
+    ${first === undefined ? null : renderDrillRunSection(describeEvent, first)}
     ${others.map(
-      (run, at) =>
+      (run, index) =>
         html`<details>
-          <summary>Run ${at + 2} of ${result.runs.length}</summary>
-          ${runReport(told, run)}
+          <summary>Run ${index + 2} of ${result.runs.length}</summary>
+          ${renderDrillRunSection(describeEvent, run)}
         </details>`,
     )}
   </section>`;
 }
 
-function medians({ summary, runs }: ScenarioResult): Html {
-  const rows = rangeRows(summary).map(({ name, amounts }) => row(name, ...amounts.map(number)));
+function renderRunStatistics({ summary, runs }: ScenarioResult): Html {
+  const rows = listMetricRangeRows(summary).map(({ name, values }) =>
+    renderTableRow(name, ...values.map(createNumberCell)),
+  );
   return html`<h3>${runs.length} runs</h3>
-    ${table(headings("", number("Median"), number("Least"), number("Most")), rows)}`;
+    ${renderHtmlTable(renderHeaderRow("", createNumberCell("Median"), createNumberCell("Least"), createNumberCell("Most")), rows)}`;
 }
 
-function badge({ ok, skipped }: ScenarioResult): Html {
+function renderVerdictBadge({ ok, skipped }: ScenarioResult): Html {
   if (ok === null && skipped !== null) return html`<span class="badge">skipped</span>`;
   return ok ? html`<span class="badge good">passed</span>` : html`<span class="badge bad">failed</span>`;
 }

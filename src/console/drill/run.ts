@@ -1,84 +1,112 @@
 import { html } from "hono/html";
-import type { Check, DrillEvent, DrillRun } from "../../operations/drill/record.ts";
-import { amount, figureRows } from "../../operations/drill/figures.ts";
-import { sinceFault } from "../axis.ts";
-import { roleChart } from "../role-chart.ts";
-import { eventTable, headings, number, row, styled, table, tile, type Html } from "../html.ts";
-import { throughputChart } from "./throughput.ts";
+import type { DrillCheck, DrillEvent, DrillRun } from "../../operations/drill/record.ts";
+import { formatDrillMetric, listDrillMetricRows } from "../../operations/drill/figures.ts";
+import { createFaultRelativeAxis } from "../axis.ts";
+import { renderRoleChart } from "../role-chart.ts";
+import {
+  renderEventTable,
+  renderHeaderRow,
+  createNumberCell,
+  renderTableRow,
+  createStyledCell,
+  renderHtmlTable,
+  renderTile,
+  type Html,
+} from "../html.ts";
+import { renderThroughputChart } from "./throughput.ts";
 
 /** Everything about one run: figures, charts, story, checks. */
-export function runReport(told: Told, run: DrillRun): Html {
+export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: DrillRun): Html {
   const { fromMs, bucketMs, acknowledged, lost, failed } = run.throughput;
   // The last bucket is not full, and would look like a drop.
-  const whole = (counts: number[]) => counts.slice(0, -1);
-  const full = {
+  const dropLastBucket = (counts: number[]) => counts.slice(0, -1);
+  const completeBuckets = {
     ...run.throughput,
-    acknowledged: whole(acknowledged),
-    lost: whole(lost),
-    failed: whole(failed),
+    acknowledged: dropLastBucket(acknowledged),
+    lost: dropLastBucket(lost),
+    failed: dropLastBucket(failed),
   };
-  const axis = sinceFault(fromMs, fromMs + bucketMs * full.acknowledged.length);
-  return html`${tiles(run)} ${run.caveat === null ? null : html`<p class="note">${run.caveat}</p>`}
+  const axis = createFaultRelativeAxis(fromMs, fromMs + bucketMs * completeBuckets.acknowledged.length);
+  return html`${renderSummaryTiles(run)}
+    ${run.caveat === null ? null : html`<p class="note">${run.caveat}</p>`}
     <h3>What clients saw</h3>
-    <div class="scroll">${throughputChart(full, run.writes, axis)}</div>
+    <div class="scroll">${renderThroughputChart(completeBuckets, run.writes, axis)}</div>
     <h3>Who was what</h3>
-    <div class="scroll">${roleChart(run.lanes, axis, [0])}</div>
-    ${timeline(told, run)}
+    <div class="scroll">${renderRoleChart(run.lanes, axis, [0])}</div>
+    ${renderEventTimeline(describeEvent, run)}
     <h3>Verdict</h3>
-    ${checkTable(run.checks)}
+    ${renderCheckTable(run.checks)}
     <h3>Figures</h3>
-    ${figureTable(run)}
+    ${renderMeasurementTable(run)}
     <h3>Every node at the end</h3>
-    ${nodeTable(run)}`;
+    ${renderNodeTable(run)}`;
 }
 
-function tiles(run: DrillRun): Html {
+function renderSummaryTiles(run: DrillRun): Html {
   const { writes, marks, promoted, checks } = run;
-  const bad = (id: Check["id"]) => (checks.some((each) => each.id === id && each.ok === false) ? " bad" : "");
-  const gap = writes.gapMs === null ? "no end" : amount("writeGapMs", writes.gapMs);
-  const whole = marks.backMs === null ? "not yet" : amount("backMs", marks.backMs);
+  const getTileClass = (id: DrillCheck["id"]) =>
+    checks.some((check) => check.id === id && check.ok === false) ? " bad" : "";
+  const gap = writes.gapMs === null ? "no end" : formatDrillMetric("writeGapMs", writes.gapMs);
+  const recoveryTime = marks.backMs === null ? "not yet" : formatDrillMetric("backMs", marks.backMs);
   return html`<div class="tiles">
-    ${tile(gap, "longest time without an acknowledged write", bad("writeGap"))}
-    ${tile(`${writes.lost ?? "?"}`, `of ${writes.acknowledged} acknowledged writes lost`, bad("lostWrites"))}
-    ${tile(promoted.join(", ") || "nobody", "promoted by the Sentinels", bad("promotions"), true)}
-    ${tile(whole, "until the cluster was whole again", bad("whole"))}
+    ${renderTile(gap, "longest time without an acknowledged write", getTileClass("writeGap"))}
+    ${renderTile(`${writes.lost ?? "?"}`, `of ${writes.acknowledged} acknowledged writes lost`, getTileClass("lostWrites"))}
+    ${renderTile(promoted.join(", ") || "nobody", "promoted by the Sentinels", getTileClass("promotions"), true)}
+    ${renderTile(recoveryTime, "until the cluster was whole again", getTileClass("whole"))}
   </div>`;
 }
 
-function checkTable(checks: readonly Check[]): Html {
+function renderCheckTable(checks: readonly DrillCheck[]): Html {
   const rows = checks.map(({ ok, what, measured, expected }) => {
-    const [style, mark] = ok === null ? ["told", "·"] : ok ? ["good", "✓"] : ["bad", "✗"];
-    return row(styled(`mark ${style}`, mark), what, styled("expected", expected), number(measured));
+    const [style, icon] = ok === null ? ["told", "·"] : ok ? ["good", "✓"] : ["bad", "✗"];
+    return renderTableRow(
+      createStyledCell(`mark ${style}`, icon),
+      what,
+      createStyledCell("expected", expected),
+      createNumberCell(measured),
+    );
   });
-  return table(headings("", "", "Expected", number("Measured")), rows);
+  return renderHtmlTable(renderHeaderRow("", "", "Expected", createNumberCell("Measured")), rows);
 }
 
-function figureTable(run: DrillRun): Html {
+function renderMeasurementTable(run: DrillRun): Html {
   const { writes, reads, before, after } = run;
   const failed = Object.entries(writes.failed).map(([reason, count]) => `${count} ${reason}`);
-  return table(
-    figureRows(run).map(([name, value]) => row(name, number(value))),
-    row("config epoch", number(`${before.epoch ?? "?"} → ${after.epoch ?? "?"}`)),
-    row(`writes acknowledged to ${writes.writers} clients`, number(writes.acknowledged)),
-    row("attempts that failed since the fault", number(failed.join(", ") || "none")),
-    row("reads of the newest write, stale ones", number(`${reads.reads}, ${reads.stale}`)),
-    row("reads without an answer", number(reads.unanswered)),
+  return renderHtmlTable(
+    listDrillMetricRows(run).map(([name, value]) => renderTableRow(name, createNumberCell(value))),
+    renderTableRow("config epoch", createNumberCell(`${before.epoch ?? "?"} → ${after.epoch ?? "?"}`)),
+    renderTableRow(`writes acknowledged to ${writes.writers} clients`, createNumberCell(writes.acknowledged)),
+    renderTableRow("attempts that failed since the fault", createNumberCell(failed.join(", ") || "none")),
+    renderTableRow(
+      "reads of the newest write, stale ones",
+      createNumberCell(`${reads.reads}, ${reads.stale}`),
+    ),
+    renderTableRow("reads without an answer", createNumberCell(reads.unanswered)),
   );
 }
 
-function nodeTable({ nodes, before }: DrillRun): Html {
+function renderNodeTable({ nodes, before }: DrillRun): Html {
   const rows = nodes.map(({ node, role, link, missing }) => {
-    const was = node === before.master ? "master" : "replica";
-    return row(node, was, role ?? "no answer", link ?? "–", number(missing ?? "?"));
+    const previousRole = node === before.master ? "master" : "replica";
+    return renderTableRow(
+      node,
+      previousRole,
+      role ?? "no answer",
+      link ?? "–",
+      createNumberCell(missing ?? "?"),
+    );
   });
-  return table(headings("Node", "Was", "Is", "Link", number("Acknowledged writes it lacks")), rows);
+  return renderHtmlTable(
+    renderHeaderRow("Node", "Was", "Is", "Link", createNumberCell("Acknowledged writes it lacks")),
+    rows,
+  );
 }
 
 /** An event as a sentence without its node. */
-export type Told = (event: DrillEvent) => string;
+export type DrillEventDescriber = (event: DrillEvent) => string;
 
 /** The Sentinel events that belong to the story of a failover; the first Sentinel to report one is enough. */
-const TURNING_POINTS = [
+const KEY_SENTINEL_EVENTS = [
   "+sdown",
   "+odown",
   "+elected-leader",
@@ -90,46 +118,46 @@ const TURNING_POINTS = [
 ];
 
 /** The turning points at once, and everything that was noted on demand. */
-function timeline(told: Told, { events }: DrillRun): Html {
+function renderEventTimeline(describeEvent: DrillEventDescriber, { events }: DrillRun): Html {
   return html`<h3>What happened</h3>
-    ${eventList(told, turningPoints(events))}
+    ${renderEventList(describeEvent, selectKeyDrillEvents(events))}
     <details>
       <summary>Every event (${events.length})</summary>
-      ${eventList(told, events)}
+      ${renderEventList(describeEvent, events)}
     </details>`;
 }
 
-export function turningPoints(events: readonly DrillEvent[]): DrillEvent[] {
-  const told = new Set<string>();
+export function selectKeyDrillEvents(events: readonly DrillEvent[]): DrillEvent[] {
+  const listed = new Set<string>();
   return events.filter((event) => {
     if (event.kind === "state") return event.text === "master";
     if (event.kind !== "sentinel") return true;
     const channel = event.channel ?? "";
     const subject = `${channel} ${event.text.split(" ").slice(0, 2).join(" ")}`;
-    if (!TURNING_POINTS.includes(channel) || told.has(subject)) return false;
-    told.add(subject);
+    if (!KEY_SENTINEL_EVENTS.includes(channel) || listed.has(subject)) return false;
+    listed.add(subject);
     return true;
   });
 }
 
-function eventList(told: Told, events: readonly DrillEvent[]): Html {
+function renderEventList(describeEvent: DrillEventDescriber, events: readonly DrillEvent[]): Html {
   const rows = events.map(
     (event) =>
-      html`<tr class="${tone(event)}">
-        <td class="when">${when(event.ms)}</td>
+      html`<tr class="${getEventClass(event)}">
+        <td class="when">${formatEventOffset(event.ms)}</td>
         <td class="who">${event.node ?? ""}</td>
-        <td>${told(event)}</td>
+        <td>${describeEvent(event)}</td>
       </tr>`,
   );
-  return eventTable(rows);
+  return renderEventTable(rows);
 }
 
-function tone({ kind, text }: DrillEvent): string {
+function getEventClass({ kind, text }: DrillEvent): string {
   if (kind === "fault" || kind === "heal") return kind;
   if (kind === "client") return text.startsWith("no write") ? "fault" : "good";
   return kind === "state" ? "good" : "";
 }
 
-function when(ms: number): string {
+function formatEventOffset(ms: number): string {
   return `${ms < 0 ? "−" : "+"}${(Math.abs(ms) / 1_000).toFixed(2)} s`;
 }

@@ -1,63 +1,86 @@
 import { html } from "hono/html";
-import type { Throughput, WriteFigures } from "../../operations/drill/record.ts";
-import { CHART_WIDTH, nice, round, timeGrid, x, type Axis } from "../axis.ts";
+import type { DrillThroughput, DrillWriteMetrics } from "../../operations/drill/record.ts";
+import {
+  CHART_WIDTH,
+  roundUpToNiceNumber,
+  roundToTenth,
+  renderTimeGrid,
+  timeToX,
+  type TimeAxis,
+} from "../axis.ts";
 import type { Html } from "../html.ts";
-import { legendOf } from "../role-chart.ts";
+import { renderChartLegend } from "../role-chart.ts";
 
 const TOP = 26;
-const UP = 120;
-const DOWN = 46;
-const ZERO = TOP + UP;
-const HEIGHT = ZERO + DOWN + 24;
+const ACKNOWLEDGED_HEIGHT = 120;
+const FAILED_HEIGHT = 46;
+const BASELINE_Y = TOP + ACKNOWLEDGED_HEIGHT;
+const HEIGHT = BASELINE_Y + FAILED_HEIGHT + 24;
 /** A gap that is shorter says nothing: ms. */
-const WORTH_SHADING_MS = 150;
+const MIN_SHADED_GAP_MS = 150;
 
 /** Acknowledged writes a second upwards, with those that were lost later; failed attempts downwards; and the longest time without any. */
-export function throughputChart(throughput: Throughput, writes: WriteFigures, axis: Axis): Html {
+export function renderThroughputChart(
+  throughput: DrillThroughput,
+  writes: DrillWriteMetrics,
+  axis: TimeAxis,
+): Html {
   const perSecond = 1_000 / throughput.bucketMs;
-  const most = nice(Math.max(1, ...throughput.acknowledged) * perSecond);
-  const mostFailed = nice(Math.max(1, ...throughput.failed) * perSecond);
+  const maxAcknowledged = roundUpToNiceNumber(Math.max(1, ...throughput.acknowledged) * perSecond);
+  const maxFailed = roundUpToNiceNumber(Math.max(1, ...throughput.failed) * perSecond);
   const { gapMs, gapFromMs } = writes;
   const shaded =
-    gapMs === null || gapFromMs === null || gapMs < WORTH_SHADING_MS
+    gapMs === null || gapFromMs === null || gapMs < MIN_SHADED_GAP_MS
       ? null
-      : gap(axis, gapFromMs, gapFromMs + gapMs);
-  const zero = x(axis, 0);
-  const upwards = (count: number) => ZERO - (count * perSecond * UP) / most;
-  const lost = throughput.lost.some((count) => count > 0);
+      : renderWriteGap(axis, gapFromMs, gapFromMs + gapMs);
+  const faultX = timeToX(axis, 0);
+  const acknowledgedToY = (count: number) =>
+    BASELINE_Y - (count * perSecond * ACKNOWLEDGED_HEIGHT) / maxAcknowledged;
+  const hasLostWrites = throughput.lost.some((count) => count > 0);
   return html`<svg
       class="chart"
       viewBox="0 0 ${CHART_WIDTH} ${HEIGHT}"
       role="img"
       aria-label="Writes over time"
     >
-      ${timeGrid(axis, TOP, ZERO + DOWN)} ${shaded}
-      <path class="acknowledged" d="${area(throughput, throughput.acknowledged, axis, upwards)}" />
-      ${lost ? html`<path class="lost" d="${area(throughput, throughput.lost, axis, upwards)}" />` : null}
+      ${renderTimeGrid(axis, TOP, BASELINE_Y + FAILED_HEIGHT)} ${shaded}
+      <path
+        class="acknowledged"
+        d="${buildStepAreaPath(throughput, throughput.acknowledged, axis, acknowledgedToY)}"
+      />
+      ${hasLostWrites ? html`<path class="lost" d="${buildStepAreaPath(throughput, throughput.lost, axis, acknowledgedToY)}" />` : null}
       <path
         class="failed"
-        d="${area(throughput, throughput.failed, axis, (n) => ZERO + (n * perSecond * DOWN) / mostFailed)}"
+        d="${buildStepAreaPath(throughput, throughput.failed, axis, (n) => BASELINE_Y + (n * perSecond * FAILED_HEIGHT) / maxFailed)}"
       />
-      <line class="base" x1="${axis.left}" x2="${axis.left + axis.width}" y1="${ZERO}" y2="${ZERO}" />
-      <line class="fault" x1="${zero}" x2="${zero}" y1="${TOP - 6}" y2="${ZERO + DOWN}" />
+      <line
+        class="base"
+        x1="${axis.left}"
+        x2="${axis.left + axis.width}"
+        y1="${BASELINE_Y}"
+        y2="${BASELINE_Y}"
+      />
+      <line class="fault" x1="${faultX}" x2="${faultX}" y1="${TOP - 6}" y2="${BASELINE_Y + FAILED_HEIGHT}" />
       <text class="label" x="0" y="${TOP + 8}">acknowledged</text>
       <text class="label soft" x="0" y="${TOP + 24}">writes a second</text>
-      <text class="tick" x="${axis.left - 6}" y="${TOP + 5}" text-anchor="end">${most}</text>
-      <text class="tick" x="${axis.left - 6}" y="${ZERO + 4}" text-anchor="end">0</text>
-      <text class="label" x="0" y="${ZERO + 26}">refused, failed</text>
-      <text class="tick" x="${axis.left - 6}" y="${ZERO + DOWN}" text-anchor="end">${mostFailed}</text>
+      <text class="tick" x="${axis.left - 6}" y="${TOP + 5}" text-anchor="end">${maxAcknowledged}</text>
+      <text class="tick" x="${axis.left - 6}" y="${BASELINE_Y + 4}" text-anchor="end">0</text>
+      <text class="label" x="0" y="${BASELINE_Y + 26}">refused, failed</text>
+      <text class="tick" x="${axis.left - 6}" y="${BASELINE_Y + FAILED_HEIGHT}" text-anchor="end">
+        ${maxFailed}
+      </text>
     </svg>
-    ${lost ? LEGEND : null}`;
+    ${hasLostWrites ? LEGEND : null}`;
 }
 
-const LEGEND = legendOf([
+const LEGEND = renderChartLegend([
   ["acknowledged", "acknowledged and kept"],
   ["lost", "acknowledged and lost"],
 ]);
 
-function gap(axis: Axis, fromMs: number, toMs: number): Html {
-  const from = x(axis, fromMs);
-  const to = x(axis, toMs);
+function renderWriteGap(axis: TimeAxis, fromMs: number, toMs: number): Html {
+  const from = timeToX(axis, fromMs);
+  const to = timeToX(axis, toMs);
   const text = `no write for ${((toMs - fromMs) / 1_000).toFixed(2)} s`;
   // Beside a gap that is too narrow for it the text would run out of the picture at its right end.
   const middle = Math.min(Math.max((from + to) / 2, axis.left + 60), axis.left + axis.width - 60);
@@ -65,24 +88,24 @@ function gap(axis: Axis, fromMs: number, toMs: number): Html {
       class="gap"
       x="${from}"
       y="${TOP}"
-      width="${Math.max(1, round(to - from))}"
-      height="${UP}"
+      width="${Math.max(1, roundToTenth(to - from))}"
+      height="${ACKNOWLEDGED_HEIGHT}"
     />
-    <text class="gap-label" x="${round(middle)}" y="${TOP - 8}" text-anchor="middle">${text}</text>`;
+    <text class="gap-label" x="${roundToTenth(middle)}" y="${TOP - 8}" text-anchor="middle">${text}</text>`;
 }
 
 /** A filled outline of steps, one a bucket. */
-function area(
-  { fromMs, bucketMs }: Throughput,
+function buildStepAreaPath(
+  { fromMs, bucketMs }: DrillThroughput,
   counts: readonly number[],
-  axis: Axis,
-  y: (count: number) => number,
+  axis: TimeAxis,
+  countToY: (count: number) => number,
 ): string {
   const points = counts.map((count, i) => {
-    const from = x(axis, fromMs + i * bucketMs);
-    const to = x(axis, fromMs + (i + 1) * bucketMs);
-    return `L${from} ${round(y(count))}L${to} ${round(y(count))}`;
+    const from = timeToX(axis, fromMs + i * bucketMs);
+    const to = timeToX(axis, fromMs + (i + 1) * bucketMs);
+    return `L${from} ${roundToTenth(countToY(count))}L${to} ${roundToTenth(countToY(count))}`;
   });
-  const end = x(axis, fromMs + counts.length * bucketMs);
-  return `M${x(axis, fromMs)} ${ZERO}${points.join("")}L${end} ${ZERO}Z`;
+  const end = timeToX(axis, fromMs + counts.length * bucketMs);
+  return `M${timeToX(axis, fromMs)} ${BASELINE_Y}${points.join("")}L${end} ${BASELINE_Y}Z`;
 }

@@ -1,4 +1,4 @@
-import { askInfo, type RedisConnection } from "../../redis/client.ts";
+import { queryInfo, type RedisConnection } from "../../redis/client.ts";
 
 /**
  * Saves the running configuration of an external server to its file. Does nothing if it was started without one.
@@ -9,6 +9,6 @@ import { askInfo, type RedisConnection } from "../../redis/client.ts";
  * @throws RedisError if the file cannot be written
  */
 export async function rewriteConfigFile(redis: RedisConnection): Promise<void> {
-  const file = (await askInfo(redis, "server")).get("server")?.get("config_file");
+  const file = (await queryInfo(redis, "server")).get("server")?.get("config_file");
   if (file !== "") await redis.call("CONFIG", "REWRITE");
 }

@@ -1,17 +1,20 @@
 import { expect, it } from "vitest";
-import { changeLines, type Changed } from "./reconfigure.ts";
+import { formatConfigChangeResults, type ConfigChangeResult } from "./reconfigure.ts";
 
 const memory = { name: "maxmemory", from: ["maxmemory 256mb"], to: ["maxmemory 300mb"] };
 const databases = { name: "databases", from: [], to: ["databases 32"] };
-const on = (nodes: string[], change: Changed["change"], waits: string | null = null): Changed[] =>
-  nodes.map((node) => ({ node, change, waits }));
+const createResults = (
+  nodes: string[],
+  change: ConfigChangeResult["change"],
+  restartReason: string | null = null,
+): ConfigChangeResult[] => nodes.map((node) => ({ node, change, restartReason }));
 
 it("a change is one line, however many nodes have it", () => {
   expect(
-    changeLines([
-      ...on(["a", "b", "c"], memory),
-      ...on(["a"], databases, "read at a start only"),
-      ...on(["a", "b"], { ...databases, to: ["databases 64"] }, "read at a start only"),
+    formatConfigChangeResults([
+      ...createResults(["a", "b", "c"], memory),
+      ...createResults(["a"], databases, "read at a start only"),
+      ...createResults(["a", "b"], { ...databases, to: ["databases 64"] }, "read at a start only"),
     ]),
   ).toEqual([
     "maxmemory 256mb → 300mb on 3 nodes, no interruption",
@@ -23,13 +26,17 @@ it("a change is one line, however many nodes have it", () => {
 it("a Sentinel's setting is shown without whose it is", () => {
   const line = (ms: number) => [`sentinel down-after-milliseconds mymaster ${ms}`];
   const change = { name: "sentinel down-after-milliseconds", from: line(5000), to: line(2500) };
-  expect(changeLines(on(["a"], change))).toEqual([
+  expect(formatConfigChangeResults(createResults(["a"], change))).toEqual([
     "sentinel down-after-milliseconds 5000 → 2500 on a, no interruption",
   ]);
 });
 
 it("no secret is shown, neither the old one nor the new one", () => {
   const change = { name: "requirepass", from: ["requirepass old"], to: ["requirepass new"] };
-  expect(changeLines(on(["a"], change))).toEqual(["requirepass changed on a, no interruption"]);
-  expect(changeLines(on(["a"], { ...change, to: [] }))).toEqual(["requirepass gone on a, no interruption"]);
+  expect(formatConfigChangeResults(createResults(["a"], change))).toEqual([
+    "requirepass changed on a, no interruption",
+  ]);
+  expect(formatConfigChangeResults(createResults(["a"], { ...change, to: [] }))).toEqual([
+    "requirepass gone on a, no interruption",
+  ]);
 });

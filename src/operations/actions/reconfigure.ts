@@ -1,17 +1,17 @@
-import { inSafeOrder } from "../../cluster/eviction.ts";
-import { pauseInForce } from "../../cluster/pause.ts";
-import { explain } from "../../errors.ts";
+import { sortChangesToAvoidEviction } from "../../cluster/eviction.ts";
+import { getActivePause } from "../../cluster/pause.ts";
+import { describeError } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
-import { parseConf } from "../../topology/conf-lines.ts";
+import { parseRedisConf } from "../../topology/conf-lines.ts";
 import type { ConfChange } from "../../render/merge-conf.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { isSensitive } from "../../topology/owned-directives.ts";
+import { isSensitiveDirective } from "../../topology/owned-directives.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
-import { persist, userCommand } from "./set-settings.ts";
-import { PAUSE } from "../../runtimes/notes.ts";
+import { persistNodeConfig, buildSetUserCommand } from "./set-settings.ts";
+import { PAUSE_RECORD } from "../../runtimes/notes.ts";
 
 /** The settings that SENTINEL SET may change on a running Sentinel. */
-const SENTINEL_SET = new Map([
+const SENTINEL_SET_OPTIONS = new Map([
   ["sentinel quorum", "quorum"],
   ["sentinel down-after-milliseconds", "down-after-milliseconds"],
   ["sentinel failover-timeout", "failover-timeout"],
@@ -24,37 +24,38 @@ const SENTINEL_SET = new Map([
 const DEFAULT_BUFFER_LIMITS = { normal: "0 0 0", replica: "256mb 64mb 60", pubsub: "32mb 8mb 60" };
 
 /** The outcome of one change at one node. */
-export interface Changed {
+export interface ConfigChangeResult {
   node: NodeId;
   change: ConfChange;
   /** Why it waits for a restart; null when it is in force. */
-  waits: string | null;
+  restartReason: string | null;
 }
 
 /** Sets what the topology changed on running nodes, and says what has to wait for their restart. */
-export async function reconfigure(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
-  const changed: Changed[] = [];
+export async function reconfigureNodes(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
+  const results: ConfigChangeResult[] = [];
   try {
-    for (const id of nodes) await reconfigureNode(ctx, id, changed);
+    for (const id of nodes) await reconfigureNode(ctx, id, results);
   } finally {
-    const isTold = (each: Changed) => each.waits !== null || !isDerived(ctx, each);
-    for (const line of changeLines(changed.filter(isTold))) ctx.report(line);
+    const shouldReport = (result: ConfigChangeResult) =>
+      result.restartReason !== null || !isDerived(ctx, result);
+    for (const line of formatConfigChangeResults(results.filter(shouldReport))) ctx.report(line);
   }
 }
 
-async function reconfigureNode(ctx: Context, id: NodeId, changed: Changed[]): Promise<void> {
+async function reconfigureNode(ctx: Context, id: NodeId, results: ConfigChangeResult[]): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  const changes = await ctx.runtime.pending(id);
+  const changes = await ctx.runtime.getPendingChanges(id);
   const applied: ConfChange[] = [];
-  const paused = pauseInForce(await ctx.runtime.store.read(PAUSE), ctx.clock.now()) !== null;
+  const paused = getActivePause(await ctx.runtime.store.read(PAUSE_RECORD), ctx.clock.now()) !== null;
   await withNode(ctx, node, async (redis) => {
-    for (const change of inSafeOrder(changes, ({ name, to }) => `${name} ${to.join(" ")}`)) {
-      const waits = await setLive(redis, node.kind, ctx.topology.name, change, paused);
-      changed.push({ node: id, change, waits });
-      if (waits === null) applied.push(change);
+    for (const change of sortChangesToAvoidEviction(changes, ({ name, to }) => `${name} ${to.join(" ")}`)) {
+      const restartReason = await applyChangeLive(redis, node.kind, ctx.topology.name, change, paused);
+      results.push({ node: id, change, restartReason });
+      if (restartReason === null) applied.push(change);
     }
     // Also when some wait: at its next start it must find what it runs with, where its data is above all.
-    if (applied.length > 0) await persist(redis, node);
+    if (applied.length > 0) await persistNodeConfig(redis, node);
   });
   if (applied.length === changes.length) await ctx.runtime.markConfigApplied(id);
   // Record a partial result too. Otherwise, reverting vedette.yaml would look like no change, and the node would keep these values.
@@ -62,35 +63,35 @@ async function reconfigureNode(ctx: Context, id: NodeId, changed: Changed[]): Pr
 }
 
 /** Whether it only follows from a setting that somebody has changed. */
-function isDerived({ topology }: Context, { node, change }: Changed): boolean {
+function isDerived({ topology }: Context, { node, change }: ConfigChangeResult): boolean {
   const { directives } = requireNode(topology, node);
   return directives.find(({ name }) => name === change.name)?.origin.from === "derived";
 }
 
 /** Null when it was set, else why it was not. */
-async function setLive(
+async function applyChangeLive(
   redis: RedisConnection,
   kind: "redis" | "sentinel",
-  master: string,
+  masterName: string,
   change: ConfChange,
   paused: boolean,
 ): Promise<string | null> {
-  if (change.name.startsWith("user ")) return setUser(redis, change);
+  if (change.name.startsWith("user ")) return applyUserChange(redis, change);
   const lines = [...listBufferLimitResets(change), ...change.to];
   if (lines.length === 0) return "Redis cannot take a setting back while it runs";
-  const value = valuesOf(change.name, lines);
-  const option = SENTINEL_SET.get(change.name);
+  const value = joinDirectiveValues(change.name, lines);
+  const option = SENTINEL_SET_OPTIONS.get(change.name);
   if (kind === "sentinel" && option === undefined) return "Sentinel reads it at its start only";
   try {
     if (option === undefined) await redis.call("CONFIG", "SET", change.name, value);
     // A pause has its own down-after; this one comes into force when it ends.
     else if (option !== "down-after-milliseconds" || !paused)
-      await redis.call("SENTINEL", "SET", master, option, value.split(" ").at(-1) ?? "");
+      await redis.call("SENTINEL", "SET", masterName, option, value.split(" ").at(-1) ?? "");
     return null;
   } catch (error) {
-    const why = explain(error);
+    const message = describeError(error);
     // Redis 7 calls it immutable, 6.2 unsupported.
-    return /immutable|Unsupported CONFIG/.test(why) ? "Redis reads it at its start only" : why;
+    return /immutable|Unsupported CONFIG/.test(message) ? "Redis reads it at its start only" : message;
   }
 }
 
@@ -100,57 +101,57 @@ async function setLive(
  */
 function listBufferLimitResets({ name, from }: ConfChange): string[] {
   if (name !== "client-output-buffer-limit") return [];
-  const previous = valuesOf(name, from).toLowerCase().replaceAll("slave", "replica");
+  const previous = joinDirectiveValues(name, from).toLowerCase().replaceAll("slave", "replica");
   return Object.entries(DEFAULT_BUFFER_LIMITS)
     .filter(([clientClass]) => previous.includes(clientClass))
     .map(([clientClass, limits]) => `${name} ${clientClass} ${limits}`);
 }
 
 /** Null when it was set, else why it was not. Who is logged in under that name stays so. */
-async function setUser(redis: RedisConnection, { name, to }: ConfChange): Promise<string | null> {
-  const [line] = parseConf(to.join("\n"));
+async function applyUserChange(redis: RedisConnection, { name, to }: ConfChange): Promise<string | null> {
+  const [line] = parseRedisConf(to.join("\n"));
   try {
     if (line === undefined) await redis.call("ACL", "DELUSER", name.slice("user ".length));
-    else await redis.call(...userCommand(line.args));
+    else await redis.call(...buildSetUserCommand(line.args));
     return null;
   } catch (error) {
-    return explain(error);
+    return describeError(error);
   }
 }
 
 /** One line for each change, however many nodes have it: `maxmemory 256mb → 300mb on 4 nodes, no interruption`. */
-export function changeLines(changed: readonly Changed[]): string[] {
-  const nodesOf = new Map<string, { nodes: NodeId[]; waits: string | null }>();
-  for (const { node, change, waits } of changed) {
-    const key = `${shown(change)}\n${waits}`;
-    const same = nodesOf.get(key) ?? { nodes: [], waits };
-    nodesOf.set(key, { ...same, nodes: [...same.nodes, node] });
+export function formatConfigChangeResults(results: readonly ConfigChangeResult[]): string[] {
+  const groups = new Map<string, { nodes: NodeId[]; restartReason: string | null }>();
+  for (const { node, change, restartReason } of results) {
+    const key = `${formatChange(change)}\n${restartReason}`;
+    const group = groups.get(key) ?? { nodes: [], restartReason };
+    groups.set(key, { ...group, nodes: [...group.nodes, node] });
   }
-  return [...nodesOf].map(([key, { nodes, waits }]) => {
+  return [...groups].map(([key, { nodes, restartReason }]) => {
     const [first = "", ...others] = nodes;
-    const what = `${key.split("\n")[0]} on ${others.length === 0 ? first : `${nodes.length} nodes`}`;
-    if (waits === null) return `${what}, no interruption`;
+    const summary = `${key.split("\n")[0]} on ${others.length === 0 ? first : `${nodes.length} nodes`}`;
+    if (restartReason === null) return `${summary}, no interruption`;
     const restart = others.length === 0 ? `vedette restart ${first}` : "vedette restart";
-    return `${what} waits for a restart (${waits}): ${restart}`;
+    return `${summary} waits for a restart (${restartReason}): ${restart}`;
   });
 }
 
 /** Without passwords and their hashes. */
-function shown(change: ConfChange): string {
+function formatChange(change: ConfChange): string {
   const { name, from, to } = change;
-  if (name.split(" ").some((word) => isSensitive(word)))
+  if (name.split(" ").some((word) => isSensitiveDirective(word)))
     return `${name} ${to.length === 0 ? "gone" : "changed"}`;
   // Of a Sentinel's the last word is the value; before it stands whose it is.
-  const value = (lines: readonly string[]) =>
-    name.startsWith("sentinel ") ? (lines.at(-1)?.split(" ").at(-1) ?? "") : valuesOf(name, lines);
-  const before = from.length === 0 ? "" : `${value(from)} → `;
-  return `${name} ${before}${to.length === 0 ? "not set" : value(to)}`;
+  const formatValue = (lines: readonly string[]) =>
+    name.startsWith("sentinel ") ? (lines.at(-1)?.split(" ").at(-1) ?? "") : joinDirectiveValues(name, lines);
+  const before = from.length === 0 ? "" : `${formatValue(from)} → `;
+  return `${name} ${before}${to.length === 0 ? "not set" : formatValue(to)}`;
 }
 
 /** All lines of a directive as CONFIG SET wants them: `save 3600 1` and `save 300 100` → `3600 1 300 100`. */
-export function valuesOf(name: string, lines: readonly string[]): string {
+export function joinDirectiveValues(name: string, lines: readonly string[]): string {
   const skip = name.startsWith("sentinel ") ? 1 : 0;
-  return parseConf(lines.join("\n"))
+  return parseRedisConf(lines.join("\n"))
     .flatMap((line) => line.args.slice(skip))
     .join(" ");
 }

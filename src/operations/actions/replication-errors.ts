@@ -1,6 +1,6 @@
 import type { RedisConnection } from "../../redis/client.ts";
-import { parseInfo, serverInfo, type Info } from "../../redis/info.ts";
-import { GUEST, type ErrorCounters } from "../../runtimes/notes.ts";
+import { parseInfo, getServerInfo, type ParsedInfo } from "../../redis/info.ts";
+import { EXTERNAL_MASTER_RECORD, type ErrorCounters } from "../../runtimes/notes.ts";
 import type { Context } from "../context.ts";
 
 /**
@@ -9,8 +9,8 @@ import type { Context } from "../context.ts";
  * A replica that rejects a command from its master advances its offset anyway and only increments `unexpected_error_replies`
  * (afterErrorReply in networking.c).
  */
-export function parseErrorCounters(info: Info): ErrorCounters | null {
-  const { runId } = serverInfo(info);
+export function parseErrorCounters(info: ParsedInfo): ErrorCounters | null {
+  const { runId } = getServerInfo(info);
   const rejected = info.get("stats")?.get("unexpected_error_replies") ?? "";
   const marker = /^calls=(\d+)/.exec(info.get("commandstats")?.get("cmdstat_lolwut") ?? "")?.[1] ?? "0";
   if (runId === null || !/^\d+$/.test(rejected)) return null;
@@ -24,7 +24,7 @@ export function parseErrorCounters(info: Info): ErrorCounters | null {
  * if the statistics are reset.
  */
 export async function readErrorBaseline(redis: RedisConnection): Promise<ErrorCounters | null> {
-  const [, info] = await redis.callAll([
+  const [, info] = await redis.callPipelined([
     ["LOLWUT", "VERSION", "1"],
     ["INFO", "everything"],
   ]);
@@ -34,6 +34,7 @@ export async function readErrorBaseline(redis: RedisConnection): Promise<ErrorCo
 /** Records a new baseline just before the adopted server is demoted, so that an earlier restart does not prevent a rollback. */
 export async function renewErrorBaseline({ runtime }: Context, redis: RedisConnection): Promise<void> {
   const errorBaseline = await readErrorBaseline(redis);
-  const guest = await runtime.store.read(GUEST);
-  if (guest !== null) await runtime.store.write(GUEST, { ...guest, errorBaseline });
+  const externalMaster = await runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (externalMaster !== null)
+    await runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, errorBaseline });
 }

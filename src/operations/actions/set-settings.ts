@@ -1,56 +1,63 @@
-import { inSafeOrder } from "../../cluster/eviction.ts";
+import { sortChangesToAvoidEviction } from "../../cluster/eviction.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId, ClusterNode } from "../../topology/model.ts";
-import { requireNode, withNode, askNode, type Context } from "../context.ts";
+import { requireNode, withNode, queryNode, type Context } from "../context.ts";
 import { listTopologyUsers } from "../../runtimes/auth-lines.ts";
-import { NO_SCRIPTS } from "../../runtimes/for-now.ts";
-import { SCRIPTS_REFUSED } from "../../runtimes/notes.ts";
-import { ASKED } from "../../render/conf-file.ts";
+import { DENY_SCRIPTING_RULE } from "../../runtimes/for-now.ts";
+import { SCRIPTS_DISABLED_RECORD } from "../../runtimes/notes.ts";
+import { TLS_AUTH_CLIENTS_VALUES } from "../../render/conf-file.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 
 /** Sets what a running node should have, and writes it down: what its file has lost would be lost again at its next start. */
-export async function setConfig(
+export async function setNodeConfig(
   ctx: Context,
   id: NodeId,
-  wanted: readonly (readonly [name: string, value: string])[],
+  desired: readonly (readonly [name: string, value: string])[],
 ): Promise<void> {
-  const settings = inSafeOrder(wanted, (setting) => setting.join(" "));
+  const settings = sortChangesToAvoidEviction(desired, (setting) => setting.join(" "));
   const node = requireNode(ctx.topology, id);
   const refused = new Map<string, string>();
   await withNode(ctx, node, async (redis) => {
-    const answers = await redis.callAll(settings.map((setting) => ["CONFIG", "SET", ...setting] as const));
-    settings.forEach(([name], at) => {
-      if (answers[at] instanceof RedisError) refused.set(name, answers[at].message);
+    const replies = await redis.callPipelined(
+      settings.map((setting) => ["CONFIG", "SET", ...setting] as const),
+    );
+    settings.forEach(([name], index) => {
+      if (replies[index] instanceof RedisError) refused.set(name, replies[index].message);
     });
-    if (refused.size < settings.length) await persist(redis, node);
+    if (refused.size < settings.length) await persistNodeConfig(redis, node);
   });
-  const done = settings.map(([name]) => name).filter((name) => !refused.has(name));
-  if (done.length > 0) ctx.report(`${id}: ${done.join(", ")} set`);
-  for (const [name, why] of refused) ctx.report(`${id}: ${name} not set: ${why}`);
+  const applied = settings.map(([name]) => name).filter((name) => !refused.has(name));
+  if (applied.length > 0) ctx.report(`${id}: ${applied.join(", ")} set`);
+  for (const [name, reason] of refused) ctx.report(`${id}: ${name} not set: ${reason}`);
 }
 
 /** Of the master, or its own where it tells others to find it. A Sentinel writes it down by itself. */
-export async function setSentinel(ctx: Context, id: NodeId, option: string, value: string): Promise<void> {
+export async function setSentinelOption(
+  ctx: Context,
+  id: NodeId,
+  option: string,
+  value: string,
+): Promise<void> {
   const target = option.startsWith("announce-") ? ["CONFIG", "SET"] : ["SET", ctx.topology.name];
-  await askNode(ctx, id, "SENTINEL", ...target, option, value);
+  await queryNode(ctx, id, "SENTINEL", ...target, option, value);
   ctx.report(`${id}: ${option} is ${value}`);
 }
 
 /** Gives the users of the topology at one node what they have by it, and leaves all others alone. Who is connected stays. */
-export async function setUsers(ctx: Context, id: NodeId): Promise<void> {
+export async function setNodeUsers(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const users = listTopologyUsers(ctx.topology, node, ctx.secrets);
   await withNode(ctx, node, async (redis) => {
-    for (const user of users) await redis.call(...userCommand(user));
-    if (node.kind === "redis" && (await ctx.runtime.store.read(SCRIPTS_REFUSED)) !== null)
-      await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, NO_SCRIPTS);
-    await persist(redis, node);
+    for (const user of users) await redis.call(...buildSetUserCommand(user));
+    if (node.kind === "redis" && (await ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) !== null)
+      await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, DENY_SCRIPTING_RULE);
+    await persistNodeConfig(redis, node);
   });
   ctx.report(`${id}: its users are as vedette.yaml says`);
 }
 
 /** Gives a user these rules and no others; they begin with his name, as in a configuration. */
-export function userCommand([name = "", ...rules]: readonly string[]): [string, ...string[]] {
+export function buildSetUserCommand([name = "", ...rules]: readonly string[]): [string, ...string[]] {
   return ["ACL", "SETUSER", name, "reset", ...rules];
 }
 
@@ -59,11 +66,12 @@ export function userCommand([name = "", ...rules]: readonly string[]): [string, 
  *
  * Setting it to what it is does that (VOLATILE_CONFIG in config.c: applied although the value is the same).
  */
-export async function readCertificate(ctx: Context, id: NodeId): Promise<void> {
+export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<void> {
   const { tls } = ctx.topology.security;
   await withNode(ctx, id, async (redis) => {
     // Began with older settings, it would ask others for theirs, and the new one may be for servers alone.
-    if (tls?.own != null) await redis.call("CONFIG", "SET", "tls-auth-clients", ASKED[tls.clients]);
+    if (tls?.own != null)
+      await redis.call("CONFIG", "SET", "tls-auth-clients", TLS_AUTH_CLIENTS_VALUES[tls.clients]);
     const [, file] = (await redis.call("CONFIG", "GET", "tls-cert-file")) as string[];
     await redis.call("CONFIG", "SET", "tls-cert-file", file ?? "");
   });
@@ -71,7 +79,10 @@ export async function readCertificate(ctx: Context, id: NodeId): Promise<void> {
 }
 
 /** Has a node write down what it runs with, so that it finds it at its next start. */
-export async function persist(redis: RedisConnection, { kind }: Pick<ClusterNode, "kind">): Promise<void> {
+export async function persistNodeConfig(
+  redis: RedisConnection,
+  { kind }: Pick<ClusterNode, "kind">,
+): Promise<void> {
   if (kind === "redis") await redis.call("CONFIG", "REWRITE");
   else await redis.call("SENTINEL", "FLUSHCONFIG");
 }

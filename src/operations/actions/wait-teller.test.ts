@@ -1,55 +1,63 @@
 import { expect, it } from "vitest";
-import { Pace, type AtWork } from "../../cluster/progress.ts";
-import { WaitTeller } from "./wait-teller.ts";
+import { ProgressTracker, type NodeTask } from "../../cluster/progress.ts";
+import { WaitReporter } from "./wait-teller.ts";
 
 /** The lines reported for looks that are half a second apart. */
-function said(looks: readonly { missing: string[]; done?: number }[]): string[] {
+function getReportedLines(observations: readonly { missing: string[]; done?: number }[]): string[] {
   const lines: string[] = [];
   let now = 0;
   const clock = { now: () => now, monotonic: () => now, sleep: async () => {} };
-  const pace = new Pace();
-  const teller = new WaitTeller({ clock, report: (line) => lines.push(`${now / 1000} s ${line}`) }, pace);
-  for (const { missing, done } of looks) {
+  const pace = new ProgressTracker();
+  const reporter = new WaitReporter({ clock, report: (line) => lines.push(`${now / 1000} s ${line}`) }, pace);
+  for (const { missing, done } of observations) {
     now += 500;
-    const working = done === undefined ? [] : [copies(done)];
-    pace.note(now, working);
-    teller.note(missing, working);
+    const working = done === undefined ? [] : [createSyncProgress(done)];
+    pace.record(now, working);
+    reporter.update(missing, working);
   }
   return lines;
 }
 
-const copies = (done: number): AtWork => ({
+const createSyncProgress = (done: number): NodeTask => ({
   node: "a",
   progress: { work: "copy", done, total: 1000, unit: "bytes" },
 });
 
 it("says nothing of what is soon over, and the rest once for each change", () => {
-  const lacks = (...missing: string[]) => Array.from({ length: 6 }, () => ({ missing }));
-  expect(said(lacks("a is down").slice(0, 3))).toEqual([]);
-  expect(said([...lacks("a is down", "b is down"), ...lacks("b is down"), ...lacks()])).toEqual([
-    "2 s waiting: a is down (and 1 more)",
-    "4 s waiting: b is down",
-  ]);
+  const repeatMissing = (...missing: string[]) => Array.from({ length: 6 }, () => ({ missing }));
+  expect(getReportedLines(repeatMissing("a is down").slice(0, 3))).toEqual([]);
+  expect(
+    getReportedLines([
+      ...repeatMissing("a is down", "b is down"),
+      ...repeatMissing("b is down"),
+      ...repeatMissing(),
+    ]),
+  ).toEqual(["2 s waiting: a is down (and 1 more)", "4 s waiting: b is down"]);
 });
 
 it("does not take another time for another state", () => {
-  const looks = Array.from({ length: 20 }, (_, i) => ({ missing: [`a: timed out after ${990 + i} ms`] }));
-  expect(said(looks)).toEqual(["2 s waiting: a: timed out after 993 ms"]);
+  const observations = Array.from({ length: 20 }, (_, i) => ({
+    missing: [`a: timed out after ${990 + i} ms`],
+  }));
+  expect(getReportedLines(observations)).toEqual(["2 s waiting: a: timed out after 993 ms"]);
 });
 
 it("has few words for all that only takes its time", () => {
   const lines: string[] = [];
   let now = 0;
   const clock = { now: () => now, monotonic: () => now, sleep: async () => {} };
-  const teller = new WaitTeller({ clock, report: (line) => lines.push(line) }, new Pace());
+  const reporter = new WaitReporter({ clock, report: (line) => lines.push(line) }, new ProgressTracker());
   for (; now < 4_000; now += 500)
-    teller.note(["a may not be promoted yet", "b is late"], [], "2 replicas to sync");
+    reporter.update(["a may not be promoted yet", "b is late"], [], "2 replicas to sync");
   expect(lines).toEqual(["waiting for 2 replicas to sync"]);
 });
 
 it("says now and then how far the slowest is", () => {
-  const looks = Array.from({ length: 40 }, (_, i) => ({ missing: ["a is not in sync"], done: i * 20 }));
-  expect(said(looks)).toEqual([
+  const observations = Array.from({ length: 40 }, (_, i) => ({
+    missing: ["a is not in sync"],
+    done: i * 20,
+  }));
+  expect(getReportedLines(observations)).toEqual([
     "2 s waiting: a copies its master's data: 6 % of 1 kB, 40 B/s, about 24s left",
     "12 s waiting: a copies its master's data: 46 % of 1 kB, 40 B/s, about 14s left",
   ]);

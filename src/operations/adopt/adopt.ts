@@ -1,16 +1,16 @@
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { masterName, type Refusal } from "../../cluster/view.ts";
-import { explain, VedetteError, untouched } from "../../errors.ts";
-import { askInfo } from "../../redis/client.ts";
-import { replicationInfo } from "../../redis/info.ts";
+import { getMasterName, type OperationRefusal } from "../../cluster/view.ts";
+import { describeError, VedetteError, createRefusalError } from "../../errors.ts";
+import { queryInfo } from "../../redis/client.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
-import { GUEST, type Guest } from "../../runtimes/notes.ts";
-import { OLD_WAY, usersLetIn } from "../../runtimes/old-way.ts";
-import { allNodes, nodeAt } from "../../topology/model.ts";
-import { renewProxy } from "../actions/companions.ts";
-import { underLease, type Context } from "../context.ts";
-import { look } from "../look.ts";
+import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../runtimes/notes.ts";
+import { LEGACY_ACCESS_RECORD, listLegacyUsers } from "../../runtimes/old-way.ts";
+import { listAllNodes, findNodeByAddress } from "../../topology/model.ts";
+import { applyProxyOverrides } from "../actions/companions.ts";
+import { withLease, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
 import type { AdoptPlan } from "../plans/plan-adopt.ts";
 import {
   assertPreflightPassed,
@@ -18,39 +18,62 @@ import {
   type PreflightReport,
 } from "../plans/preflight-report.ts";
 import { preflightAdoption } from "../preflight.ts";
-import { assertCan, assertOurs, withoutOwnOperation } from "../preconditions.ts";
-import { assertFits } from "../restore/fit.ts";
-import { run } from "../run/runner.ts";
-import { askWhere, type Proposal, type Verb } from "../verb.ts";
-import { appendEndReport, type EndReport } from "./end-report.ts";
-import { finish, goBack, proposeBack, proposeFinish, stepsTo, type Outcome } from "./go-back.ts";
-import { awaitInitialSync, countFullResyncs, InitialSyncFailed } from "./initial-sync.ts";
-import { readReplicas } from "./old-replicas.ts";
+import { assertOperationAllowed, assertManagedCluster, withoutOwnOperation } from "../preconditions.ts";
+import { assertDataSetFits } from "../restore/fit.ts";
+import { runSteps } from "../run/runner.ts";
+import { createImpactPrompt, type Proposal, type Operation } from "../verb.ts";
+import { appendAdoptionReport, type AdoptionReport } from "./end-report.ts";
 import {
-  admissionsTo,
-  admitSentinels,
-  hearSentinels,
+  finishAdoption,
+  rollBackAdoption,
+  proposeAdoptionRollback,
+  proposeAdoptionFinish,
+  getRepointMasterSteps,
+  type AdoptionOutcome,
+} from "./go-back.ts";
+import { awaitInitialSync, countFullResyncs, InitialSyncError } from "./initial-sync.ts";
+import { readOldReplicaStates } from "./old-replicas.ts";
+import {
+  planSentinelAccessGrants,
+  grantAccessOnOldSentinels,
+  discoverSentinels,
   listMonitoredReplicas,
-  returnSentinels,
+  restoreOldSentinelAuth,
 } from "./old-sentinels.ts";
-import { checkPeersNamed, checkSentinelsAnnounced, hasAddress, type Hello, type Peers } from "./peers.ts";
-import { assertNoRotation, beginRevocation, completeRevocation, saveUsers } from "./revoke-access.ts";
 import {
-  admit,
-  connectTo,
-  countKeys,
-  dismiss,
-  enter,
-  examineServer,
-  forgetServer,
-  noteServer,
-  resolveServer,
-  type KeysOfBoth,
-  type Login,
+  checkPeersNamed,
+  checkSentinelsAnnounced,
+  hasAddress,
+  type SentinelHello,
+  type AdoptionPeers,
+} from "./peers.ts";
+import {
+  assertNoRotation,
+  beginRevocation,
+  completeRevocation,
+  saveUnmanagedUsers,
+} from "./revoke-access.ts";
+import {
+  grantAccessOnExternalMaster,
+  connectToExternalServer,
+  countAdoptionKeys,
+  restoreExternalMasterSettings,
+  connectWithClusterCredentials,
+  inspectExternalMaster,
+  deleteExternalMasterRecords,
+  recordExternalMaster,
+  resolveServerAddress,
+  type AdoptionKeyCounts,
+  type ExternalCredentials,
 } from "./server.ts";
-import { admissionTo, usersOf } from "./users-there.ts";
-import { keysOf, nameOf, whyNot, type ServerSeen } from "./why-not.ts";
-import { totalOf } from "../backup/manifest.ts";
+import { planAccessGrant, listUsersToGrant } from "./users-there.ts";
+import {
+  formatKeyCount,
+  formatHostPort,
+  checkAdoptionPreconditions,
+  type ExternalMasterStatus,
+} from "./why-not.ts";
+import { sumKeyCounts } from "../backup/manifest.ts";
 
 export interface AdoptRequest {
   /**
@@ -59,21 +82,21 @@ export interface AdoptRequest {
   do: "copy" | "back" | "finish";
   /** `HOST:PORT`; null but for `copy`. */
   server: string | null;
-  login: Login;
+  login: ExternalCredentials;
   /** The old server's Sentinels and replicas, as named by the operator. No other address receives a password. */
-  peers: Peers;
+  peers: AdoptionPeers;
   /** Returns a context with the current secrets: ending an adoption rotates the internal passwords. */
   reopen: () => Context;
   /** The names given to `--accept`. */
   accept?: readonly string[];
 }
 
-export interface Adopted extends EndReport {
+export interface AdoptResult extends AdoptionReport {
   /** The current master: a node, or `HOST:PORT` of the old server. */
   master: string | null;
   server: string;
   /** Null where neither copies the other any more. */
-  keys: KeysOfBoth | null;
+  keys: AdoptionKeyCounts | null;
   seconds: number;
   preflight: PreflightReport | null;
 }
@@ -82,34 +105,36 @@ export interface Adopted extends EndReport {
  * Brings the Redis that somebody has into the cluster, live: the nodes copy it and the Sentinels lead clients there; then any switchover
  * makes a node master, and the old server copies that until nobody needs it. Killed half way, the same command goes on.
  */
-export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
+export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
   propose: (ctx, request) => {
     if (request.do === "copy") return proposeCopy(ctx, request);
-    return request.do === "back" ? proposeBack(ctx) : proposeFinish(ctx);
+    return request.do === "back" ? proposeAdoptionRollback(ctx) : proposeAdoptionFinish(ctx);
   },
   run: async (ctx, request, { server, leaves, preflight = null }) => {
-    const begun = ctx.clock.monotonic();
+    const startedAt = ctx.clock.monotonic();
     const work = (lease: Lease) =>
-      request.do === "copy" ? copy(ctx, request, lease) : goBack(ctx, lease, request.login, leaves);
-    const working =
-      request.do === "finish" ? finish(ctx, request.login) : underLease(ctx, "adopt", "change", work);
-    const outcome = await working.catch(async (error: unknown) => {
+      request.do === "copy"
+        ? startAdoption(ctx, request, lease)
+        : rollBackAdoption(ctx, lease, request.login, leaves);
+    const running =
+      request.do === "finish" ? finishAdoption(ctx, request.login) : withLease(ctx, "adopt", "change", work);
+    const outcome = await running.catch(async (error: unknown) => {
       // A server that failed to join has received passwords, too.
       const report = await completeRevocation(request.reopen).catch((cause: unknown) => ({
-        problems: [`${explain(cause)}; run vedette rotate finish`],
+        problems: [`${describeError(cause)}; run vedette rotate finish`],
         warnings: [],
       }));
-      throw appendEndReport(error, report);
+      throw appendAdoptionReport(error, report);
     });
-    const revoked = await renewProxy(ctx)
+    const revoked = await applyProxyOverrides(ctx)
       .then(() => completeRevocation(request.reopen))
       .catch((error: unknown) => {
         // The old server may be forgotten by now, so no later command could report its problems.
-        throw appendEndReport(error, outcome);
+        throw appendAdoptionReport(error, outcome);
       });
-    const seconds = Math.round((ctx.clock.monotonic() - begun) / 100) / 10;
+    const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
     return {
-      master: masterName(await look(request.reopen())),
+      master: getMasterName(await observeCluster(request.reopen())),
       server,
       keys: outcome.keys,
       seconds,
@@ -121,18 +146,25 @@ export const adoptVerb: Verb<AdoptRequest, AdoptPlan, Adopted> = {
 };
 
 async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposal<AdoptPlan>> {
-  const server = await resolveServer(request.server ?? "");
-  const snapshot = await look(ctx);
-  const seen = await assertAdoptable(ctx, snapshot, server, request);
-  const keys = totalOf(seen.keys);
+  const server = await resolveServerAddress(request.server ?? "");
+  const snapshot = await observeCluster(ctx);
+  const inspection = await assertAdoptable(ctx, snapshot, server, request);
+  const keys = sumKeyCounts(inspection.keys);
   const { name, security } = ctx.topology;
-  const told = security.auth === "off" ? "" : " It is told the users and passwords of this cluster.";
-  const text = `Copy ${nameOf(server)} (${keysOf(keys)}) into ${name}, and have the Sentinels lead there?${told}`;
-  const steps = await stepsTo(ctx, snapshot, server);
-  const { preflight } = seen;
+  const credentialsNotice =
+    security.auth === "off" ? "" : " It is told the users and passwords of this cluster.";
+  const text = `Copy ${formatHostPort(server)} (${formatKeyCount(keys)}) into ${name}, and have the Sentinels lead there?${credentialsNotice}`;
+  const steps = await getRepointMasterSteps(ctx, snapshot, server);
+  const { preflight } = inspection;
   return {
-    plan: { server: nameOf(server), keys, bytes: seen.bytes, ...(preflight && { preflight }), steps },
-    question: askWhere(preflight === null ? [] : listPreflightWarnings(preflight), text) ?? {
+    plan: {
+      server: formatHostPort(server),
+      keys,
+      bytes: inspection.bytes,
+      ...(preflight && { preflight }),
+      steps,
+    },
+    question: createImpactPrompt(preflight === null ? [] : listPreflightWarnings(preflight), text) ?? {
       text,
       answer: "yes",
     },
@@ -145,50 +177,58 @@ async function assertAdoptable(
   snapshot: Snapshot,
   server: Address,
   request: AdoptRequest,
-): Promise<Asked & { preflight: PreflightReport | null }> {
-  const doing = `adopting ${request.server}`;
-  const known = await ctx.runtime.store.read(GUEST);
-  if (known !== null && (known.copied || nameOf(known) !== nameOf(server))) {
-    const old = nameOf(known);
+): Promise<SourceInspection & { preflight: PreflightReport | null }> {
+  const activity = `adopting ${request.server}`;
+  const recorded = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (recorded !== null && (recorded.copied || formatHostPort(recorded) !== formatHostPort(server))) {
+    const old = formatHostPort(recorded);
     const [state, next] =
-      masterName(snapshot) === old
+      getMasterName(snapshot) === old
         ? ["is the master, and all nodes copy it", "vedette switchover makes a node of the cluster master"]
-        : known.copied
+        : recorded.copied
           ? ["has been adopted, and may be the way back", "once it is stopped: vedette adopt --finish"]
           : ["is being adopted", "vedette adopt --back is the way back"];
-    throw untouched(`${doing}: ${old} ${state}`, next);
+    throw createRefusalError(`${activity}: ${old} ${state}`, next);
   }
   // An adoption that was cut short leaves a cluster that is not whole, and keys in it.
-  if (known === null)
-    assertCan(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, doing);
-  else await assertOurs(ctx, doing);
-  await assertNoRotation(ctx, doing);
+  if (recorded === null)
+    assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
+  else await assertManagedCluster(ctx, activity);
+  await assertNoRotation(ctx, activity);
   // Ending the adoption rewrites all users, which would lock out clients that still use the previous ones.
-  if (usersLetIn(await ctx.runtime.store.read(OLD_WAY), "redis").length > 0)
-    throw untouched(
-      `${doing}: a migration of authentication is in progress`,
+  if (listLegacyUsers(await ctx.runtime.store.read(LEGACY_ACCESS_RECORD), "redis").length > 0)
+    throw createRefusalError(
+      `${activity}: a migration of authentication is in progress`,
       "vedette up --finish, then retry",
     );
-  const named = {
-    sentinels: [...request.peers.sentinels, ...(known?.sentinels ?? [])],
-    replicas: [...request.peers.replicas, ...(known?.replicas ?? [])],
+  const namedPeers = {
+    sentinels: [...request.peers.sentinels, ...(recorded?.sentinels ?? [])],
+    replicas: [...request.peers.replicas, ...(recorded?.replicas ?? [])],
   };
-  const seen = await asked(ctx, server, request.login, named.sentinels, doing);
-  const refusal = whyNot(ctx.topology, snapshot, server, seen, known !== null);
-  if (refusal !== null) throw untouched(`${doing}: ${refusal.reason}`, refusal.next);
-  const replicas = await confirmPeers(ctx, server, seen, named, request);
-  const bytes = seen.bytes ?? 0;
-  const last = Math.max(0, ...Object.keys(seen.keys).map((database) => Number(database.slice(2))));
-  await assertFits(ctx, snapshot, { memoryBytes: bytes, rdbBytes: bytes, databases: last + 1 }, doing);
+  const inspection = await inspectAdoptionSource(ctx, server, request.login, namedPeers.sentinels, activity);
+  const refusal = checkAdoptionPreconditions(ctx.topology, snapshot, server, inspection, recorded !== null);
+  if (refusal !== null) throw createRefusalError(`${activity}: ${refusal.reason}`, refusal.next);
+  const replicas = await confirmPeers(ctx, server, inspection, namedPeers, request);
+  const bytes = inspection.bytes ?? 0;
+  const highestDatabase = Math.max(
+    0,
+    ...Object.keys(inspection.keys).map((database) => Number(database.slice(2))),
+  );
+  await assertDataSetFits(
+    ctx,
+    snapshot,
+    { memoryBytes: bytes, rdbBytes: bytes, databases: highestDatabase + 1 },
+    activity,
+  );
   // An interrupted adoption has passed this check, and a refusal now could leave the Sentinels stopped.
-  if (known !== null) return { ...seen, replicas, preflight: null };
-  const redis = await connectTo(server, request.login);
+  if (recorded !== null) return { ...inspection, replicas, preflight: null };
+  const redis = await connectToExternalServer(server, request.login);
   try {
     const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? []);
     // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
-    await admissionTo(redis, nameOf(server), usersOf(ctx, "redis"));
-    assertPreflightPassed(doing, preflight);
-    return { ...seen, replicas, preflight };
+    await planAccessGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
+    assertPreflightPassed(activity, preflight);
+    return { ...inspection, replicas, preflight };
   } finally {
     redis.close();
   }
@@ -202,95 +242,104 @@ async function assertAdoptable(
 async function confirmPeers(
   ctx: Context,
   server: Address,
-  { sentinels, replicas }: Peers,
-  named: Peers,
+  { sentinels, replicas }: AdoptionPeers,
+  namedPeers: AdoptionPeers,
   request: AdoptRequest,
 ): Promise<Address[]> {
-  const assertNone = (refusal: Refusal | null) => {
-    if (refusal !== null) throw untouched(`adopting ${request.server}: ${refusal.reason}`, refusal.next);
+  const assertNone = (refusal: OperationRefusal | null) => {
+    if (refusal !== null)
+      throw createRefusalError(`adopting ${request.server}: ${refusal.reason}`, refusal.next);
   };
   // Port 0 is a program such as `redis-cli --rdb`, to which Sentinel never connects.
-  const foreign = (all: readonly Address[]) =>
-    all.filter(({ host, port }) => port > 0 && nodeAt(ctx.topology, host, port) === null);
-  assertNone(checkPeersNamed({ sentinels, replicas: foreign(replicas) }, named));
+  const filterForeign = (all: readonly Address[]) =>
+    all.filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
+  assertNone(checkPeersNamed({ sentinels, replicas: filterForeign(replicas) }, namedPeers));
   assertNone(checkSentinelsAnnounced(sentinels, request.peers.sentinels));
-  const all = foreign([...replicas, ...(await listMonitoredReplicas(ctx, sentinels, server, request.login))]);
-  assertNone(checkPeersNamed({ sentinels, replicas: all }, named));
-  return [...new Map(all.map((each) => [nameOf(each), each])).values()];
+  const all = filterForeign([
+    ...replicas,
+    ...(await listMonitoredReplicas(ctx, sentinels, server, request.login)),
+  ]);
+  assertNone(checkPeersNamed({ sentinels, replicas: all }, namedPeers));
+  return [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
 }
 
 /** Another server than ours may be watched already. */
-type Asked = ServerSeen & { sentinels: Hello[]; replicas: Address[] };
+type SourceInspection = ExternalMasterStatus & { sentinels: SentinelHello[]; replicas: Address[] };
 
-async function asked(
+async function inspectAdoptionSource(
   ctx: Context,
   server: Address,
-  login: Login,
-  named: readonly Address[],
-  doing: string,
-): Promise<Asked> {
+  login: ExternalCredentials,
+  namedSentinels: readonly Address[],
+  activity: string,
+): Promise<SourceInspection> {
   try {
-    const redis = await connectTo(server, login);
-    const hear = async () => {
-      const seen = await examineServer(redis);
-      const own = allNodes(ctx.topology);
-      const isOurs = ({ host, port }: Address) =>
-        own.some((node) => node.port === port && node.host === host);
-      const { replicas } = replicationInfo(await askInfo(redis, "replication"));
-      const sentinels = (await hearSentinels(ctx, redis, named)).filter((each) => !isOurs(each));
-      const trusted = sentinels.filter((each) => hasAddress(named, each));
+    const redis = await connectToExternalServer(server, login);
+    const inspect = async () => {
+      const status = await inspectExternalMaster(redis);
+      const managedNodes = listAllNodes(ctx.topology);
+      const isManaged = ({ host, port }: Address) =>
+        managedNodes.some((node) => node.port === port && node.host === host);
+      const { replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
+      const sentinels = (await discoverSentinels(ctx, redis, namedSentinels)).filter(
+        (each) => !isManaged(each),
+      );
+      const trusted = sentinels.filter((each) => hasAddress(namedSentinels, each));
       return {
-        ...seen,
+        ...status,
         sentinels,
         replicas,
-        watchedAs: trusted[0]?.master ?? null,
-        watchers: trusted.length,
+        monitoredAs: trusted[0]?.master ?? null,
+        sentinelCount: trusted.length,
       };
     };
-    return await hear().finally(() => redis.close());
+    return await inspect().finally(() => redis.close());
   } catch (cause) {
-    const isClosed = cause instanceof RedisError && cause.kind === "auth";
-    throw new VedetteError(`${doing}: ${explain(cause)}; nothing was touched`, {
+    const isAuthError = cause instanceof RedisError && cause.kind === "auth";
+    throw new VedetteError(`${activity}: ${describeError(cause)}; nothing was touched`, {
       cause,
-      next: isClosed
+      next: isAuthError
         ? "put its password into REDISCLI_AUTH, and the name of an administrator into --user"
         : "see that it runs, and listens where this machine reaches it",
     });
   }
 }
 
-async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<Outcome> {
-  const server = await resolveServer(request.server ?? "");
-  const snapshot = withoutOwnOperation(await look(ctx));
+async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease): Promise<AdoptionOutcome> {
+  const server = await resolveServerAddress(request.server ?? "");
+  const snapshot = withoutOwnOperation(await observeCluster(ctx));
   const { sentinels, replicas } = await assertAdoptable(ctx, snapshot, server, request);
   const { store } = ctx.runtime;
-  const known = await store.read(GUEST);
-  const redis = await connectTo(server, request.login);
-  let guest = known;
+  const recorded = await store.read(EXTERNAL_MASTER_RECORD);
+  const redis = await connectToExternalServer(server, request.login);
+  let externalMaster = recorded;
   try {
-    const peers = await readPeerStates(ctx, { sentinels, replicas }, known, request.login);
-    if (guest === null) {
-      await saveUsers(ctx);
-      guest = await noteServer(ctx, redis, server, peers, request.login);
+    const peers = await readPeerStates(ctx, { sentinels, replicas }, recorded, request.login);
+    if (externalMaster === null) {
+      await saveUnmanagedUsers(ctx);
+      externalMaster = await recordExternalMaster(ctx, redis, server, peers, request.login);
     } else {
-      guest = { ...guest, ...peers };
-      await store.write(GUEST, guest);
+      externalMaster = { ...externalMaster, ...peers };
+      await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
     }
     try {
-      await admit(ctx, redis, guest);
-      await admitSentinels(ctx, guest.sentinels, request.login);
-      await assertOpen(ctx, guest);
+      await grantAccessOnExternalMaster(ctx, redis, externalMaster);
+      await grantAccessOnOldSentinels(ctx, externalMaster.sentinels, request.login);
+      await assertNodesCanAuthenticate(ctx, externalMaster);
     } catch (error) {
-      if (known !== null) throw error;
+      if (recorded !== null) throw error;
       // The server must not keep what it has taken until then. One that refuses to be told may refuse that, too.
-      await returnSentinels(ctx, guest, request.login).catch(() => {});
-      await dismiss(ctx, redis, guest).catch(() => {});
+      await restoreOldSentinelAuth(ctx, externalMaster, request.login).catch(() => {});
+      await restoreExternalMasterSettings(ctx, redis, externalMaster).catch(() => {});
       const report = await beginRevocation(ctx).then(
         (warnings) => ({ problems: [], warnings }),
-        (cause: unknown) => ({ problems: [`${explain(cause)}; run vedette rotate password`], warnings: [] }),
+        (cause: unknown) => ({
+          problems: [`${describeError(cause)}; run vedette rotate password`],
+          warnings: [],
+        }),
       );
-      await forgetServer(ctx);
-      throw appendEndReport(error, report);
+      await deleteExternalMasterRecords(ctx);
+      throw appendAdoptionReport(error, report);
     }
   } finally {
     redis.close();
@@ -298,35 +347,41 @@ async function copy(ctx: Context, request: AdoptRequest, lease: Lease): Promise<
   try {
     // Of two groups of Sentinels the one with the higher epoch is believed.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
-    const baseline = await countFullResyncs(ctx, guest);
-    await run(ctx, "adopt", lease, await stepsTo(ctx, snapshot, server, epoch), async (step) => {
-      if (step.do === "await" && step.condition === "settled")
-        await lease.waiting(() => awaitInitialSync(ctx, guest, baseline, step.patienceMs));
-    });
-    await store.write(GUEST, { ...guest, copied: true, leaving: false });
+    const baseline = await countFullResyncs(ctx, externalMaster);
+    await runSteps(
+      ctx,
+      "adopt",
+      lease,
+      await getRepointMasterSteps(ctx, snapshot, server, epoch),
+      async (step) => {
+        if (step.do === "await" && step.condition === "settled")
+          await lease.whileWaiting(() => awaitInitialSync(ctx, externalMaster, baseline, step.patienceMs));
+      },
+    );
+    await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, copied: true, leaving: false });
   } catch (error) {
-    if (error instanceof InitialSyncFailed) throw await rollBackFailedSync(ctx, lease, request.login, error);
-    throw new VedetteError(explain(error), {
+    if (error instanceof InitialSyncError) throw await rollBackFailedSync(ctx, lease, request.login, error);
+    throw new VedetteError(describeError(error), {
       cause: error,
       next: "type it again, and it goes on; vedette adopt --back leaves that server as it was",
     });
   }
-  return { keys: await countKeys(ctx, guest), problems: [], warnings: [] };
+  return { keys: await countAdoptionKeys(ctx, externalMaster), problems: [], warnings: [] };
 }
 
 /** Reads the state that a rollback restores. A peer that is already recorded keeps its record, because the adoption has changed it since. */
 async function readPeerStates(
   ctx: Context,
-  peers: Peers,
-  known: Guest | null,
-  login: Login,
-): Promise<Pick<Guest, "sentinels" | "replicas">> {
-  const [sentinels, replicas] = [known?.sentinels ?? [], known?.replicas ?? []];
+  peers: AdoptionPeers,
+  recorded: ExternalMaster | null,
+  login: ExternalCredentials,
+): Promise<Pick<ExternalMaster, "sentinels" | "replicas">> {
+  const [sentinels, replicas] = [recorded?.sentinels ?? [], recorded?.replicas ?? []];
   const newSentinels = peers.sentinels.filter((each) => !hasAddress(sentinels, each));
   const newReplicas = peers.replicas.filter((each) => !hasAddress(replicas, each));
   return {
-    sentinels: [...sentinels, ...(await admissionsTo(ctx, newSentinels, login))],
-    replicas: [...replicas, ...(await readReplicas(newReplicas, login))],
+    sentinels: [...sentinels, ...(await planSentinelAccessGrants(ctx, newSentinels, login))],
+    replicas: [...replicas, ...(await readOldReplicaStates(newReplicas, login))],
   };
 }
 
@@ -334,13 +389,13 @@ async function readPeerStates(
 async function rollBackFailedSync(
   ctx: Context,
   lease: Lease,
-  login: Login,
-  cause: InitialSyncFailed,
+  login: ExternalCredentials,
+  cause: InitialSyncError,
 ): Promise<unknown> {
   try {
-    const report = await goBack(ctx, lease, login, true);
+    const report = await rollBackAdoption(ctx, lease, login, true);
     const message = `${cause.message}; the adoption was rolled back`;
-    return appendEndReport(new VedetteError(message, { cause, next: cause.next }), report);
+    return appendAdoptionReport(new VedetteError(message, { cause, next: cause.next }), report);
   } catch (error) {
     return new VedetteError(`${cause.message}; the rollback failed`, {
       cause: error,
@@ -350,18 +405,21 @@ async function rollBackFailedSync(
 }
 
 /** Whether our servers get in there, as they would say who they are. */
-async function assertOpen(ctx: Context, guest: Guest): Promise<void> {
+async function assertNodesCanAuthenticate(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
   try {
-    const own = await enter(ctx, guest);
-    await own.call("PING").finally(() => own.close());
+    const connection = await connectWithClusterCredentials(ctx, externalMaster);
+    await connection.call("PING").finally(() => connection.close());
   } catch (cause) {
     const { name, security } = ctx.topology;
-    throw new VedetteError(`adopting ${nameOf(guest)}: it does not let the nodes of ${name} in`, {
-      cause,
-      next:
-        security.auth === "off"
-          ? "it has a password, and the cluster has none: security.auth: acl in vedette.yaml"
-          : "with security.auth: password both need the same one (passwordFile); with acl it may keep its own",
-    });
+    throw new VedetteError(
+      `adopting ${formatHostPort(externalMaster)}: it does not let the nodes of ${name} in`,
+      {
+        cause,
+        next:
+          security.auth === "off"
+            ? "it has a password, and the cluster has none: security.auth: acl in vedette.yaml"
+            : "with security.auth: password both need the same one (passwordFile); with acl it may keep its own",
+      },
+    );
   }
 }

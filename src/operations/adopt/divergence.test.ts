@@ -21,8 +21,8 @@ it.each<[string, ErrorCounters | null, ErrorCounters | null]>([
   ["the statistics were reset", BASELINE, { ...BASELINE, markerCalls: 0 }],
   ["the error count has dropped", BASELINE, { ...BASELINE, rejected: 0 }],
   ["a reset cannot be detected", { ...BASELINE, markerCalls: 0 }, { ...BASELINE, markerCalls: 0 }],
-])("refuses a rollback as unknown if %s", (_, baseline, now) => {
-  expect(findRejectedWrites(baseline, now)).toContain("unknown");
+])("refuses a rollback as unknown if %s", (_, baseline, current) => {
+  expect(findRejectedWrites(baseline, current)).toContain("unknown");
 });
 
 it("does not read a missing error counter as zero", () => {

@@ -6,14 +6,18 @@ import type { ErrorCounters } from "../../runtimes/notes.ts";
  * @param baseline its counters when it was last the master
  * @param now its current counters
  */
-export function findRejectedWrites(baseline: ErrorCounters | null, now: ErrorCounters | null): string | null {
-  const unknown = (why: string) => `${why}, so it is unknown whether it has applied every replicated write`;
-  if (baseline === null || now === null || baseline.markerCalls === 0)
-    return unknown("its replication error counters are not available");
-  if (now.runId !== baseline.runId) return unknown("it has restarted since it was the master");
-  if (now.markerCalls < baseline.markerCalls || now.rejected < baseline.rejected)
-    return unknown("its statistics were reset (CONFIG RESETSTAT)");
-  const count = now.rejected - baseline.rejected;
+export function findRejectedWrites(
+  baseline: ErrorCounters | null,
+  current: ErrorCounters | null,
+): string | null {
+  const describeUnknown = (reason: string) =>
+    `${reason}, so it is unknown whether it has applied every replicated write`;
+  if (baseline === null || current === null || baseline.markerCalls === 0)
+    return describeUnknown("its replication error counters are not available");
+  if (current.runId !== baseline.runId) return describeUnknown("it has restarted since it was the master");
+  if (current.markerCalls < baseline.markerCalls || current.rejected < baseline.rejected)
+    return describeUnknown("its statistics were reset (CONFIG RESETSTAT)");
+  const count = current.rejected - baseline.rejected;
   if (count === 0) return null;
   return `it has rejected ${count} replicated ${count === 1 ? "command" : "commands"} (see its log), so a rollback would lose writes`;
 }

@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
-import { explain, VedetteError } from "../../errors.ts";
-import { appendEndReport } from "./end-report.ts";
+import { describeError, VedetteError } from "../../errors.ts";
+import { appendAdoptionReport } from "./end-report.ts";
 
 const error = new VedetteError("the sync failed", { cause: new Error("timeout"), next: "retry" });
 
 it("an error keeps its cause and advice, and lists each warning and problem once", () => {
-  const rolledBack = appendEndReport(error, { problems: ["restore a"], warnings: ["rotate b"] });
-  const revoked = appendEndReport(rolledBack, { problems: ["stop c"], warnings: [] });
-  expect(explain(revoked).split("\n  ")).toEqual([
+  const rolledBack = appendAdoptionReport(error, { problems: ["restore a"], warnings: ["rotate b"] });
+  const revoked = appendAdoptionReport(rolledBack, { problems: ["stop c"], warnings: [] });
+  expect(describeError(revoked).split("\n  ")).toEqual([
     "the sync failed: timeout",
     "warning: rotate b",
     "action required: restore a",
@@ -17,5 +17,5 @@ it("an error keeps its cause and advice, and lists each warning and problem once
 });
 
 it("an empty report leaves the error unchanged", () => {
-  expect(appendEndReport(error, { problems: [], warnings: [] })).toBe(error);
+  expect(appendAdoptionReport(error, { problems: [], warnings: [] })).toBe(error);
 });

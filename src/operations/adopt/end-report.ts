@@ -1,14 +1,14 @@
-import { explain, VedetteError } from "../../errors.ts";
+import { describeError, VedetteError } from "../../errors.ts";
 
 /** What the end of an adoption has to report. */
-export interface EndReport {
+export interface AdoptionReport {
   /** State that could not be restored or secured. The command fails. */
   problems: string[];
   warnings: string[];
 }
 
 /** Returns one line for each warning and problem. */
-export function formatEndReport({ problems, warnings }: EndReport): string[] {
+export function formatAdoptionReport({ problems, warnings }: AdoptionReport): string[] {
   return [
     ...warnings.map((warning) => `warning: ${warning}`),
     ...problems.map((problem) => `action required: ${problem}`),
@@ -20,9 +20,9 @@ export function formatEndReport({ problems, warnings }: EndReport): string[] {
  *
  * @returns `error` itself if the report is empty
  */
-export function appendEndReport(error: unknown, report: EndReport): unknown {
-  const lines = formatEndReport(report);
+export function appendAdoptionReport(error: unknown, report: AdoptionReport): unknown {
+  const lines = formatAdoptionReport(report);
   if (lines.length === 0) return error;
   const next = error instanceof VedetteError ? error.next : null;
-  return new VedetteError([explain(error), ...lines].join("\n  "), { cause: error, next });
+  return new VedetteError([describeError(error), ...lines].join("\n  "), { cause: error, next });
 }

@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { memoryStore } from "../../../test/kit/memory-store.ts";
-import { OPEN } from "../../redis/access.ts";
-import { GUEST, type Guest } from "../../runtimes/notes.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { createMemoryStore } from "../../../test/kit/memory-store.ts";
+import { NO_CREDENTIALS } from "../../redis/access.ts";
+import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../runtimes/notes.ts";
 import type { Context } from "../context.ts";
-import { finish } from "./go-back.ts";
+import { finishAdoption } from "./go-back.ts";
 
 it("knows the old server until the Sentinels have forgotten it, so that a refusal can be followed by the same command", async () => {
-  const guest: Guest = {
+  const externalMaster: ExternalMaster = {
     host: "127.0.0.1",
     port: 1, // nobody listens there
     since: 0,
@@ -18,10 +18,13 @@ it("knows the old server until the Sentinels have forgotten it, so that a refusa
     copied: true,
     sentinels: [],
   };
-  const store = memoryStore();
-  await store.write(GUEST, guest);
+  const store = createMemoryStore();
+  await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
   const lease = () => Promise.reject(new Error("another command is at work"));
-  const ctx = { topology: seedCluster().topology, runtime: { store, lease } } as unknown as Context;
-  await expect(finish(ctx, OPEN)).rejects.toThrow("another command is at work");
-  expect(await store.read(GUEST)).toEqual(guest);
+  const ctx = {
+    topology: buildDefaultCluster().topology,
+    runtime: { store, acquireLease: lease },
+  } as unknown as Context;
+  await expect(finishAdoption(ctx, NO_CREDENTIALS)).rejects.toThrow("another command is at work");
+  expect(await store.read(EXTERNAL_MASTER_RECORD)).toEqual(externalMaster);
 });

@@ -1,174 +1,212 @@
-import { until } from "../../clock.ts";
+import { pollUntil } from "../../clock.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { isGuest } from "../../cluster/guest.ts";
-import { explain, VedetteError, untouched } from "../../errors.ts";
-import { OPEN } from "../../redis/access.ts";
-import { askInfo, type RedisConnection } from "../../redis/client.ts";
-import { keyspaceInfo, parseInfo, replicationInfo, type Info } from "../../redis/info.ts";
+import { isExternalMaster } from "../../cluster/guest.ts";
+import { describeError, VedetteError, createRefusalError } from "../../errors.ts";
+import { NO_CREDENTIALS } from "../../redis/access.ts";
+import { queryInfo, type RedisConnection } from "../../redis/client.ts";
+import { getKeyspaceInfo, parseInfo, getReplicationInfo, type ParsedInfo } from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
-import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
+import {
+  EXTERNAL_MASTER_RECORD,
+  EXTERNAL_MASTER_LOGIN_RECORD,
+  type ExternalMaster,
+} from "../../runtimes/notes.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { rewriteConfigFile } from "../actions/config-file.ts";
 import { parseErrorCounters } from "../actions/replication-errors.ts";
-import { requireNode, underLease, withNode, askNode, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { planFollow, type AdoptPlan } from "../plans/plan-adopt.ts";
-import { restoreEpoch } from "../plans/plan-restore.ts";
-import { assertCan, assertOurs, withoutOwnOperation } from "../preconditions.ts";
-import { reset } from "../reset.ts";
-import { run } from "../run/runner.ts";
+import { requireNode, withLease, withNode, queryNode, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
+import { planMasterReassignment, type AdoptPlan } from "../plans/plan-adopt.ts";
+import { computeRestoreEpoch } from "../plans/plan-restore.ts";
+import { assertOperationAllowed, assertManagedCluster, withoutOwnOperation } from "../preconditions.ts";
+import { resetSentinels } from "../reset.ts";
+import { runSteps } from "../run/runner.ts";
 import type { Step } from "../steps.ts";
-import { askWhere, type Proposal } from "../verb.ts";
+import { createImpactPrompt, type Proposal } from "../verb.ts";
 import { findKeyCountMismatch, findRejectedWrites } from "./divergence.ts";
-import type { EndReport } from "./end-report.ts";
-import { restoreReplicas } from "./old-replicas.ts";
-import { awaitOldMaster, dismissSentinels, partSentinels, returnSentinels } from "./old-sentinels.ts";
+import type { AdoptionReport } from "./end-report.ts";
+import { restoreOldReplicas } from "./old-replicas.ts";
+import {
+  waitForOldMaster,
+  retireOldSentinels,
+  resetOldSentinels,
+  restoreOldSentinelAuth,
+} from "./old-sentinels.ts";
 import { assertNoRotation, beginRevocation, previewUserReset } from "./revoke-access.ts";
-import { connectTo, countKeys, dismiss, enter, forgetServer, type KeysOfBoth, type Login } from "./server.ts";
-import { nameOf } from "./why-not.ts";
+import {
+  connectToExternalServer,
+  countAdoptionKeys,
+  restoreExternalMasterSettings,
+  connectWithClusterCredentials,
+  deleteExternalMasterRecords,
+  type AdoptionKeyCounts,
+  type ExternalCredentials,
+} from "./server.ts";
+import { formatHostPort } from "./why-not.ts";
 
 /** Redis ends the pause of writes by itself after so long: ms. */
-const PAUSE_MS = 30_000;
-const CATCH_UP_MS = 5_000;
+const WRITE_PAUSE_MS = 30_000;
+const CATCH_UP_TIMEOUT_MS = 5_000;
 
 /** The result of one step of an adoption. */
-export interface Outcome extends EndReport {
-  keys: KeysOfBoth | null;
+export interface AdoptionOutcome extends AdoptionReport {
+  keys: AdoptionKeyCounts | null;
 }
 
 /** One step back: an old server that copies the cluster is master again, and one that is master is left as it was. */
-export async function proposeBack(ctx: Context): Promise<Proposal<AdoptPlan>> {
-  const { guest, snapshot, leaves } = await whereWeAre(ctx);
-  const server = nameOf(guest);
+export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<AdoptPlan>> {
+  const { guest: externalMaster, snapshot, leaves } = await determineRollbackStage(ctx);
+  const server = formatHostPort(externalMaster);
   const text = leaves
     ? `Leave ${server} as it was? ${ctx.topology.name} goes on alone with what it has copied.`
     : `Make ${server} master again? Writes wait for some seconds.`;
-  const steps = await stepsTo(ctx, snapshot, leaves ? heir(ctx, snapshot) : guest);
-  const question = askWhere(leaves ? await previewUserReset(ctx) : [], text) ?? { text, answer: "yes" };
+  const steps = await getRepointMasterSteps(
+    ctx,
+    snapshot,
+    leaves ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
+  );
+  const question = createImpactPrompt(leaves ? await previewUserReset(ctx) : [], text) ?? {
+    text,
+    answer: "yes",
+  };
   return { plan: { server, keys: null, bytes: null, leaves, steps }, question };
 }
 
 /** @param shown `leaves` of the plan: the other step is the opposite of what a person has agreed to */
-export async function goBack(ctx: Context, lease: Lease, typed: Login, shown?: boolean): Promise<Outcome> {
-  const { guest, snapshot, leaves } = await whereWeAre(ctx);
-  if (leaves !== (shown ?? leaves))
-    throw untouched(
-      `going back to ${nameOf(guest)}: it has become ${leaves ? "the master" : "a replica"} meanwhile`,
+export async function rollBackAdoption(
+  ctx: Context,
+  lease: Lease,
+  providedLogin: ExternalCredentials,
+  confirmedDetach?: boolean,
+): Promise<AdoptionOutcome> {
+  const { guest: externalMaster, snapshot, leaves } = await determineRollbackStage(ctx);
+  if (leaves !== (confirmedDetach ?? leaves))
+    throw createRefusalError(
+      `going back to ${formatHostPort(externalMaster)}: it has become ${leaves ? "the master" : "a replica"} meanwhile`,
       "vedette adopt --back again tells what a step back is now",
     );
-  const login = await loginOf(ctx, typed);
+  const login = await resolveLogin(ctx, providedLogin);
   if (!leaves) {
-    await ctx.runtime.store.write(GUEST, { ...guest, leaving: false });
-    const problems = await giveBack(ctx, snapshot, guest);
-    await run(ctx, "adopt --back", lease, await stepsTo(ctx, snapshot, guest));
+    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, leaving: false });
+    const problems = await promoteOldServer(ctx, snapshot, externalMaster);
+    await runSteps(ctx, "adopt --back", lease, await getRepointMasterSteps(ctx, snapshot, externalMaster));
     // The Sentinels first: one that still names a node would attach the replicas to it again.
     problems.push(
-      ...(await awaitOldMaster(ctx, guest, login)),
-      ...(await restoreReplicas(guest, login, false)),
+      ...(await waitForOldMaster(ctx, externalMaster, login)),
+      ...(await restoreOldReplicas(externalMaster, login, false)),
     );
-    return { keys: await countKeys(ctx, guest), problems, warnings: [] };
+    return { keys: await countAdoptionKeys(ctx, externalMaster), problems, warnings: [] };
   }
-  const steps = await stepsTo(ctx, snapshot, heir(ctx, snapshot));
-  const parted = steps.findIndex((step) => step.do === "appoint");
-  const problems = await awaitOldMaster(ctx, guest, login);
-  problems.push(...(await returnSentinels(ctx, guest, login))); // the first change: it may be refused
-  await ctx.runtime.store.write(GUEST, { ...guest, leaving: true });
+  const steps = await getRepointMasterSteps(ctx, snapshot, selectMasterAfterDetach(ctx, snapshot));
+  const detachedIndex = steps.findIndex((step) => step.do === "appoint");
+  const problems = await waitForOldMaster(ctx, externalMaster, login);
+  problems.push(...(await restoreOldSentinelAuth(ctx, externalMaster, login))); // the first change: it may be refused
+  await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, leaving: true });
   // Before the nodes detach: a replica of a node would follow the cluster, and so would the Sentinels that monitor it.
-  problems.push(...(await restoreReplicas(guest, login, true)));
-  await run(ctx, "adopt --back", lease, steps.slice(0, parted));
-  const redis = await enterUnlessLeft(ctx, guest);
-  if (redis !== null) await dismiss(ctx, redis, guest).finally(() => redis.close());
-  problems.push(...(await saveOriginalConfig(guest, login)));
+  problems.push(...(await restoreOldReplicas(externalMaster, login, true)));
+  await runSteps(ctx, "adopt --back", lease, steps.slice(0, detachedIndex));
+  const redis = await connectUnlessDetached(ctx, externalMaster);
+  if (redis !== null)
+    await restoreExternalMasterSettings(ctx, redis, externalMaster).finally(() => redis.close());
+  problems.push(...(await saveOriginalConfig(externalMaster, login)));
   // Before ours name a master of their own: those that still listen at our nodes would believe them.
-  problems.push(...(await partSentinels(ctx, guest, login)));
-  await run(ctx, "adopt --back", lease, steps.slice(parted));
+  problems.push(...(await resetOldSentinels(ctx, externalMaster, login)));
+  await runSteps(ctx, "adopt --back", lease, steps.slice(detachedIndex));
   const warnings = await beginRevocation(ctx);
-  if (guest.sentinels.length > 0 && ctx.secrets.passwords !== null)
+  if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
     warnings.push(
       "the old Sentinels now use the login that was given to adopt, because Sentinel does not reveal its auth-pass: if they had another one, restore it with SENTINEL SET",
     );
-  await forgetServer(ctx);
+  await deleteExternalMasterRecords(ctx);
   return { keys: null, problems, warnings };
 }
 
 /** Uses the operator's login, because deleting the cluster's users closes their connections. Returns a message if it fails. */
-async function saveOriginalConfig(guest: Guest, login: Login): Promise<string[]> {
+async function saveOriginalConfig(
+  externalMaster: ExternalMaster,
+  login: ExternalCredentials,
+): Promise<string[]> {
   try {
-    const redis = await connectTo(guest, login);
+    const redis = await connectToExternalServer(externalMaster, login);
     await rewriteConfigFile(redis).finally(() => redis.close());
     return [];
   } catch (error) {
-    return [describeUnsavedConfig(guest, error)];
+    return [describeUnsavedConfig(externalMaster, error)];
   }
 }
 
-function describeUnsavedConfig(guest: Guest, error: unknown): string {
-  return `the configuration file of ${nameOf(guest)} was not rewritten (${explain(error)}): before that server restarts, run CONFIG REWRITE there or check that the file has no replicaof, or it will discard its data`;
+function describeUnsavedConfig(externalMaster: ExternalMaster, error: unknown): string {
+  return `the configuration file of ${formatHostPort(externalMaster)} was not rewritten (${describeError(error)}): before that server restarts, run CONFIG REWRITE there or check that the file has no replicaof, or it will discard its data`;
 }
 
 /** Has everybody follow `to`, above every epoch that a node or a Sentinel has written down. */
-export async function stepsTo(
+export async function getRepointMasterSteps(
   ctx: Context,
-  seen: Snapshot,
+  snapshot: Snapshot,
   to: Address | NodeId,
-  known = 0,
+  knownEpoch = 0,
 ): Promise<Step[]> {
-  const epoch = Math.max(restoreEpoch(seen, await ctx.runtime.records()), known + 1);
-  return planFollow(ctx.topology, to, epoch);
+  const epoch = Math.max(computeRestoreEpoch(snapshot, await ctx.runtime.readRecords()), knownEpoch + 1);
+  return planMasterReassignment(ctx.topology, to, epoch);
 }
 
 /** By the old server's own word: where a command was killed the Sentinels may name anybody. */
-async function whereWeAre(ctx: Context): Promise<{ guest: Guest; snapshot: Snapshot; leaves: boolean }> {
-  const guest = await requireGuest(ctx);
-  const doing = `going back to ${nameOf(guest)}`;
-  const redis = await enterUnlessLeft(ctx, guest);
+async function determineRollbackStage(
+  ctx: Context,
+): Promise<{ guest: ExternalMaster; snapshot: Snapshot; leaves: boolean }> {
+  const externalMaster = await requireExternalMaster(ctx);
+  const activity = `going back to ${formatHostPort(externalMaster)}`;
+  const redis = await connectUnlessDetached(ctx, externalMaster);
   const role = await redis?.call("ROLE").finally(() => redis.close());
   const leaves = redis === null || (Array.isArray(role) && String(role[0]) === "master");
-  const snapshot = withoutOwnOperation(await look(ctx));
-  const heir = snapshot.master?.node ?? null;
-  if (leaves && guest.copied && heir !== null && guest.leaving !== true)
-    throw untouched(
-      `${doing}: ${heir} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`,
+  const snapshot = withoutOwnOperation(await observeCluster(ctx));
+  const masterNode = snapshot.master?.node ?? null;
+  if (leaves && externalMaster.copied && masterNode !== null && externalMaster.leaving !== true)
+    throw createRefusalError(
+      `${activity}: ${masterNode} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`,
       "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster",
     );
   if (leaves) {
-    await assertOurs(ctx, doing);
-    await assertNoRotation(ctx, doing);
+    await assertManagedCluster(ctx, activity);
+    await assertNoRotation(ctx, activity);
   } else {
-    await assertNoRejectedWrites(ctx, guest);
-    assertCan(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, doing);
+    await assertNoRejectedWrites(ctx, externalMaster);
+    assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
   }
-  return { guest, snapshot, leaves };
+  return { guest: externalMaster, snapshot, leaves };
 }
 
 /** Checked again while writes are paused; this early check refuses without pausing them, and also serves `--dry-run`. */
-async function assertNoRejectedWrites(ctx: Context, guest: Guest): Promise<void> {
-  const redis = await enter(ctx, guest);
-  const info = await askInfo(redis, "everything").finally(() => redis.close());
-  const reason = findRejectedWrites(guest.errorBaseline ?? null, parseErrorCounters(info));
-  if (reason !== null) throw refuseDiverged(guest, reason);
+async function assertNoRejectedWrites(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  const info = await queryInfo(redis, "everything").finally(() => redis.close());
+  const reason = findRejectedWrites(externalMaster.errorBaseline ?? null, parseErrorCounters(info));
+  if (reason !== null) throw createDivergedError(externalMaster, reason);
 }
 
-function refuseDiverged(guest: Guest, reason: string): VedetteError {
-  return untouched(
-    `rolling back to ${nameOf(guest)}: ${reason}`,
+function createDivergedError(externalMaster: ExternalMaster, reason: string): VedetteError {
+  return createRefusalError(
+    `rolling back to ${formatHostPort(externalMaster)}: ${reason}`,
     'the cluster has all writes. To keep it, stop the old server and run vedette adopt --finish; to return to the old server, load a backup there: see "Roll back an adoption" in docs/operations.md',
   );
 }
 
 /** Null where a command that was cut short has taken our users from it. */
-async function enterUnlessLeft(ctx: Context, guest: Guest): Promise<RedisConnection | null> {
+async function connectUnlessDetached(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<RedisConnection | null> {
   try {
-    return await enter(ctx, guest);
+    return await connectWithClusterCredentials(ctx, externalMaster);
   } catch (error) {
-    if (guest.leaving === true && error instanceof RedisError && error.kind === "auth") return null;
+    if (externalMaster.leaving === true && error instanceof RedisError && error.kind === "auth") return null;
     throw error;
   }
 }
 
 /** The node that goes on as master where the cluster goes on alone: all have copied the same, unless a command that was cut short has made one master. */
-function heir({ topology }: Context, { master, nodes }: Snapshot): string {
+function selectMasterAfterDetach({ topology }: Context, { master, nodes }: Snapshot): string {
   const up = nodes.filter(({ state }) => state === "up");
   const best = up.find(({ role }) => role === "master") ?? up.find(({ link }) => link === "up");
   return master?.node ?? best?.node ?? topology.redis.nodes[0].id;
@@ -179,25 +217,29 @@ function heir({ topology }: Context, { master, nodes }: Snapshot): string {
  *
  * @returns a message if its configuration file could not be rewritten
  */
-async function giveBack(ctx: Context, { master }: Snapshot, guest: Guest): Promise<string[]> {
+async function promoteOldServer(
+  ctx: Context,
+  { master }: Snapshot,
+  externalMaster: ExternalMaster,
+): Promise<string[]> {
   const node = requireNode(ctx.topology, master?.node ?? "");
-  const redis = await enter(ctx, guest);
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
   try {
-    const [paused, info] = await withNode(ctx, node, (line) =>
-      line.callAll([["CLIENT", "PAUSE", PAUSE_MS, "WRITE"], ["INFO"]]),
+    const [paused, info] = await withNode(ctx, node, (connection) =>
+      connection.callPipelined([["CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE"], ["INFO"]]),
     );
     if (paused !== "OK") throw paused;
     try {
-      await assertSameData(ctx, redis, guest, node, parseInfo(String(info)));
+      await assertSameData(ctx, redis, externalMaster, node, parseInfo(String(info)));
     } catch (error) {
-      await askNode(ctx, node, "CLIENT", "UNPAUSE");
+      await queryNode(ctx, node, "CLIENT", "UNPAUSE");
       throw error;
     }
     await redis.call("REPLICAOF", "NO", "ONE");
     // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
     return await rewriteConfigFile(redis).then(
       () => [],
-      (error: unknown) => [describeUnsavedConfig(guest, error)],
+      (error: unknown) => [describeUnsavedConfig(externalMaster, error)],
     );
   } finally {
     redis.close();
@@ -208,78 +250,92 @@ async function giveBack(ctx: Context, { master }: Snapshot, guest: Guest): Promi
 async function assertSameData(
   ctx: Context,
   redis: RedisConnection,
-  guest: Guest,
+  externalMaster: ExternalMaster,
   node: Address & { id: NodeId },
-  paused: Info,
+  pausedInfo: ParsedInfo,
 ): Promise<void> {
-  const stopped = replicationInfo(paused).masterOffset ?? Infinity;
-  if (!(await until(() => hasAll(redis, stopped), { deadlineMs: CATCH_UP_MS, everyMs: 2, clock: ctx.clock })))
+  const pausedOffset = getReplicationInfo(pausedInfo).masterOffset ?? Infinity;
+  if (
+    !(await pollUntil(() => hasReachedOffset(redis, pausedOffset), {
+      timeoutMs: CATCH_UP_TIMEOUT_MS,
+      intervalMs: 2,
+      clock: ctx.clock,
+    }))
+  )
     throw new VedetteError(
-      `${nameOf(guest)} lacks writes that ${node.id} has taken; everything is as it was`,
+      `${formatHostPort(externalMaster)} lacks writes that ${node.id} has taken; everything is as it was`,
       {
-        next: `see why it does not copy ${node.host}:${node.port}: redis-cli -h ${guest.host} -p ${guest.port} INFO replication`,
+        next: `see why it does not copy ${node.host}:${node.port}: redis-cli -h ${externalMaster.host} -p ${externalMaster.port} INFO replication`,
       },
     );
-  const info = await askInfo(redis, "everything");
+  const info = await queryInfo(redis, "everything");
   const reason =
-    findRejectedWrites(guest.errorBaseline ?? null, parseErrorCounters(info)) ??
-    findKeyCountMismatch(keyspaceInfo(paused), keyspaceInfo(info));
-  if (reason !== null) throw refuseDiverged(guest, reason);
+    findRejectedWrites(externalMaster.errorBaseline ?? null, parseErrorCounters(info)) ??
+    findKeyCountMismatch(getKeyspaceInfo(pausedInfo), getKeyspaceInfo(info));
+  if (reason !== null) throw createDivergedError(externalMaster, reason);
 }
 
-async function hasAll(redis: RedisConnection, offset: number): Promise<boolean> {
-  const { replicaOffset, linkUp } = replicationInfo(await askInfo(redis, "replication"));
+async function hasReachedOffset(redis: RedisConnection, offset: number): Promise<boolean> {
+  const { replicaOffset, linkUp } = getReplicationInfo(await queryInfo(redis, "replication"));
   return linkUp === true && (replicaOffset ?? 0) >= offset;
 }
 
-export async function proposeFinish(ctx: Context): Promise<Proposal<AdoptPlan>> {
-  const guest = await requireGuest(ctx);
-  await assertGone(ctx, guest);
-  await assertNoRotation(ctx, `forgetting ${nameOf(guest)}`);
-  const question = askWhere(await previewUserReset(ctx), "Finish the adoption?");
-  return { plan: { server: nameOf(guest), keys: null, bytes: null, steps: [] }, question };
+export async function proposeAdoptionFinish(ctx: Context): Promise<Proposal<AdoptPlan>> {
+  const externalMaster = await requireExternalMaster(ctx);
+  await assertOldServerStopped(ctx, externalMaster);
+  await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
+  const question = createImpactPrompt(await previewUserReset(ctx), "Finish the adoption?");
+  return { plan: { server: formatHostPort(externalMaster), keys: null, bytes: null, steps: [] }, question };
 }
 
 /** Forgets the old server, as the Sentinels do one after the other. */
-export async function finish(ctx: Context, typed: Login): Promise<Outcome> {
-  const guest = await requireGuest(ctx);
-  await assertGone(ctx, guest);
-  await assertNoRotation(ctx, `forgetting ${nameOf(guest)}`);
-  await dismissSentinels(ctx, guest, await loginOf(ctx, typed));
+export async function finishAdoption(
+  ctx: Context,
+  providedLogin: ExternalCredentials,
+): Promise<AdoptionOutcome> {
+  const externalMaster = await requireExternalMaster(ctx);
+  await assertOldServerStopped(ctx, externalMaster);
+  await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
+  await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, providedLogin));
   // Last, for a reset may be refused: then the same command goes on.
   // Each as soon as the one before knows all again: until then old Sentinels that are gone may leave no majority for a failover.
   // All of them: a forged peer that still answers is not stale, and would receive the rotated password.
-  await reset(ctx, { all: true, spacingMs: 0 });
-  const warnings = await underLease(ctx, "adopt --finish", "change", () => beginRevocation(ctx));
-  await forgetServer(ctx);
+  await resetSentinels(ctx, { all: true, spacingMs: 0 });
+  const warnings = await withLease(ctx, "adopt --finish", "change", () => beginRevocation(ctx));
+  await deleteExternalMasterRecords(ctx);
   return { keys: null, problems: [], warnings };
 }
 
 /** While it lives the Sentinels would find it again, and clients may still read there. */
-async function assertGone(ctx: Context, guest: Guest): Promise<void> {
+async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
   // Without a name or a password: whoever has the port by now is told none.
-  const redis = await connectTo(guest, OPEN).catch(() => null);
+  const redis = await connectToExternalServer(externalMaster, NO_CREDENTIALS).catch(() => null);
   if (redis === null) return;
   redis.close();
-  const { master } = await look(ctx);
-  if (master !== null && isGuest({ guest }, master))
-    throw untouched(
-      `forgetting ${nameOf(guest)}: it is the master`,
+  const { master } = await observeCluster(ctx);
+  if (master !== null && isExternalMaster({ guest: externalMaster }, master))
+    throw createRefusalError(
+      `forgetting ${formatHostPort(externalMaster)}: it is the master`,
       "vedette switchover has a node of the cluster take over first",
     );
-  throw untouched(
-    `forgetting ${nameOf(guest)}: it runs`,
+  throw createRefusalError(
+    `forgetting ${formatHostPort(externalMaster)}: it runs`,
     "stop it once no client is there any more, then type this again",
   );
 }
 
 /** The login that was typed, or else the one that has opened the old server when it was adopted. */
-async function loginOf({ runtime }: Context, typed: Login): Promise<Login> {
-  return typed.password === null ? ((await runtime.store.read(GUEST_LOGIN)) ?? typed) : typed;
+async function resolveLogin(
+  { runtime }: Context,
+  providedLogin: ExternalCredentials,
+): Promise<ExternalCredentials> {
+  return providedLogin.password === null
+    ? ((await runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD)) ?? providedLogin)
+    : providedLogin;
 }
 
-async function requireGuest({ runtime, topology }: Context): Promise<Guest> {
-  const guest = await runtime.store.read(GUEST);
-  if (guest !== null) return guest;
-  throw untouched(`no server is being adopted into ${topology.name}`, "vedette adopt HOST:PORT");
+async function requireExternalMaster({ runtime, topology }: Context): Promise<ExternalMaster> {
+  const externalMaster = await runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (externalMaster !== null) return externalMaster;
+  throw createRefusalError(`no server is being adopted into ${topology.name}`, "vedette adopt HOST:PORT");
 }

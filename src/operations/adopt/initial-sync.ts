@@ -1,32 +1,35 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
-import { askInfo } from "../../redis/client.ts";
-import { replicationInfo, statsInfo } from "../../redis/info.ts";
-import type { Guest } from "../../runtimes/notes.ts";
+import { queryInfo } from "../../redis/client.ts";
+import { getReplicationInfo, getStatsInfo } from "../../redis/info.ts";
+import type { ExternalMaster } from "../../runtimes/notes.ts";
 import { awaitCluster } from "../actions/await-cluster.ts";
 import type { Context } from "../context.ts";
-import { enter } from "./server.ts";
-import { nameOf } from "./why-not.ts";
+import { connectWithClusterCredentials } from "./server.ts";
+import { formatHostPort } from "./why-not.ts";
 
 /** Each full resync can fork the source and transfers all its data. */
 const MAX_FULL_RESYNCS_PER_NODE = 3;
-const POLL_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
 /** The nodes cannot synchronize with the adopted server, and retry until they are detached from it. */
-export class InitialSyncFailed extends VedetteError {}
+export class InitialSyncError extends VedetteError {}
 
 /** Returns how many full resyncs the adopted server has served since it started. */
-export async function countFullResyncs(ctx: Context, guest: Guest): Promise<number> {
-  return (await readSource(ctx, guest)).fullResyncs;
+export async function countFullResyncs(ctx: Context, externalMaster: ExternalMaster): Promise<number> {
+  return (await readSourceSyncStatus(ctx, externalMaster)).fullResyncs;
 }
 
 /** `isSaving`: a replica is waiting for the RDB that the adopted server is writing. */
-async function readSource(ctx: Context, guest: Guest): Promise<{ fullResyncs: number; isSaving: boolean }> {
-  const redis = await enter(ctx, guest);
-  const info = await askInfo(redis, "default").finally(() => redis.close());
+async function readSourceSyncStatus(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<{ fullResyncs: number; isSaving: boolean }> {
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  const info = await queryInfo(redis, "default").finally(() => redis.close());
   return {
-    fullResyncs: statsInfo(info).fullResyncs ?? 0,
-    isSaving: replicationInfo(info).replicas.some(({ state }) => state === "wait_bgsave"),
+    fullResyncs: getStatsInfo(info).fullResyncs ?? 0,
+    isSaving: getReplicationInfo(info).replicas.some(({ state }) => state === "wait_bgsave"),
   };
 }
 
@@ -39,7 +42,7 @@ async function readSource(ctx: Context, guest: Guest): Promise<{ fullResyncs: nu
  */
 export async function awaitInitialSync(
   ctx: Context,
-  guest: Guest,
+  externalMaster: ExternalMaster,
   baseline: number,
   timeoutMs: number,
 ): Promise<void> {
@@ -50,26 +53,26 @@ export async function awaitInitialSync(
   const poll = async () => {
     while (!done.signal.aborted) {
       // A source that is too busy to answer is covered by the timeout.
-      const source = await readSource(ctx, guest).catch(() => null);
+      const source = await readSourceSyncStatus(ctx, externalMaster).catch(() => null);
       if (source !== null) resyncs = source.fullResyncs - baseline;
       if (source?.isSaving === true) pollsWhileSaving++;
-      await ctx.clock.sleep(POLL_MS, done.signal);
+      await ctx.clock.sleep(POLL_INTERVAL_MS, done.signal);
     }
   };
   const polling = poll();
   const { snapshot, missing } = await awaitCluster(ctx, {
-    missing: (seen) => listUnsynchronized(seen).map((node) => `${node} is not in sync`),
-    patienceMs: timeoutMs,
+    missing: (observed) => listUnsynchronized(observed).map((node) => `${node} is not in sync`),
+    stallTimeoutMs: timeoutMs,
     // Without diskless replication the nodes receive nothing until the RDB is complete, which takes minutes for a large data set.
     progress: () => pollsWhileSaving,
-    hopeless: () => resyncs > limit,
-    tell: true,
+    shouldGiveUp: () => resyncs > limit,
+    reportProgress: true,
   }).finally(() => done.abort());
   await polling;
   if (missing.length === 0) return;
   const nodes = listUnsynchronized(snapshot);
-  throw new InitialSyncFailed(
-    `${nodes.join(", ")} did not synchronize with ${nameOf(guest)} in ${resyncs} full resyncs (limit: ${limit})`,
+  throw new InitialSyncError(
+    `${nodes.join(", ")} did not synchronize with ${formatHostPort(externalMaster)} in ${resyncs} full resyncs (limit: ${limit})`,
     {
       next: `find the cause with vedette logs ${nodes[0]} and in the server's log, then run vedette adopt again`,
     },

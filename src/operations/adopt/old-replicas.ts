@@ -1,24 +1,27 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import { explain } from "../../errors.ts";
-import { askInfo, type RedisConnection } from "../../redis/client.ts";
-import { replicationInfo } from "../../redis/info.ts";
-import { userBehind } from "../../redis/peer.ts";
-import type { Guest } from "../../runtimes/notes.ts";
+import { describeError } from "../../errors.ts";
+import { queryInfo, type RedisConnection } from "../../redis/client.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
+import { findServerUid } from "../../redis/peer.ts";
+import type { ExternalMaster } from "../../runtimes/notes.ts";
 import { rewriteConfigFile } from "../actions/config-file.ts";
-import { connectTo, isAddressOf, type Login } from "./server.ts";
-import { nameOf } from "./why-not.ts";
+import { connectToExternalServer, isAddressOf, type ExternalCredentials } from "./server.ts";
+import { formatHostPort } from "./why-not.ts";
 
-type OldReplica = NonNullable<Guest["replicas"]>[number];
+type OldReplica = NonNullable<ExternalMaster["replicas"]>[number];
 
 /** Reads what a rollback must restore on each replica of the old server. The priority is null if the replica cannot be queried. */
-export function readReplicas(replicas: readonly Address[], login: Login): Promise<OldReplica[]> {
+export function readOldReplicaStates(
+  replicas: readonly Address[],
+  login: ExternalCredentials,
+): Promise<OldReplica[]> {
   return Promise.all(
     replicas.map(async ({ host, port }) => {
-      const replica = { host, port, owner: await userBehind({ host, port }).catch(() => null) };
-      const info = await withReplica(replica, login, (redis) => askInfo(redis, "replication")).catch(
+      const replica = { host, port, owner: await findServerUid({ host, port }).catch(() => null) };
+      const info = await withReplica(replica, login, (redis) => queryInfo(redis, "replication")).catch(
         () => null,
       );
-      return { ...replica, priority: info === null ? null : replicationInfo(info).priority };
+      return { ...replica, priority: info === null ? null : getReplicationInfo(info).priority };
     }),
   );
 }
@@ -30,24 +33,28 @@ export function readReplicas(replicas: readonly Address[], login: Login): Promis
  * @param isFinal also restore `replica-priority`, which the operator had to set to 0 for the switchover
  * @returns one message for each replica that could not be restored
  */
-export async function restoreReplicas(guest: Guest, login: Login, isFinal: boolean): Promise<string[]> {
+export async function restoreOldReplicas(
+  externalMaster: ExternalMaster,
+  login: ExternalCredentials,
+  isFinal: boolean,
+): Promise<string[]> {
   const problems: string[] = [];
-  for (const replica of guest.replicas ?? []) {
+  for (const replica of externalMaster.replicas ?? []) {
     const priority = isFinal ? replica.priority : null;
     try {
-      await withReplica(replica, login, (redis) => restoreReplica(redis, guest, priority));
+      await withReplica(replica, login, (redis) => restoreReplica(redis, externalMaster, priority));
       if (isFinal && priority === null)
         problems.push(
-          `the original replica-priority of ${nameOf(replica)} is unknown: check it with CONFIG GET replica-priority there`,
+          `the original replica-priority of ${formatHostPort(replica)} is unknown: check it with CONFIG GET replica-priority there`,
         );
     } catch (error) {
       const commands = [
-        `REPLICAOF ${guest.host} ${guest.port}`,
+        `REPLICAOF ${externalMaster.host} ${externalMaster.port}`,
         ...(priority === null ? [] : [`CONFIG SET replica-priority ${priority}`]),
         "CONFIG REWRITE",
       ];
       problems.push(
-        `the replica ${nameOf(replica)} was not restored (${explain(error)}): run ${commands.join(", ")} there`,
+        `the replica ${formatHostPort(replica)} was not restored (${describeError(error)}): run ${commands.join(", ")} there`,
       );
     }
   }
@@ -59,7 +66,7 @@ async function restoreReplica(
   server: Address,
   priority: number | null,
 ): Promise<void> {
-  const { role, masterHost, masterPort } = replicationInfo(await askInfo(redis, "replication"));
+  const { role, masterHost, masterPort } = getReplicationInfo(await queryInfo(redis, "replication"));
   if (role !== "replica") throw new Error("it is a master now, and REPLICAOF would discard its writes");
   if (!(await isAddressOf(server, masterHost, masterPort)))
     await redis.call("REPLICAOF", server.host, server.port);
@@ -69,9 +76,9 @@ async function restoreReplica(
 
 async function withReplica<T>(
   replica: Omit<OldReplica, "priority">,
-  login: Login,
+  login: ExternalCredentials,
   use: (redis: RedisConnection) => Promise<T>,
 ): Promise<T> {
-  const redis = await connectTo(replica, login);
+  const redis = await connectToExternalServer(replica, login);
   return use(redis).finally(() => redis.close());
 }

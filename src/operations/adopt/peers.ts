@@ -1,17 +1,17 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import type { Refusal } from "../../cluster/view.ts";
+import type { OperationRefusal } from "../../cluster/view.ts";
 import { UsageError } from "../../errors.ts";
-import { sameAddress, toldHost } from "../../topology/names.ts";
-import { nameOf } from "./why-not.ts";
+import { isSameAddress, parseReportedHost } from "../../topology/names.ts";
+import { formatHostPort } from "./why-not.ts";
 
 /** The Sentinels and replicas of the server that is being adopted. */
-export interface Peers {
+export interface AdoptionPeers {
   sentinels: readonly Address[];
   replicas: readonly Address[];
 }
 
 /** A Sentinel as described by a hello message. Any client of the server can forge one. */
-export interface Hello extends Address {
+export interface SentinelHello extends Address {
   /** Its name for the master. */
   master: string;
   /** The config epoch that it knows. */
@@ -19,7 +19,7 @@ export interface Hello extends Address {
 }
 
 /** An attacker can announce any number of addresses; a message lists at most this many. */
-const MAX_LISTED = 10;
+const MAX_LISTED_ADDRESSES = 10;
 
 /**
  * Parses the value of `--sentinels` or `--replicas`: `HOST:PORT`, separated by commas.
@@ -38,7 +38,7 @@ export function parseAddressList(option: string, text: string | undefined): Addr
 }
 
 /** Parses a message on `__sentinel__:hello` (sentinelSendHello); null if it is malformed. */
-export function parseHello(message: string): Hello | null {
+export function parseHello(message: string): SentinelHello | null {
   // ip, port, run id, current epoch, master name, master ip, master port, config epoch
   const fields = message.split(",");
   const [host, port, , , master = "", , , epoch = ""] = fields;
@@ -49,13 +49,13 @@ export function parseHello(message: string): Hello | null {
 }
 
 function toAddress(hostText: string | undefined, portText = ""): Address | null {
-  const [host, port] = [toldHost(hostText), Number(portText)];
+  const [host, port] = [parseReportedHost(hostText), Number(portText)];
   return host !== null && /^\d+$/.test(portText) && port > 0 && port <= 65_535 ? { host, port } : null;
 }
 
 /** Whether the list has this address, spelled the same way. */
 export function hasAddress(list: readonly Address[], address: Address): boolean {
-  return list.some((each) => sameAddress(each, address));
+  return list.some((candidate) => isSameAddress(candidate, address));
 }
 
 /**
@@ -66,13 +66,17 @@ export function hasAddress(list: readonly Address[], address: Address): boolean 
  *
  * @param reported the addresses that the server and its Sentinels report, without the cluster's own nodes
  */
-export function checkPeersNamed(reported: Peers, named: Peers): Refusal | null {
+export function checkPeersNamed(reported: AdoptionPeers, named: AdoptionPeers): OperationRefusal | null {
   const unnamed = (["sentinels", "replicas"] as const)
-    .map((kind) => ({ kind, addresses: reported[kind].filter((each) => !hasAddress(named[kind], each)) }))
+    .map((kind) => ({
+      kind,
+      addresses: reported[kind].filter((candidate) => !hasAddress(named[kind], candidate)),
+    }))
     .filter(({ addresses }) => addresses.length > 0);
   if (unnamed.length === 0) return null;
   const lists = unnamed.map(
-    ({ kind, addresses }) => `${kind === "sentinels" ? "Sentinels" : kind} at ${formatList(addresses)}`,
+    ({ kind, addresses }) =>
+      `${kind === "sentinels" ? "Sentinels" : kind} at ${formatAddressList(addresses)}`,
   );
   const options = unnamed.map(({ kind }) => `--${kind} HOST:PORT,...`);
   return {
@@ -85,17 +89,17 @@ export function checkPeersNamed(reported: Peers, named: Peers): Refusal | null {
 export function checkSentinelsAnnounced(
   announced: readonly Address[],
   named: readonly Address[],
-): Refusal | null {
-  const missing = named.filter((each) => !hasAddress(announced, each));
+): OperationRefusal | null {
+  const missing = named.filter((candidate) => !hasAddress(announced, candidate));
   if (missing.length === 0) return null;
   return {
-    reason: `no Sentinel announces itself there as ${formatList(missing)}`,
+    reason: `no Sentinel announces itself there as ${formatAddressList(missing)}`,
     next: "name only running Sentinels in --sentinels, by the address that each announces",
   };
 }
 
-function formatList(addresses: readonly Address[]): string {
-  const names = [...new Set(addresses.map(nameOf))];
-  const more = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : "";
-  return names.slice(0, MAX_LISTED).join(", ") + more;
+function formatAddressList(addresses: readonly Address[]): string {
+  const names = [...new Set(addresses.map(formatHostPort))];
+  const more = names.length > MAX_LISTED_ADDRESSES ? ` and ${names.length - MAX_LISTED_ADDRESSES} more` : "";
+  return names.slice(0, MAX_LISTED_ADDRESSES).join(", ") + more;
 }

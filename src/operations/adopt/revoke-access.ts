@@ -1,57 +1,60 @@
 import * as z from "zod";
-import { untouched, VedetteError } from "../../errors.ts";
-import { listTopologyUsers, passwordHash } from "../../runtimes/auth-lines.ts";
-import type { Lease, Note } from "../../runtimes/cluster-store.ts";
-import { GUEST } from "../../runtimes/notes.ts";
-import { ROTATION, type RotationRecord } from "../../runtimes/rotation-record.ts";
-import { allNodes, nodeAt, type ClusterNode } from "../../topology/model.ts";
-import type { User } from "../../topology/users.ts";
-import { setUsers, userCommand } from "../actions/set-settings.ts";
-import { askNode, withNode, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { SETTLE_DEADLINE_MS } from "../plans/plan-up.ts";
-import { run } from "../run/runner.ts";
+import { createRefusalError, VedetteError } from "../../errors.ts";
+import { listTopologyUsers, formatPasswordHashRule } from "../../runtimes/auth-lines.ts";
+import type { Lease, StateRecord } from "../../runtimes/cluster-store.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../runtimes/notes.ts";
+import { ROTATION_RECORD, type RotationRecord } from "../../runtimes/rotation-record.ts";
+import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../topology/model.ts";
+import type { AclUser } from "../../topology/users.ts";
+import { setNodeUsers, buildSetUserCommand } from "../actions/set-settings.ts";
+import { queryNode, withNode, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
+import { SETTLE_TIMEOUT_MS } from "../plans/plan-up.ts";
+import { runSteps } from "../run/runner.ts";
 import {
   beginInternalRotation,
   completeInternalRotation,
-  finishRotationVerb,
-  type Rotation,
+  finishRotationOperation,
+  type RotationOptions,
   type RotationState,
 } from "../security/rotate.ts";
-import { askWhere, type Verb } from "../verb.ts";
-import type { EndReport } from "./end-report.ts";
+import { createImpactPrompt, type Operation } from "../verb.ts";
+import type { AdoptionReport } from "./end-report.ts";
 import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
-import { nameOf } from "./why-not.ts";
+import { formatHostPort } from "./why-not.ts";
 
 // A replica runs every command in its master's stream without an ACL check, and the adopted server receives the cluster's internal
 // passwords. This module takes that access away when the adoption ends.
 
 /** Per node, the users that were not in the topology before the adoption. Stored as a secret because it has password hashes. */
-const SAVED_USERS: Note<Record<string, string[][]>> = {
+const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
   name: "secrets/users-before-adoption",
-  shape: z.record(z.string(), z.array(z.array(z.string()))),
+  schema: z.record(z.string(), z.array(z.array(z.string()))),
 };
 
 /** Not `replication`: closing the replicas' links could make the master refuse writes (min-replicas-to-write). */
-const USERS_TO_DISCONNECT: readonly User[] = ["operator", "sentinel", "backup"];
+const USERS_TO_DISCONNECT: readonly AclUser[] = ["operator", "sentinel", "backup"];
 
 /** Refuses while a password rotation is unfinished, because ending an adoption starts another one. */
-export async function assertNoRotation({ runtime }: Context, doing: string): Promise<void> {
-  if ((await runtime.store.read(ROTATION)) !== null)
-    throw untouched(`${doing}: a password rotation is in progress`, "vedette rotate finish, then retry");
+export async function assertNoRotation({ runtime }: Context, action: string): Promise<void> {
+  if ((await runtime.store.read(ROTATION_RECORD)) !== null)
+    throw createRefusalError(
+      `${action}: a password rotation is in progress`,
+      "vedette rotate finish, then retry",
+    );
 }
 
 /** Records the users that the operator has created by hand. Call it before any node replicates from the old server. */
-export async function saveUsers(ctx: Context): Promise<void> {
+export async function saveUnmanagedUsers(ctx: Context): Promise<void> {
   const saved: Record<string, string[][]> = {};
-  for (const node of allNodes(ctx.topology)) {
+  for (const node of listAllNodes(ctx.topology)) {
     // The password of `default` follows the topology, unless an ACL file defines that user.
     const hasAclFile = node.directives.some(({ name }) => name === "aclfile");
     const managed = [...(hasAclFile ? [] : ["default"]), ...listManagedUsers(ctx, node)];
-    const users = parseAclList(await askNode(ctx, node, "ACL", "LIST"));
+    const users = parseAclList(await queryNode(ctx, node, "ACL", "LIST"));
     saved[node.id] = users.filter(([name = ""]) => !managed.includes(name));
   }
-  await ctx.runtime.store.write(SAVED_USERS, saved);
+  await ctx.runtime.store.write(SAVED_USERS_RECORD, saved);
 }
 
 /**
@@ -81,49 +84,58 @@ export async function beginRevocation(ctx: Context): Promise<string[]> {
  *
  * @param reopen returns a context with the current secrets
  */
-export async function completeRevocation(reopen: () => Context): Promise<EndReport> {
+export async function completeRevocation(reopen: () => Context): Promise<AdoptionReport> {
   const initial = reopen();
   const { store } = initial.runtime;
-  const report: EndReport = { problems: [], warnings: [] };
+  const report: AdoptionReport = { problems: [], warnings: [] };
   if (!(await isRevocationDue(initial))) return report;
-  const rotation = await store.read(ROTATION);
+  const rotation = await store.read(ROTATION_RECORD);
   const afterRetire = async (lease: Lease) => {
     const ctx = reopen();
     // The old passwords were valid until now, and a connection outlives the password that opened it.
-    for (const node of allNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
+    for (const node of listAllNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
     report.warnings = await resetUsers(ctx);
-    await run(ctx, "adopt", lease, [{ do: "await", condition: "settled", patienceMs: SETTLE_DEADLINE_MS }]);
+    await runSteps(ctx, "adopt", lease, [
+      { do: "await", condition: "settled", patienceMs: SETTLE_TIMEOUT_MS },
+    ]);
     report.problems = await findForeignAddresses(ctx);
   };
-  if (rotation?.endsAdoption === true) await completeInternalRotation(rotation, { reopen, afterRetire });
-  await store.write(SAVED_USERS, null);
+  if (rotation?.endsAdoption === true)
+    await completeInternalRotation(rotation, { reloadContext: reopen, afterRetire });
+  await store.write(SAVED_USERS_RECORD, null);
   return report;
 }
 
 /** `vedette rotate finish`: resumes a rotation. If the rotation ends an adoption, also revokes the old server's remaining access. */
-export const finishRotationOrRevocationVerb: Verb<
-  Rotation,
+export const finishRotationOrRevocationOperation: Operation<
+  RotationOptions,
   RotationRecord,
-  { state: RotationState } & EndReport
+  { state: RotationState } & AdoptionReport
 > = {
   propose: async (ctx, request, isShown) => {
-    const { plan } = await finishRotationVerb.propose(ctx, request, isShown);
+    const { plan } = await finishRotationOperation.propose(ctx, request, isShown);
     const isRevocation = plan.endsAdoption === true && (await isRevocationDue(ctx));
     return {
       plan,
-      question: askWhere(isRevocation ? await previewUserReset(ctx) : [], "Finish the rotation?"),
+      question: createImpactPrompt(isRevocation ? await previewUserReset(ctx) : [], "Finish the rotation?"),
     };
   },
   run: async (ctx, request, record, signal) => {
     if (record.endsAdoption === true && (await isRevocationDue(ctx)))
-      return { state: "finished", ...(await completeRevocation(request.reopen)) };
-    return { ...(await finishRotationVerb.run(ctx, request, record, signal)), problems: [], warnings: [] };
+      return { state: "finished", ...(await completeRevocation(request.reloadContext)) };
+    return {
+      ...(await finishRotationOperation.run(ctx, request, record, signal)),
+      problems: [],
+      warnings: [],
+    };
   },
 };
 
 /** While the old server is still recorded, the adoption has not ended: the command that ends it starts the revocation. */
 async function isRevocationDue({ runtime: { store } }: Context): Promise<boolean> {
-  return (await store.read(GUEST)) === null && (await store.read(SAVED_USERS)) !== null;
+  return (
+    (await store.read(EXTERNAL_MASTER_RECORD)) === null && (await store.read(SAVED_USERS_RECORD)) !== null
+  );
 }
 
 function listManagedUsers({ topology, secrets }: Context, node: ClusterNode): string[] {
@@ -133,7 +145,7 @@ function listManagedUsers({ topology, secrets }: Context, node: ClusterNode): st
 /** Describes the users that ending the adoption would remove or restore, for the confirmation. Skips unreachable nodes. */
 export async function previewUserReset(ctx: Context): Promise<string[]> {
   const resets = await Promise.all(
-    allNodes(ctx.topology).map((node) => readUserReset(ctx, node).catch(() => null)),
+    listAllNodes(ctx.topology).map((node) => readUserReset(ctx, node).catch(() => null)),
   );
   const names = resets.flatMap((reset) => [
     ...(reset?.remove ?? []),
@@ -146,30 +158,30 @@ export async function previewUserReset(ctx: Context): Promise<string[]> {
 }
 
 async function readUserReset(ctx: Context, node: ClusterNode): Promise<UserReset> {
-  const saved = (await ctx.runtime.store.read(SAVED_USERS))?.[node.id] ?? [];
+  const saved = (await ctx.runtime.store.read(SAVED_USERS_RECORD))?.[node.id] ?? [];
   const password = ctx.secrets.passwords?.application;
   // Without `auth: acl` the topology has no line for `default`, as which Vedette logs in.
   const defaultUser = [
     "default",
     "on",
-    password === undefined ? "nopass" : passwordHash(password),
+    password === undefined ? "nopass" : formatPasswordHashRule(password),
     "~*",
     "&*",
     "+@all",
   ];
-  const current = parseAclList(await askNode(ctx, node, "ACL", "LIST"));
+  const current = parseAclList(await queryNode(ctx, node, "ACL", "LIST"));
   return planUserReset(current, listManagedUsers(ctx, node), [...saved, defaultUser]);
 }
 
 /** Returns one warning for each user outside the topology that was removed or restored. */
 async function resetUsers(ctx: Context): Promise<string[]> {
   const warnings = new Set<string>();
-  for (const node of allNodes(ctx.topology)) {
+  for (const node of listAllNodes(ctx.topology)) {
     try {
       const { remove, restore } = await readUserReset(ctx, node);
-      if (remove.length > 0) await askNode(ctx, node, "ACL", "DELUSER", ...remove);
-      for (const user of restore) await askNode(ctx, node, ...userCommand(user));
-      await setUsers(ctx, node.id);
+      if (remove.length > 0) await queryNode(ctx, node, "ACL", "DELUSER", ...remove);
+      for (const user of restore) await queryNode(ctx, node, ...buildSetUserCommand(user));
+      await setNodeUsers(ctx, node.id);
       for (const name of remove)
         warnings.add(`removed the user ${name}, which was created during the adoption`);
       for (const [name] of restore)
@@ -193,11 +205,11 @@ async function disconnectInternalUsers(ctx: Context, node: ClusterNode): Promise
 
 /** The Sentinels log in to every peer and replica that they know, so a foreign one has received the new `sentinel` password. */
 async function findForeignAddresses(ctx: Context): Promise<string[]> {
-  const { sentinels } = await look(ctx);
+  const { sentinels } = await observeCluster(ctx);
   const foreign = sentinels
     .flatMap(({ peers, replicas }) => [...peers, ...replicas])
-    .filter(({ host, port }) => port > 0 && nodeAt(ctx.topology, host, port) === null);
-  return [...new Set(foreign.map(nameOf))].map(
+    .filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
+  return [...new Set(foreign.map(formatHostPort))].map(
     (address) =>
       `the Sentinels still log in to ${address}, which is not part of the cluster: stop it, then run vedette reset --all and vedette rotate password`,
   );

@@ -1,29 +1,39 @@
 import { lookup } from "node:dns/promises";
 import type { Address } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
-import type { Access } from "../../redis/access.ts";
-import { connect, askInfo, type RedisConnection } from "../../redis/client.ts";
-import { keyspaceInfo, memoryInfo, replicationInfo } from "../../redis/info.ts";
-import { userBehind } from "../../redis/peer.ts";
-import { authLines } from "../../runtimes/auth-lines.ts";
-import { GUEST, GUEST_LOGIN, type Guest } from "../../runtimes/notes.ts";
-import { isIp } from "../../topology/names.ts";
+import type { ConnectionCredentials } from "../../redis/access.ts";
+import { connect, queryInfo, type RedisConnection } from "../../redis/client.ts";
+import { getKeyspaceInfo, getMemoryInfo, getReplicationInfo } from "../../redis/info.ts";
+import { findServerUid } from "../../redis/peer.ts";
+import { renderAuthLines } from "../../runtimes/auth-lines.ts";
+import {
+  EXTERNAL_MASTER_RECORD,
+  EXTERNAL_MASTER_LOGIN_RECORD,
+  type ExternalMaster,
+} from "../../runtimes/notes.ts";
+import { isIpAddress } from "../../topology/names.ts";
 import { readErrorBaseline } from "../actions/replication-errors.ts";
-import { ASK_DEADLINE_MS, withGuest, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { admissionTo, admitting, dismissing, obeyed, usersOf } from "./users-there.ts";
-import { nameOf, type ServerSeen } from "./why-not.ts";
-import { totalOf } from "../backup/manifest.ts";
+import { QUERY_TIMEOUT_MS, withExternalMasterOwner, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
+import {
+  planAccessGrant,
+  buildGrantCommands,
+  buildRevokeCommands,
+  callAllOrThrow,
+  listUsersToGrant,
+} from "./users-there.ts";
+import { formatHostPort, type ExternalMasterStatus } from "./why-not.ts";
+import { sumKeyCounts } from "../backup/manifest.ts";
 
 /** How somebody gets into the server that is to be adopted. */
-export type Login = Pick<Access, "username" | "password">;
+export type ExternalCredentials = Pick<ConnectionCredentials, "username" | "password">;
 
 /** `HOST:PORT` with an address in the place of a name: replicas and Sentinels tell of addresses. */
-export async function resolveServer(text: string): Promise<Address> {
+export async function resolveServerAddress(text: string): Promise<Address> {
   const [, name = "", port = ""] = /^\[?([^\]]+)\]?:(\d+)$/.exec(text) ?? [];
   if (name === "" || Number(port) < 1 || Number(port) > 65_535)
     throw new VedetteError(`adopting ${text}: that is no HOST:PORT`, { next: "vedette adopt 10.0.0.5:6379" });
-  if (isIp(name)) return { host: name, port: Number(port) };
+  if (isIpAddress(name)) return { host: name, port: Number(port) };
   try {
     return { host: (await lookup(name, { family: 4 })).address, port: Number(port) };
   } catch (cause) {
@@ -48,30 +58,38 @@ export async function isAddressOf(
  *
  * @throws RedisError if the server is unreachable, rejects the login, or has another owner
  */
-export function connectTo(
+export function connectToExternalServer(
   { host, port, owner }: Address & { owner?: number | null | undefined },
-  { username, password }: Login,
+  { username, password }: ExternalCredentials,
 ): Promise<RedisConnection> {
   const owners = owner == null ? {} : { owners: [owner] };
-  return connect({ host, port, username, password, ...owners, deadlineMs: 3 * ASK_DEADLINE_MS });
+  return connect({ host, port, username, password, ...owners, timeoutMs: 3 * QUERY_TIMEOUT_MS });
 }
 
 /** The same as ourselves, and only where it is that server: another user may have its port by now. */
-export async function enter(ctx: Context, guest: Guest): Promise<RedisConnection> {
-  const { access } = await withGuest(ctx);
-  return connect({ ...access, host: guest.host, port: guest.port, deadlineMs: 3 * ASK_DEADLINE_MS });
+export async function connectWithClusterCredentials(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<RedisConnection> {
+  const { access } = await withExternalMasterOwner(ctx);
+  return connect({
+    ...access,
+    host: externalMaster.host,
+    port: externalMaster.port,
+    timeoutMs: 3 * QUERY_TIMEOUT_MS,
+  });
 }
 
-export async function examineServer(
+export async function inspectExternalMaster(
   redis: RedisConnection,
-): Promise<Omit<ServerSeen, "watchedAs" | "watchers">> {
-  const info = await askInfo(redis, "everything");
-  const { masterHost, masterPort } = replicationInfo(info);
+): Promise<Omit<ExternalMasterStatus, "monitoredAs" | "sentinelCount">> {
+  const info = await queryInfo(redis, "everything");
+  const { masterHost, masterPort } = getReplicationInfo(info);
   return {
     isCluster: info.get("cluster")?.get("cluster_enabled") === "1",
-    follows: masterHost === null || masterPort === null ? null : { host: masterHost, port: masterPort },
-    keys: keyspaceInfo(info),
-    bytes: memoryInfo(info).usedBytes,
+    replicaOf: masterHost === null || masterPort === null ? null : { host: masterHost, port: masterPort },
+    keys: getKeyspaceInfo(info),
+    bytes: getMemoryInfo(info).usedBytes,
   };
 }
 
@@ -80,51 +98,55 @@ export async function examineServer(
  *
  * @throws VedetteError where it would not let us in
  */
-export async function noteServer(
+export async function recordExternalMaster(
   ctx: Context,
   redis: RedisConnection,
   server: Address,
-  peers: Pick<Guest, "sentinels" | "replicas">,
-  login: Login,
-): Promise<Guest> {
-  const admission = await admissionTo(redis, nameOf(server), usersOf(ctx, "redis"));
-  const guest: Guest = {
+  peers: Pick<ExternalMaster, "sentinels" | "replicas">,
+  login: ExternalCredentials,
+): Promise<ExternalMaster> {
+  const grant = await planAccessGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
+  const externalMaster: ExternalMaster = {
     ...server,
-    ...admission,
+    ...grant,
     since: ctx.clock.now(),
-    priority: (await settingOf(redis, "replica-priority")) ?? "100",
-    owner: await userBehind(server),
+    priority: (await getConfigValue(redis, "replica-priority")) ?? "100",
+    owner: await findServerUid(server),
     copied: false,
     ...peers,
     errorBaseline: await readErrorBaseline(redis),
   };
   const { store } = ctx.runtime;
-  const masteruser = (await settingOf(redis, "masteruser")) ?? "";
-  const masterauth = (await settingOf(redis, "masterauth")) ?? "";
-  await store.write(GUEST_LOGIN, { masteruser, masterauth, ...login });
-  await store.write(GUEST, guest);
-  return guest;
+  const masteruser = (await getConfigValue(redis, "masteruser")) ?? "";
+  const masterauth = (await getConfigValue(redis, "masterauth")) ?? "";
+  await store.write(EXTERNAL_MASTER_LOGIN_RECORD, { masteruser, masterauth, ...login });
+  await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
+  return externalMaster;
 }
 
-export async function forgetServer({ runtime: { store } }: Context): Promise<void> {
-  await store.write(GUEST, null);
-  await store.write(GUEST_LOGIN, null);
+export async function deleteExternalMasterRecords({ runtime: { store } }: Context): Promise<void> {
+  await store.write(EXTERNAL_MASTER_RECORD, null);
+  await store.write(EXTERNAL_MASTER_LOGIN_RECORD, null);
 }
 
-async function settingOf(redis: RedisConnection, name: string): Promise<string | null> {
-  const told = await redis.call("CONFIG", "GET", name);
-  return Array.isArray(told) && told[1] !== undefined ? String(told[1]) : null;
+async function getConfigValue(redis: RedisConnection, name: string): Promise<string | null> {
+  const reply = await redis.call("CONFIG", "GET", name);
+  return Array.isArray(reply) && reply[1] !== undefined ? String(reply[1]) : null;
 }
 
 /**
  * The logins that the server needs so that our nodes and Sentinels get in, and it gets in to them once it copies them: the users of vedette.yaml
  * beside its own, by the hashes of their passwords. Its own users and clients notice nothing.
  */
-export async function admit(ctx: Context, redis: RedisConnection, guest: Guest): Promise<void> {
-  const lines = authLines(ctx.topology, ctx.topology.redis.nodes[0], ctx.secrets);
+export async function grantAccessOnExternalMaster(
+  ctx: Context,
+  redis: RedisConnection,
+  externalMaster: ExternalMaster,
+): Promise<void> {
+  const lines = renderAuthLines(ctx.topology, ctx.topology.redis.nodes[0], ctx.secrets);
   const settings = lines.filter(({ name }) => name === "masteruser" || name === "masterauth");
-  await obeyed(redis, [
-    ...admitting(usersOf(ctx, "redis"), guest),
+  await callAllOrThrow(redis, [
+    ...buildGrantCommands(listUsersToGrant(ctx, "redis"), externalMaster),
     ...settings.map(({ name, args: [value = ""] }) => ["CONFIG", "SET", name, value]),
     // It is to be a way back, and nobody's next master.
     ["CONFIG", "SET", "replica-priority", "0"],
@@ -132,25 +154,32 @@ export async function admit(ctx: Context, redis: RedisConnection, guest: Guest):
 }
 
 /** Takes back what `admit` has set. */
-export async function dismiss(ctx: Context, redis: RedisConnection, guest: Guest): Promise<void> {
-  const before = await ctx.runtime.store.read(GUEST_LOGIN);
-  await obeyed(redis, [
-    ["CONFIG", "SET", "replica-priority", guest.priority],
-    ["CONFIG", "SET", "masteruser", before?.masteruser ?? ""],
-    ["CONFIG", "SET", "masterauth", before?.masterauth ?? ""],
-    ...dismissing(usersOf(ctx, "redis"), guest),
+export async function restoreExternalMasterSettings(
+  ctx: Context,
+  redis: RedisConnection,
+  externalMaster: ExternalMaster,
+): Promise<void> {
+  const original = await ctx.runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD);
+  await callAllOrThrow(redis, [
+    ["CONFIG", "SET", "replica-priority", externalMaster.priority],
+    ["CONFIG", "SET", "masteruser", original?.masteruser ?? ""],
+    ["CONFIG", "SET", "masterauth", original?.masterauth ?? ""],
+    ...buildRevokeCommands(listUsersToGrant(ctx, "redis"), externalMaster),
   ]);
 }
 
 /** How many keys the old server and the cluster hold. Clients go on writing: it is for a person to compare. */
-export interface KeysOfBoth {
-  there: number;
-  here: number;
+export interface AdoptionKeyCounts {
+  external: number;
+  cluster: number;
 }
 
-export async function countKeys(ctx: Context, guest: Guest): Promise<KeysOfBoth> {
-  const redis = await enter(ctx, guest);
-  const there = await examineServer(redis).finally(() => redis.close());
-  const [first] = (await look(ctx)).nodes;
-  return { there: totalOf(there.keys), here: totalOf(first?.keys ?? {}) };
+export async function countAdoptionKeys(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<AdoptionKeyCounts> {
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  const externalStatus = await inspectExternalMaster(redis).finally(() => redis.close());
+  const [first] = (await observeCluster(ctx)).nodes;
+  return { external: sumKeyCounts(externalStatus.keys), cluster: sumKeyCounts(first?.keys ?? {}) };
 }

@@ -31,9 +31,9 @@ export function planUserReset(
   for (const user of current) {
     const [name = ""] = user;
     if (managed.includes(name)) continue;
-    const wanted = expected.find(([each]) => each === name);
-    if (wanted === undefined) reset.remove.push(name);
-    else if (normalize(wanted) !== normalize(user)) reset.restore.push(wanted);
+    const desired = expected.find(([expectedName]) => expectedName === name);
+    if (desired === undefined) reset.remove.push(name);
+    else if (normalize(desired) !== normalize(user)) reset.restore.push(desired);
   }
   return reset;
 }

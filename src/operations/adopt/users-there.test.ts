@@ -1,52 +1,52 @@
 import { expect, it } from "vitest";
 import type { RedisConnection } from "../../redis/client.ts";
-import { passwordHash } from "../../runtimes/auth-lines.ts";
-import { USERS } from "../../topology/users.ts";
-import { admissionTo, admitting, dismissing } from "./users-there.ts";
+import { formatPasswordHashRule } from "../../runtimes/auth-lines.ts";
+import { ACL_USERS } from "../../topology/users.ts";
+import { planAccessGrant, buildGrantCommands, buildRevokeCommands } from "./users-there.ts";
 
-const hash = (password: string) => passwordHash(password).slice(1);
-const ours = USERS.map((name) => ({
+const hash = (password: string) => formatPasswordHashRule(password).slice(1);
+const clusterUsers = ACL_USERS.map((name) => ({
   name: "user",
-  args: [name, "on", passwordHash(`ours of ${name}`), "+@all"],
+  args: [name, "on", formatPasswordHashRule(`ours of ${name}`), "+@all"],
 }));
 
 /** A server with these users, by their passwords. */
-function serverWith(passwords: Record<string, string>): RedisConnection {
-  const call = async (_: string, what: string, user = "") =>
-    what === "USERS"
+function createFakeServer(passwords: Record<string, string>): RedisConnection {
+  const call = async (_: string, subcommand: string, user = "") =>
+    subcommand === "USERS"
       ? ["default", ...Object.keys(passwords)]
       : ["flags", ["on"], "passwords", [hash(passwords[user] ?? "")], "commands", "+@all"];
   return { call } as unknown as RedisConnection;
 }
 
 it("gives a server that knows none of them all users, and takes them back", async () => {
-  const admission = await admissionTo(serverWith({ shop: "x" }), "old", ours);
-  expect(admission).toEqual({ users: [...USERS], shared: [] });
-  expect(admitting(ours, admission)[0]).toEqual([
+  const grant = await planAccessGrant(createFakeServer({ shop: "x" }), "old", clusterUsers);
+  expect(grant).toEqual({ users: [...ACL_USERS], shared: [] });
+  expect(buildGrantCommands(clusterUsers, grant)[0]).toEqual([
     "ACL",
     "SETUSER",
     "operator",
     "reset",
     "on",
-    passwordHash("ours of operator"),
+    formatPasswordHashRule("ours of operator"),
     "+@all",
   ]);
-  expect(dismissing(ours, admission)).toEqual([["ACL", "DELUSER", ...USERS]]);
+  expect(buildRevokeCommands(clusterUsers, grant)).toEqual([["ACL", "DELUSER", ...ACL_USERS]]);
 });
 
 it("leaves a cluster of Vedette's its users, who get another password for as long as it lasts", async () => {
-  const theirs = Object.fromEntries(USERS.map((name) => [name, `theirs of ${name}`]));
-  const there = serverWith({ ...theirs, application: "ours of application" });
-  const admission = await admissionTo(there, "old", ours);
+  const existingPasswords = Object.fromEntries(ACL_USERS.map((name) => [name, `theirs of ${name}`]));
+  const server = createFakeServer({ ...existingPasswords, application: "ours of application" });
+  const grant = await planAccessGrant(server, "old", clusterUsers);
   // Whose password is the same is none of our business.
-  expect(admission).toEqual({ users: [], shared: USERS.filter((name) => name !== "application") });
-  expect(admitting(ours, admission)).toContainEqual([
+  expect(grant).toEqual({ users: [], shared: ACL_USERS.filter((name) => name !== "application") });
+  expect(buildGrantCommands(clusterUsers, grant)).toContainEqual([
     "ACL",
     "SETUSER",
     "backup",
-    passwordHash("ours of backup"),
+    formatPasswordHashRule("ours of backup"),
   ]);
-  expect(dismissing(ours, admission)).toContainEqual([
+  expect(buildRevokeCommands(clusterUsers, grant)).toContainEqual([
     "ACL",
     "SETUSER",
     "backup",
@@ -55,7 +55,7 @@ it("leaves a cluster of Vedette's its users, who get another password for as lon
 });
 
 it("refuses one where somebody else has such a name", async () => {
-  await expect(admissionTo(serverWith({ backup: "x" }), "old", ours)).rejects.toThrow(
+  await expect(planAccessGrant(createFakeServer({ backup: "x" }), "old", clusterUsers)).rejects.toThrow(
     "old has a user named backup already",
   );
 });

@@ -1,71 +1,74 @@
-import type { Refusal } from "../../cluster/view.ts";
+import type { OperationRefusal } from "../../cluster/view.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { isBridged, nodeAt, type Topology } from "../../topology/model.ts";
+import { usesBridgeNetwork, findNodeByAddress, type Topology } from "../../topology/model.ts";
 import { isLoopback } from "../../topology/names.ts";
-import { totalOf } from "../backup/manifest.ts";
+import { sumKeyCounts } from "../backup/manifest.ts";
 
 /** A Redis that is to be adopted, as it tells of itself. */
-export interface ServerSeen {
+export interface ExternalMasterStatus {
   isCluster: boolean;
   /** The server that it copies; null for a master. */
-  follows: Address | null;
+  replicaOf: Address | null;
   /** Its name among the Sentinels that watch it; null where none does. */
-  watchedAs: string | null;
+  monitoredAs: string | null;
   /** How many do. */
-  watchers: number;
+  sentinelCount: number;
   keys: Record<string, number>;
   bytes: number | null;
 }
 
-export const nameOf = ({ host, port }: Address) => `${host}:${port}`;
-export const keysOf = (count: number) => `${count} ${count === 1 ? "key" : "keys"}`;
+export const formatHostPort = ({ host, port }: Address) => `${host}:${port}`;
+export const formatKeyCount = (count: number) => `${count} ${count === 1 ? "key" : "keys"}`;
 
 /**
  * Why this server cannot be adopted into this cluster as it is.
  *
  * @param isBegun it was begun before, so that the cluster may hold its keys, and watch it
  */
-export function whyNot(
+export function checkAdoptionPreconditions(
   topology: Topology,
   snapshot: Snapshot,
   server: Address,
-  seen: ServerSeen,
-  isBegun: boolean,
-): Refusal | null {
+  status: ExternalMasterStatus,
+  isResumed: boolean,
+): OperationRefusal | null {
   const { name, security, sentinel } = topology;
-  const own = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
-  const held = totalOf(own?.keys ?? {});
-  if (nodeAt(topology, server.host, server.port) !== null)
+  const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
+  const keyCount = sumKeyCounts(master?.keys ?? {});
+  if (findNodeByAddress(topology, server.host, server.port) !== null)
     return { reason: `it is a node of ${name}`, next: "vedette switchover makes another node master" };
-  if (held > 0 && !isBegun)
+  if (keyCount > 0 && !isResumed)
     return {
-      reason: `${name} holds ${keysOf(held)}, which would have to go`,
+      reason: `${name} holds ${formatKeyCount(keyCount)}, which would have to go`,
       next: `vedette backup, then vedette flush-all; or a cluster of its own`,
     };
-  if (seen.follows !== null)
-    return { reason: `it copies ${nameOf(seen.follows)}`, next: `vedette adopt ${nameOf(seen.follows)}` };
-  if (seen.isCluster)
+  if (status.replicaOf !== null)
+    return {
+      reason: `it copies ${formatHostPort(status.replicaOf)}`,
+      next: `vedette adopt ${formatHostPort(status.replicaOf)}`,
+    };
+  if (status.isCluster)
     return {
       reason: "it is a node of Redis Cluster, which needs no Sentinel",
       next: "vedette restore takes its dump.rdb",
     };
-  if (seen.watchedAs !== null && seen.watchedAs !== name)
+  if (status.monitoredAs !== null && status.monitoredAs !== name)
     return {
-      reason: `Sentinels watch it as ${seen.watchedAs}, by which clients ask for it, and this cluster is ${name}`,
-      next: `vedette clean, then name: ${seen.watchedAs} in vedette.yaml, vedette up, and this again`,
+      reason: `Sentinels watch it as ${status.monitoredAs}, by which clients ask for it, and this cluster is ${name}`,
+      next: `vedette clean, then name: ${status.monitoredAs} in vedette.yaml, vedette up, and this again`,
     };
   // Together with ours they would have a majority without them, and may not reach the nodes.
-  if (seen.watchers > sentinel.nodes.length)
+  if (status.sentinelCount > sentinel.nodes.length)
     return {
-      reason: `${seen.watchers} Sentinels watch it, and would outvote the ${sentinel.nodes.length} of ${name}`,
-      next: `sentinel.count: ${seen.watchers} in vedette.yaml, vedette up, and this again`,
+      reason: `${status.sentinelCount} Sentinels watch it, and would outvote the ${sentinel.nodes.length} of ${name}`,
+      next: `sentinel.count: ${status.sentinelCount} in vedette.yaml, vedette up, and this again`,
     };
   if (security.tls !== null)
     return {
       reason: "the nodes speak TLS alone, and it could not copy them",
       next: "switch security.tls on afterwards",
     };
-  if (isBridged(topology) && isLoopback(server.host))
+  if (usesBridgeNetwork(topology) && isLoopback(server.host))
     return {
       reason: "the nodes are in containers, and do not reach what listens on this machine's loopback address",
       next: "have it listen on the machine's own address, too, and adopt it by that",

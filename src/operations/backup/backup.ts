@@ -4,22 +4,22 @@ import { Readable } from "node:stream";
 import type { Snapshot as ClusterSnapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
-import { assertCan, withoutOwnOperation } from "../preconditions.ts";
-import { requireNode, exclusively, tellHistory, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { take, type BackupRequest, type Job, type Taken } from "./take.ts";
+import { assertOperationAllowed, withoutOwnOperation } from "../preconditions.ts";
+import { requireNode, withTaskLock, appendHistory, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
+import { saveAndStoreSnapshot, type BackupRequest, type BackupJob, type StoredSnapshot } from "./take.ts";
 import type { BackupProgress } from "./snapshot.ts";
-import { compareWithLast } from "./kept/falls.ts";
-import { nameOfOrigin, ownMark } from "./kept/owner.ts";
-import { totalOf, manifestText, type BackupManifest } from "./manifest.ts";
-import { prove, type Proved } from "./proof/prove.ts";
-import { assertRoom } from "./room.ts";
+import { pinBackupsOnKeyDrop } from "./kept/falls.ts";
+import { formatOriginName, getClusterOrigin } from "./kept/owner.ts";
+import { sumKeyCounts, serializeManifest, type BackupManifest } from "./manifest.ts";
+import { verifyNewBackup, type NewBackupVerification } from "./proof/prove.ts";
+import { assertSpaceForBackup } from "./room.ts";
 import { withWorkDir } from "../../runtimes/work-dir.ts";
-import { askedSource, chooseSource } from "./source.ts";
+import { getRequestedBackupSource, chooseBackupSource } from "./source.ts";
 import type { BackupStore } from "./store/store.ts";
 
 /** Another save may replace the file before we have it, and on a slow network a write may come between. */
-const TRIES = 5;
+const MAX_SNAPSHOT_ATTEMPTS = 5;
 
 /**
  * Saves the whole data set, stores it, and proves by loading it that it holds what its source held.
@@ -29,80 +29,82 @@ const TRIES = 5;
  * it for the nodes' own settings: then they would not start again either. Does not hold the operation lease: a long backup
  * keeps nobody from restarting nodes.
  */
-export async function backup(
+export async function createBackup(
   ctx: Context,
   request: BackupRequest,
   signal: AbortSignal,
   onProgress: (progress: BackupProgress) => void = () => {},
 ): Promise<BackupManifest> {
-  const doing = `backing up ${ctx.topology.name}`;
-  const seen = await look(ctx);
-  const snapshot = request.underLease === true ? withoutOwnOperation(seen) : seen;
-  assertCan(ctx, snapshot, { operation: "backup" }, doing);
-  const { node, source } = sourceOf(ctx, snapshot, request.from, doing);
-  ctx.report(`taken from ${source.node}: ${source.why}`);
-  return exclusively(ctx, "backup", async () => {
-    const origin = await ownMark(ctx);
-    await request.store.prepare(nameOfOrigin({ cluster: ctx.topology.name, origin }));
+  const action = `backing up ${ctx.topology.name}`;
+  const observed = await observeCluster(ctx);
+  const snapshot = request.holdsLease === true ? withoutOwnOperation(observed) : observed;
+  assertOperationAllowed(ctx, snapshot, { operation: "backup" }, action);
+  const { node, source } = resolveSourceNode(ctx, snapshot, request.from, action);
+  ctx.report(`taken from ${source.node}: ${source.reason}`);
+  return withTaskLock(ctx, "backup", async () => {
+    const origin = await getClusterOrigin(ctx);
+    await request.store.prepare(formatOriginName({ cluster: ctx.topology.name, origin }));
     return withWorkDir(ctx.topology, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;
-      const job = { ctx, doing, origin, node, source, epoch, request, rdb, signal, onProgress };
-      const { manifest, notLoadable } = await make(job);
-      await remember(ctx, manifest, request.store);
-      await compareWithLast(ctx, request.store, manifest);
-      if (notLoadable !== null) throw keptAs(manifest, notLoadable);
+      const job = { ctx, action, origin, node, source, epoch, request, rdb, signal, onProgress };
+      const { manifest, notLoadable } = await takeVerifiedBackup(job);
+      await appendBackupHistory(ctx, manifest, request.store);
+      await pinBackupsOnKeyDrop(ctx, request.store, manifest);
+      if (notLoadable !== null) throw createUnverifiedBackupError(manifest, notLoadable);
       return manifest;
     });
   });
 }
 
-function sourceOf(ctx: Context, snapshot: ClusterSnapshot, from: NodeId | null, doing: string) {
+function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, from: NodeId | null, action: string) {
   if (from !== null) requireNode(ctx.topology, from);
-  const source = from === null ? chooseSource(snapshot) : askedSource(snapshot, from);
+  const source = from === null ? chooseBackupSource(snapshot) : getRequestedBackupSource(snapshot, from);
   const node = source === null ? null : requireNode(ctx.topology, source.node);
   if (source !== null && node?.kind === "redis") return { node, source };
-  const why = from === null ? "there is no node to take it from" : `${from} has no whole data set now`;
-  throw new VedetteError(`${doing}: ${why}`, { next: "vedette status" });
+  const reason = from === null ? "there is no node to take it from" : `${from} has no whole data set now`;
+  throw new VedetteError(`${action}: ${reason}`, { next: "vedette status" });
 }
 
-async function make(job: Job): Promise<{ manifest: BackupManifest } & Pick<Proved, "notLoadable">> {
-  const { ctx, node, request, signal, doing } = job;
-  const begun = ctx.clock.monotonic();
-  await assertRoom(ctx, node, request.store, doing);
+async function takeVerifiedBackup(
+  job: BackupJob,
+): Promise<{ manifest: BackupManifest } & Pick<NewBackupVerification, "notLoadable">> {
+  const { ctx, node, request, signal, action } = job;
+  const startedAt = ctx.clock.monotonic();
+  await assertSpaceForBackup(ctx, node, request.store, action);
   for (let attempt = 1; ; attempt += 1) {
-    const taken = await take(job);
-    let whole = false;
+    const saved = await saveAndStoreSnapshot(job);
+    let isComplete = false;
     try {
-      const proved = await prove(job, taken);
-      if (proved === null && attempt < TRIES) continue;
-      if (proved === null) throw anotherState(doing, node);
-      const manifest = manifestOf(job, taken, proved, Math.round(ctx.clock.monotonic() - begun));
+      const verification = await verifyNewBackup(job, saved);
+      if (verification === null && attempt < MAX_SNAPSHOT_ATTEMPTS) continue;
+      if (verification === null) throw createSnapshotMismatchError(action, node);
+      const manifest = buildManifest(job, saved, verification, Math.round(ctx.clock.monotonic() - startedAt));
       signal.throwIfAborted();
-      whole = await describe(job, manifest);
-      if (whole) return { manifest, notLoadable: proved.notLoadable };
+      isComplete = await storeManifest(job, manifest);
+      if (isComplete) return { manifest, notLoadable: verification.notLoadable };
     } finally {
-      if (!whole) await request.store.delete(taken.stored.file);
+      if (!isComplete) await request.store.delete(saved.stored.file);
       await rm(job.rdb, { force: true });
     }
   }
 }
 
 /** False when another cluster, whose files have other endings, has taken the name in the same second. */
-async function describe({ request, signal }: Job, manifest: BackupManifest): Promise<boolean> {
-  const text = Buffer.from(manifestText(manifest));
-  const cluster = nameOfOrigin(manifest);
+async function storeManifest({ request, signal }: BackupJob, manifest: BackupManifest): Promise<boolean> {
+  const text = Buffer.from(serializeManifest(manifest));
+  const cluster = formatOriginName(manifest);
   return request.store.create(`${manifest.id}.json`, Readable.from([text]), { cluster, signal });
 }
 
-function manifestOf(
-  { ctx, origin, source: { node, role, lagBytes }, node: { host, port }, epoch }: Job,
-  { snapshot, stored, durationsMs }: Taken,
-  { verified }: Proved,
+function buildManifest(
+  { ctx, origin, source: { node, role, lagBytes }, node: { host, port }, epoch }: BackupJob,
+  { snapshot, stored, durationsMs }: StoredSnapshot,
+  { verified }: NewBackupVerification,
   total: number,
 ): BackupManifest {
   const { compression, recipients } = ctx.topology.backup;
-  const isOpen = recipients.length === 0;
+  const isUnencrypted = recipients.length === 0;
   const { time, version, memoryBytes, databases, expected } = snapshot;
   return {
     schema: 2,
@@ -111,14 +113,14 @@ function manifestOf(
     origin,
     time: new Date(time).toISOString(),
     compression,
-    encryption: isOpen ? null : "age",
+    encryption: isUnencrypted ? null : "age",
     redisVersion: version,
     memoryBytes,
     databases,
     epoch,
     source: { node, host, port, role, lagBytes },
     // Names of keys may be secrets themselves (`session:TOKEN`), and this is read by whoever can read the store.
-    expected: isOpen ? expected : { ...expected, samples: [] },
+    expected: isUnencrypted ? expected : { ...expected, samples: [] },
     fall: null,
     released: false,
     verified,
@@ -126,27 +128,31 @@ function manifestOf(
   };
 }
 
-function anotherState(doing: string, node: RedisNode): VedetteError {
+function createSnapshotMismatchError(action: string, node: RedisNode): VedetteError {
   return new VedetteError(
-    `${doing}: each time ${node.id} had another state in its file than the one it told`,
+    `${action}: each time ${node.id} had another state in its file than the one it told`,
     {
       next: `look at its \`save\` settings (does it save all the time?), or take it from another node with --from`,
     },
   );
 }
 
-function keptAs({ id }: BackupManifest, { message, next }: VedetteError): VedetteError {
+function createUnverifiedBackupError({ id }: BackupManifest, { message, next }: VedetteError): VedetteError {
   return new VedetteError(`${message}; it is kept as ${id}, not verified`, { next });
 }
 
-async function remember(ctx: Context, manifest: BackupManifest, store: BackupStore): Promise<void> {
+async function appendBackupHistory(
+  ctx: Context,
+  manifest: BackupManifest,
+  store: BackupStore,
+): Promise<void> {
   const { id, bytes, source, epoch, durationsMs, verified, expected } = manifest;
-  const how = verified === null ? "not verified" : verified.ok ? "verified" : "NOT GOOD";
-  await tellHistory(ctx, {
+  const status = verified === null ? "not verified" : verified.ok ? "verified" : "NOT GOOD";
+  await appendHistory(ctx, {
     kind: "backup",
     node: source.node,
     epoch,
-    cause: `${id} to ${store.place}: ${totalOf(expected.keys)} keys, ${bytes} bytes, ${how}`,
+    cause: `${id} to ${store.place}: ${sumKeyCounts(expected.keys)} keys, ${bytes} bytes, ${status}`,
     durationsMs,
     by: "vedette backup",
   });

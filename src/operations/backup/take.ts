@@ -1,15 +1,15 @@
 import { rm } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { nameOfOrigin } from "./kept/owner.ts";
-import { nameOfTime, type BackupManifest } from "./manifest.ts";
-import { Meter, through } from "./packing/meter.ts";
-import { isPacked, pack, suffix } from "./packing/packing.ts";
-import { isTaken, type BackupStore } from "./store/store.ts";
-import { saveOn, type Snapshot, type SaveJob } from "./snapshot.ts";
-import { heldDir } from "../../runtimes/node-data.ts";
+import { formatOriginName } from "./kept/owner.ts";
+import { formatTimestampedId, type BackupManifest } from "./manifest.ts";
+import { ChecksumStream, pipeWithCleanup } from "./packing/meter.ts";
+import { isCompressedOrEncrypted, encodeBackupStream, getEncodingSuffix } from "./packing/packing.ts";
+import { isStoreNameTaken, type BackupStore } from "./store/store.ts";
+import { startBackgroundSave, type RdbSnapshot, type SaveJob } from "./snapshot.ts";
+import { getPinnedFilesDir } from "../../runtimes/node-data.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import type { Origin } from "../../runtimes/origin.ts";
+import type { BackupOrigin } from "../../runtimes/origin.ts";
 import type { BackupSource } from "./source.ts";
 
 export interface BackupRequest {
@@ -19,13 +19,13 @@ export interface BackupRequest {
   /** Every key is read for the digest, instead of some. */
   full: boolean;
   /** The caller has the operation lease himself. */
-  underLease?: boolean;
+  holdsLease?: boolean;
 }
 
 /** One backup under way. */
-export interface Job extends SaveJob {
+export interface BackupJob extends SaveJob {
   /** Null in a cluster that was brought up before there were any. */
-  origin: Origin | null;
+  origin: BackupOrigin | null;
   source: BackupSource;
   epoch: number | null;
   request: BackupRequest;
@@ -34,66 +34,67 @@ export interface Job extends SaveJob {
 }
 
 /** The backup as it is in the store, under its final name. */
-type Stored = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
+type StoredBackupData = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
 
-export interface Taken {
-  snapshot: Snapshot;
-  stored: Stored;
+export interface StoredSnapshot {
+  snapshot: RdbSnapshot;
+  stored: StoredBackupData;
   durationsMs: { snapshot: number; store: number };
 }
 
 /** The RDB that a node saves is stored while it is written; then the file is brought here, to be proved. */
-export async function take(job: Job): Promise<Taken> {
+export async function saveAndStoreSnapshot(job: BackupJob): Promise<StoredSnapshot> {
   const { ctx, node, rdb } = job;
   const { data } = ctx.runtime;
-  const failed = new AbortController();
-  const signal = AbortSignal.any([job.signal, failed.signal]);
-  const begun = ctx.clock.monotonic();
-  const since = (from: number) => Math.round(ctx.clock.monotonic() - from);
-  const asked = ctx.clock.now();
-  const save = await saveOn({ ...job, signal });
+  const abortController = new AbortController();
+  const signal = AbortSignal.any([job.signal, abortController.signal]);
+  const startedAt = ctx.clock.monotonic();
+  const getElapsedMs = (from: number) => Math.round(ctx.clock.monotonic() - from);
+  const requestedAt = ctx.clock.now();
+  const save = await startBackgroundSave({ ...job, signal });
   let snapshotMs: number | null = null;
-  const ended = save.ended.then(() => (snapshotMs = since(begun)));
-  ended.catch((error: unknown) => failed.abort(error));
-  const isOver = () => snapshotMs !== null;
-  const saving: Saving = { node: node.id, since: asked, file: save.snapshot.file, isOver, signal };
+  const finished = save.finished.then(() => (snapshotMs = getElapsedMs(startedAt)));
+  finished.catch((error: unknown) => abortController.abort(error));
+  const isFinished = () => snapshotMs !== null;
+  const saving: SaveInProgress = { node: node.id, requestedAt, file: save.snapshot.file, isFinished, signal };
   try {
-    const path = await holdFile(ctx, saving);
-    const open = () => Readable.from(growing(ctx, saving, path), { objectMode: false });
-    const stored = await store({ ...job, signal }, save.snapshot.time, open, isOver);
-    const snapshotEnd = await ended;
-    const storeMs = since(begun) - snapshotEnd;
+    const path = await linkRdbFile(ctx, saving);
+    const open = () => Readable.from(tailFile(ctx, saving, path), { objectMode: false });
+    const stored = await storeRdb({ ...job, signal }, save.snapshot.time, open, isFinished);
+    const snapshotEnd = await finished;
+    const storeMs = getElapsedMs(startedAt) - snapshotEnd;
     await rm(rdb, { force: true });
     await data.fetch(node.id, path, rdb);
     return { snapshot: save.snapshot, stored, durationsMs: { snapshot: snapshotEnd, store: storeMs } };
   } catch (error) {
-    failed.abort(error);
-    await ended.catch(() => {});
-    throw job.signal.aborted ? job.signal.reason : (failed.signal.reason ?? error);
+    abortController.abort(error);
+    await finished.catch(() => {});
+    throw job.signal.aborted ? job.signal.reason : (abortController.signal.reason ?? error);
   } finally {
-    await data.release(node.id, "backup", null).catch(() => {}); // a node that is gone keeps it until the next one
+    await data.unpinFiles(node.id, "backup", null).catch(() => {}); // a node that is gone keeps it until the next one
   }
 }
 
 /** Under the first name that is free in this second. */
-async function store(
-  { ctx, origin, request, signal, onProgress }: Job,
+async function storeRdb(
+  { ctx, origin, request, signal, onProgress }: BackupJob,
   time: number,
   open: () => Readable,
   isSaved: () => boolean,
-): Promise<Stored> {
+): Promise<StoredBackupData> {
   const { backup: packing, name } = ctx.topology;
-  const cluster = nameOfOrigin({ cluster: name, origin });
+  const cluster = formatOriginName({ cluster: name, origin });
   for (let attempt = 1; ; attempt += 1) {
-    const id = nameOfTime("dump", time, attempt);
-    const file = `${id}.rdb${suffix(packing)}`;
-    if (await isTaken(request.store, `${id}.json`)) continue;
-    const plain = new Meter((done) => {
+    const id = formatTimestampedId("dump", time, attempt);
+    const file = `${id}.rdb${getEncodingSuffix(packing)}`;
+    if (await isStoreNameTaken(request.store, `${id}.json`)) continue;
+    const plain = new ChecksumStream((done) => {
       if (isSaved()) onProgress({ phase: "storing", done, total: 0, unit: "bytes" });
     });
-    const content = through(open(), plain);
-    const packed = isPacked(packing) ? new Meter() : plain;
-    const stored = packed === plain ? plain : through(await pack(content, packing), packed);
+    const content = pipeWithCleanup(open(), plain);
+    const packed = isCompressedOrEncrypted(packing) ? new ChecksumStream() : plain;
+    const stored =
+      packed === plain ? plain : pipeWithCleanup(await encodeBackupStream(content, packing), packed);
     if (!(await request.store.create(file, stored, { cluster, signal }))) {
       stored.destroy();
       continue;
@@ -109,17 +110,17 @@ async function store(
 }
 
 /** Between two looks at a file that grows: ms. */
-const LOOK_EVERY_MS = 20;
+const POLL_INTERVAL_MS = 20;
 
 /** The RDB that a node is writing. */
-interface Saving {
+interface SaveInProgress {
   node: NodeId;
   /** Wall clock ms at which the save was asked for. */
-  since: number;
+  requestedAt: number;
   /** The name that the file has in the end, below the data directory. */
   file: string;
   /** Whether the save is over: then the file is whole. */
-  isOver: () => boolean;
+  isFinished: () => boolean;
   signal: AbortSignal;
 }
 
@@ -129,46 +130,49 @@ interface Saving {
  * A child of the server writes `temp-PID.rdb` from its beginning to its end, and renames it (rdb.c, rdbSave); the next save
  * replaces it. Whether it was the file of this save shows in what it holds.
  */
-async function holdFile(ctx: Context, { node, since, file, isOver, signal }: Saving): Promise<string> {
+async function linkRdbFile(
+  ctx: Context,
+  { node, requestedAt, file, isFinished, signal }: SaveInProgress,
+): Promise<string> {
   const { data } = ctx.runtime;
-  await data.release(node, "backup", null);
+  await data.unpinFiles(node, "backup", null);
   for (let failures = 0; ;) {
     signal.throwIfAborted();
-    const last = isOver();
+    const isLastAttempt = isFinished();
     const temporary = (await data.list(node, "."))
-      .filter(({ name, changedMs }) => /^temp-\d+\.rdb$/.test(name) && changedMs >= since - 1_000)
-      .toSorted((a, b) => b.changedMs - a.changedMs)[0];
-    const name = temporary?.name ?? (last ? file : null);
+      .filter(({ name, modifiedAtMs }) => /^temp-\d+\.rdb$/.test(name) && modifiedAtMs >= requestedAt - 1_000)
+      .toSorted((a, b) => b.modifiedAtMs - a.modifiedAtMs)[0];
+    const name = temporary?.name ?? (isLastAttempt ? file : null);
     try {
       if (name !== null) {
-        await data.hold(node, "backup", name);
-        return `${heldDir("backup")}/${name}`;
+        await data.pinFile(node, "backup", name);
+        return `${getPinnedFilesDir("backup")}/${name}`;
       }
     } catch (error) {
       // It was renamed in between.
-      failures += last ? 1 : 0;
+      failures += isLastAttempt ? 1 : 0;
       if (failures > 2) throw error;
     }
-    await ctx.clock.sleep(LOOK_EVERY_MS, signal);
+    await ctx.clock.sleep(POLL_INTERVAL_MS, signal);
   }
 }
 
 /** The bytes of a held file as it grows: what is stored meanwhile need not be read again afterwards. */
-async function* growing(
+async function* tailFile(
   ctx: Context,
-  { node, isOver, signal }: Saving,
+  { node, isFinished, signal }: SaveInProgress,
   path: string,
 ): AsyncGenerator<Buffer> {
-  for (let at = 0; ;) {
+  for (let offset = 0; ;) {
     signal.throwIfAborted();
-    const last = isOver();
-    const before = at;
-    for await (const chunk of await ctx.runtime.data.read(node, path, at)) {
-      at += (chunk as Buffer).length;
+    const isLastRead = isFinished();
+    const previousOffset = offset;
+    for await (const chunk of await ctx.runtime.data.read(node, path, offset)) {
+      offset += (chunk as Buffer).length;
       yield chunk as Buffer;
     }
-    if (at > before) continue;
-    if (last) return;
-    await ctx.clock.sleep(LOOK_EVERY_MS, signal);
+    if (offset > previousOffset) continue;
+    if (isLastRead) return;
+    await ctx.clock.sleep(POLL_INTERVAL_MS, signal);
   }
 }

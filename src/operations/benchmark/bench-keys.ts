@@ -1,52 +1,59 @@
 import { VedetteError } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
-import { BENCH_PREFIX, benchKey, keyspace, type BenchSettings } from "./benchmark-plan.ts";
+import {
+  BENCHMARK_KEY_PREFIX,
+  formatBenchmarkKey,
+  getBenchmarkKeyspaceSize,
+  type BenchmarkSettings,
+} from "./benchmark-plan.ts";
 
-const BATCH = 500;
+const BATCH_SIZE = 500;
 const SCAN_COUNT = 1_000;
 /** A SCAN may pass over a data set of any size; each of its steps is short. */
-const STEP_DEADLINE_MS = 5_000;
+const STEP_TIMEOUT_MS = 5_000;
 /** How long replicas may take to have the keys that they are going to be read from: ms. */
-const REPLICATION_DEADLINE_MS = 10_000;
+const REPLICATION_TIMEOUT_MS = 10_000;
 
 /** Writes every key that GET may ask for, so that what is measured are hits, and waits until `replicas` have them. */
-export async function seedKeys(
+export async function seedBenchmarkKeys(
   redis: RedisConnection,
-  settings: BenchSettings,
+  settings: BenchmarkSettings,
   replicas: number,
 ): Promise<void> {
   const value = "x".repeat(settings.dataSize);
-  const count = keyspace(settings);
-  for (let from = 0; from < count; from += BATCH) {
-    const numbers = Array.from({ length: Math.min(BATCH, count - from) }, (_, at) => from + at);
-    const replies = await redis.callAll(
-      numbers.map((number) => ["SET", benchKey(number), value] as const),
-      STEP_DEADLINE_MS,
+  const count = getBenchmarkKeyspaceSize(settings);
+  for (let from = 0; from < count; from += BATCH_SIZE) {
+    const numbers = Array.from({ length: Math.min(BATCH_SIZE, count - from) }, (_, index) => from + index);
+    const replies = await redis.callPipelined(
+      numbers.map((number) => ["SET", formatBenchmarkKey(number), value] as const),
+      STEP_TIMEOUT_MS,
     );
-    const refused = replies.find((reply) => reply instanceof Error);
-    if (refused !== undefined) throw new VedetteError("writing the benchmark's keys", { cause: refused });
+    const failure = replies.find((reply) => reply instanceof Error);
+    if (failure !== undefined) throw new VedetteError("writing the benchmark's keys", { cause: failure });
   }
   if (replicas === 0) return;
-  const waited = REPLICATION_DEADLINE_MS + STEP_DEADLINE_MS;
-  const reached = Number(await redis.callWithin(waited, "WAIT", replicas, REPLICATION_DEADLINE_MS));
-  if (reached >= replicas) return;
+  const timeoutMs = REPLICATION_TIMEOUT_MS + STEP_TIMEOUT_MS;
+  const acknowledged = Number(
+    await redis.callWithTimeout(timeoutMs, "WAIT", replicas, REPLICATION_TIMEOUT_MS),
+  );
+  if (acknowledged >= replicas) return;
   throw new VedetteError(
-    `writing the benchmark's keys: after ${REPLICATION_DEADLINE_MS / 1000} s only ${reached} of ${replicas} replicas have them`,
+    `writing the benchmark's keys: after ${REPLICATION_TIMEOUT_MS / 1000} s only ${acknowledged} of ${replicas} replicas have them`,
     { next: "type `vedette status` to see which replica lags, or leave --replicas out" },
   );
 }
 
 /** Deletes every key of this and of earlier benchmarks; returns how many there were. */
-export async function cleanKeys(redis: RedisConnection): Promise<number> {
+export async function deleteBenchmarkKeys(redis: RedisConnection): Promise<number> {
   let cursor = "0";
   let deleted = 0;
   do {
-    const scan = ["MATCH", `${BENCH_PREFIX}*`, "COUNT", SCAN_COUNT] as const;
-    const reply = await redis.callWithin(STEP_DEADLINE_MS, "SCAN", cursor, ...scan);
+    const scan = ["MATCH", `${BENCHMARK_KEY_PREFIX}*`, "COUNT", SCAN_COUNT] as const;
+    const reply = await redis.callWithTimeout(STEP_TIMEOUT_MS, "SCAN", cursor, ...scan);
     const [next, keys] = Array.isArray(reply) ? (reply as unknown[]) : [];
     cursor = typeof next === "string" ? next : "0";
-    const found = Array.isArray(keys) ? keys.map(String) : [];
-    if (found.length > 0) deleted += Number(await redis.callWithin(STEP_DEADLINE_MS, "UNLINK", ...found));
+    const batch = Array.isArray(keys) ? keys.map(String) : [];
+    if (batch.length > 0) deleted += Number(await redis.callWithTimeout(STEP_TIMEOUT_MS, "UNLINK", ...batch));
   } while (cursor !== "0");
   return deleted;
 }

@@ -1,44 +1,44 @@
 import { randomBytes } from "node:crypto";
-import { explain, VedetteError } from "../../errors.ts";
-import { askInfo, type RedisConnection } from "../../redis/client.ts";
+import { describeError, VedetteError } from "../../errors.ts";
+import { queryInfo, type RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
-import { assertCan, namedMaster } from "../preconditions.ts";
-import { cleanKeys, seedKeys } from "./bench-keys.ts";
+import { assertOperationAllowed, requireSnapshotMaster } from "../preconditions.ts";
+import { deleteBenchmarkKeys, seedBenchmarkKeys } from "./bench-keys.ts";
 import {
-  commandOf,
-  estimateBytes,
-  keyspace,
-  parseCsv,
-  trafficBytes,
-  BENCH_PREFIX,
-  BENCH_TESTS,
-  type BenchFigures,
-  type BenchSettings,
-  type BenchTest,
+  buildBenchmarkCommand,
+  estimateBenchmarkMemory,
+  getBenchmarkKeyspaceSize,
+  parseBenchmarkCsv,
+  estimateBenchmarkTraffic,
+  BENCHMARK_KEY_PREFIX,
+  BENCHMARK_TESTS,
+  type BenchmarkMetrics,
+  type BenchmarkSettings,
+  type BenchmarkTest,
 } from "./benchmark-plan.ts";
-import { withNode, exclusively, type Context } from "../context.ts";
-import { look, requireMaster } from "../look.ts";
-import { assertRoom } from "../inspect/memory-headroom.ts";
-import type { Program } from "../../runtimes/runtime.ts";
-import { runProgram } from "../programs.ts";
+import { withNode, withTaskLock, type Context } from "../context.ts";
+import { observeCluster, requireMaster } from "../look.ts";
+import { assertMemoryHeadroom } from "../inspect/memory-headroom.ts";
+import type { BinaryInvocation } from "../../runtimes/runtime.ts";
+import { runBinary } from "../programs.ts";
 
-export interface Benchmark {
+export interface BenchmarkReport {
   cluster: string;
   master: NodeId;
-  settings: BenchSettings;
-  results: BenchResult[];
+  settings: BenchmarkSettings;
+  results: BenchmarkTestResult[];
   /** Keys of the benchmark that were deleted afterwards. */
   cleaned: number;
 }
 
-export interface BenchResult extends BenchFigures {
+export interface BenchmarkTestResult extends BenchmarkMetrics {
   node: NodeId;
   role: "master" | "replica";
-  test: BenchTest;
+  test: BenchmarkTest;
 }
 
 /** For each command of the clean-up; also the patience with a master that was just driven to its limit: ms. */
-const BUSY_DEADLINE_MS = 10_000;
+const BUSY_TIMEOUT_MS = 10_000;
 
 /**
  * Drives the master, and for reads the replicas, with redis-benchmark.
@@ -46,132 +46,163 @@ const BUSY_DEADLINE_MS = 10_000;
  * Writes only keys with the benchmark's own prefix, only on the master, and only when there is room for them; they
  * are deleted afterwards, also after a failure or when `signal` aborts.
  */
-export async function benchmark(
+export async function runBenchmark(
   ctx: Context,
-  settings: BenchSettings,
+  settings: BenchmarkSettings,
   signal: AbortSignal,
-): Promise<Benchmark> {
-  const doing = `benchmarking ${ctx.topology.name}`;
-  const snapshot = await look(ctx);
-  assertCan(ctx, snapshot, { operation: "benchmark" }, doing);
-  const master = namedMaster(ctx, snapshot, doing);
+): Promise<BenchmarkReport> {
+  const action = `benchmarking ${ctx.topology.name}`;
+  const snapshot = await observeCluster(ctx);
+  assertOperationAllowed(ctx, snapshot, { operation: "benchmark" }, action);
+  const master = requireSnapshotMaster(ctx, snapshot, action);
   const replicas = settings.replicas
     ? ctx.topology.redis.nodes.filter((node) =>
-        snapshot.nodes.some((seen) => seen.node === node.id && seen.role === "replica" && seen.link === "up"),
+        snapshot.nodes.some(
+          (status) => status.node === node.id && status.role === "replica" && status.link === "up",
+        ),
       )
     : [];
   if (settings.replicas && replicas.length === 0) {
-    throw new VedetteError(`${doing}: no replica has a link to the master`, { next: "leave --replicas out" });
+    throw new VedetteError(`${action}: no replica has a link to the master`, {
+      next: "leave --replicas out",
+    });
   }
-  const program = await ctx.runtime.program("redis-benchmark");
-  return exclusively(ctx, "benchmark", async () => {
-    await withNode(ctx, master, (redis) => assertFits(redis, settings, doing), BUSY_DEADLINE_MS);
-    const measured = await measureAndClean({ ctx, settings, signal, program, doing, master, replicas });
+  const program = await ctx.runtime.resolveBinary("redis-benchmark");
+  return withTaskLock(ctx, "benchmark", async () => {
+    await withNode(ctx, master, (redis) => assertBenchmarkFits(redis, settings, action), BUSY_TIMEOUT_MS);
+    const measured = await measureAndClean({ ctx, settings, signal, program, action, master, replicas });
     return { cluster: ctx.topology.name, master: master.id, settings, ...measured };
   });
 }
 
 /** Keys, connections, and what the replication backlog can still take in, must fit beside what is there. */
-async function assertFits(redis: RedisConnection, settings: BenchSettings, doing: string): Promise<void> {
-  const fields = (await askInfo(redis, "replication")).get("replication");
-  const count = (name: string) => Number(fields?.get(name) ?? 0) || 0;
-  const backlog = Math.max(0, count("repl_backlog_size") - count("repl_backlog_histlen"));
-  const bytes = estimateBytes(settings) + Math.min(backlog, trafficBytes(settings));
+async function assertBenchmarkFits(
+  redis: RedisConnection,
+  settings: BenchmarkSettings,
+  action: string,
+): Promise<void> {
+  const fields = (await queryInfo(redis, "replication")).get("replication");
+  const readCount = (name: string) => Number(fields?.get(name) ?? 0) || 0;
+  const backlog = Math.max(0, readCount("repl_backlog_size") - readCount("repl_backlog_histlen"));
+  const bytes = estimateBenchmarkMemory(settings) + Math.min(backlog, estimateBenchmarkTraffic(settings));
   const next = "lower --requests, --data-size or --clients, or leave the list tests (lpush, rpush) out";
-  await assertRoom(redis, bytes, doing, next);
+  await assertMemoryHeadroom(redis, bytes, action, next);
 }
 
-interface Bench {
+interface BenchmarkJob {
   ctx: Context;
-  settings: BenchSettings;
+  settings: BenchmarkSettings;
   signal: AbortSignal;
-  program: Program;
-  doing: string;
+  program: BinaryInvocation;
+  action: string;
   master: RedisNode;
   replicas: RedisNode[];
 }
 
-async function measureAndClean(bench: Bench): Promise<Pick<Benchmark, "results" | "cleaned">> {
-  let results: BenchResult[];
+async function measureAndClean(job: BenchmarkJob): Promise<Pick<BenchmarkReport, "results" | "cleaned">> {
+  let results: BenchmarkTestResult[];
   try {
-    results = await measureAll(bench);
+    results = await measureAll(job);
   } catch (error) {
-    await clean(bench).catch((failure: unknown) => bench.ctx.report(leftBehind(failure)));
+    await cleanUpKeys(job).catch((failure: unknown) => job.ctx.report(formatCleanupWarning(failure)));
     throw error;
   }
-  return { results, cleaned: await clean(bench) };
+  return { results, cleaned: await cleanUpKeys(job) };
 }
 
-async function measureAll(bench: Bench): Promise<BenchResult[]> {
-  const { ctx, settings, master, replicas } = bench;
+async function measureAll(job: BenchmarkJob): Promise<BenchmarkTestResult[]> {
+  const { ctx, settings, master, replicas } = job;
   const { tests } = settings;
   if (tests.includes("get") || replicas.length > 0)
-    await withNode(ctx, master, (redis) => seedKeys(redis, settings, replicas.length), BUSY_DEADLINE_MS);
-  const results = await measureNode(bench, master, "master", tests);
-  for (const replica of replicas) results.push(...(await measureNode(bench, replica, "replica", ["get"])));
+    await withNode(
+      ctx,
+      master,
+      (redis) => seedBenchmarkKeys(redis, settings, replicas.length),
+      BUSY_TIMEOUT_MS,
+    );
+  const results = await measureNode(job, master, "master", tests);
+  for (const replica of replicas) results.push(...(await measureNode(job, replica, "replica", ["get"])));
   return results;
 }
 
 async function measureNode(
-  bench: Bench,
+  job: BenchmarkJob,
   node: RedisNode,
-  role: BenchResult["role"],
-  tests: readonly BenchTest[],
-): Promise<BenchResult[]> {
-  return withLogin(bench.ctx, node, async (login) => {
-    const results: BenchResult[] = [];
+  role: BenchmarkTestResult["role"],
+  tests: readonly BenchmarkTest[],
+): Promise<BenchmarkTestResult[]> {
+  return withBenchmarkUser(job.ctx, node, async (authArgs) => {
+    const results: BenchmarkTestResult[] = [];
     for (const test of tests) {
-      bench.ctx.report(`${test} on ${node.id}`);
-      const doing = `${bench.doing}: ${test} on ${node.id}`;
-      const args = [...argumentsFor(bench, node, login), ...commandOf(test, bench.settings)];
-      const figures = parseCsv(await runProgram(doing, bench.program, args, { signal: bench.signal }));
-      if (figures === null) throw new VedetteError(`${doing}: redis-benchmark printed no figures`);
-      results.push({ node: node.id, role, test, ...figures });
+      job.ctx.report(`${test} on ${node.id}`);
+      const action = `${job.action}: ${test} on ${node.id}`;
+      const args = [...buildBenchmarkArgs(job, node, authArgs), ...buildBenchmarkCommand(test, job.settings)];
+      const metrics = parseBenchmarkCsv(await runBinary(action, job.program, args, { signal: job.signal }));
+      if (metrics === null) throw new VedetteError(`${action}: redis-benchmark printed no figures`);
+      results.push({ node: node.id, role, test, ...metrics });
     }
     return results;
   });
 }
 
-function argumentsFor({ program, settings }: Bench, node: RedisNode, login: string[]): string[] {
-  const { host, port } = program.address(node);
+function buildBenchmarkArgs(
+  { program, settings }: BenchmarkJob,
+  node: RedisNode,
+  authArgs: string[],
+): string[] {
+  const { host, port } = program.getAddress(node);
   const { requests, clients, pipeline } = settings;
-  const load = ["-n", requests, "-c", clients, "-P", pipeline, "-r", keyspace(settings)].map(String);
-  return ["-h", host, "-p", String(port), ...program.tls, ...login, ...load, "--csv"];
+  const load = ["-n", requests, "-c", clients, "-P", pipeline, "-r", getBenchmarkKeyspaceSize(settings)].map(
+    String,
+  );
+  return ["-h", host, "-p", String(port), ...program.tlsArgs, ...authArgs, ...load, "--csv"];
 }
 
 /** On whoever is master by now. */
-async function clean({ ctx, doing }: Bench): Promise<number> {
-  const master = await requireMaster(ctx, `${doing}: cleaning up`);
-  return withNode(ctx, master, cleanKeys, BUSY_DEADLINE_MS);
+async function cleanUpKeys({ ctx, action }: BenchmarkJob): Promise<number> {
+  const master = await requireMaster(ctx, `${action}: cleaning up`);
+  return withNode(ctx, master, deleteBenchmarkKeys, BUSY_TIMEOUT_MS);
 }
 
-function leftBehind(error: unknown): string {
-  return `the benchmark's keys (vedette:bench:*) could not be deleted, the next benchmark will: ${explain(error)}`;
+function formatCleanupWarning(error: unknown): string {
+  return `the benchmark's keys (vedette:bench:*) could not be deleted, the next benchmark will: ${describeError(error)}`;
 }
 
 /** Fixed, so that the next benchmark replaces what a killed one left. */
-const BENCH_USER = "vedette-benchmark";
+const BENCHMARK_USER = "vedette-benchmark";
 
-const BENCH_COMMANDS = [...BENCH_TESTS, "auth", "hello", "select"];
+const BENCHMARK_COMMANDS = [...BENCHMARK_TESTS, "auth", "hello", "select"];
 
 /**
  * Gives redis-benchmark a login of its own. It takes passwords on its command line only, which everybody on the
  * machine can read: so it gets one that is made up for this run, opens nothing but the benchmark's own keys, and
  * is gone afterwards. `use` gets the arguments with which it logs in.
  */
-async function withLogin<T>(ctx: Context, node: RedisNode, use: (login: string[]) => Promise<T>): Promise<T> {
+async function withBenchmarkUser<T>(
+  ctx: Context,
+  node: RedisNode,
+  use: (authArgs: string[]) => Promise<T>,
+): Promise<T> {
   // Without a password there is nothing to hide: redis-benchmark goes in as everybody does.
   if (ctx.access.password === null) return use([]);
-  const acl = (...args: string[]) =>
-    withNode(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_DEADLINE_MS);
+  const runAcl = (...args: string[]) =>
+    withNode(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_TIMEOUT_MS);
   const password = randomBytes(24).toString("hex");
-  const commands = BENCH_COMMANDS.map((command) => `+${command}`);
-  await acl("SETUSER", BENCH_USER, "reset", "on", `>${password}`, `~${BENCH_PREFIX}*`, ...commands);
+  const commands = BENCHMARK_COMMANDS.map((command) => `+${command}`);
+  await runAcl(
+    "SETUSER",
+    BENCHMARK_USER,
+    "reset",
+    "on",
+    `>${password}`,
+    `~${BENCHMARK_KEY_PREFIX}*`,
+    ...commands,
+  );
   try {
-    return await use(["--user", BENCH_USER, "-a", password]);
+    return await use(["--user", BENCHMARK_USER, "-a", password]);
   } finally {
-    await acl("DELUSER", BENCH_USER).catch((error: unknown) =>
-      ctx.report(`the user ${BENCH_USER} is still on ${node.id}: ${explain(error)}`),
+    await runAcl("DELUSER", BENCHMARK_USER).catch((error: unknown) =>
+      ctx.report(`the user ${BENCHMARK_USER} is still on ${node.id}: ${describeError(error)}`),
     );
   }
 }

@@ -1,94 +1,94 @@
 import { VedetteError } from "../../errors.ts";
 import type { Lease } from "../../runtimes/cluster-store.ts";
-import { allNodes } from "../../topology/model.ts";
-import { backup } from "../backup/backup.ts";
-import { ownerOf } from "../backup/kept/owner.ts";
-import { isGood } from "../backup/manifest.ts";
-import { readIdentities } from "../backup/packing/packing.ts";
+import { listAllNodes } from "../../topology/model.ts";
+import { createBackup } from "../backup/backup.ts";
+import { loadBackupOwner } from "../backup/kept/owner.ts";
+import { hasPassedVerification } from "../backup/manifest.ts";
+import { readAgeIdentities } from "../backup/packing/packing.ts";
 import { DirectoryStore } from "../backup/store/directory-store.ts";
 import { withWorkDir } from "../../runtimes/work-dir.ts";
 import { requireNode, withNode, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { bringHere } from "../restore/bring-here.ts";
-import { planRestore, restoreLeased } from "../restore/restore.ts";
-import { deleteOldData } from "../restore/undo.ts";
+import { observeCluster } from "../look.ts";
+import { prepareRestoreSource } from "../restore/bring-here.ts";
+import { planRestore, executeRestore } from "../restore/restore.ts";
+import { deletePreRestoreData } from "../restore/undo.ts";
 
-const CATCH_UP_MS = 10_000;
+const CATCH_UP_TIMEOUT_MS = 10_000;
 
 /** Everything is lost, and comes back from a backup. Only for a cluster that may be thrown away. */
-export class Disaster {
-  private id: string | null = null;
+export class DisasterRecoveryDrill {
+  private backupId: string | null = null;
 
   constructor(
     private readonly ctx: Context,
-    private readonly under: { lease: Lease; signal: AbortSignal },
-    private readonly note: (kind: "fault" | "heal", text: string) => void,
+    private readonly operation: { lease: Lease; signal: AbortSignal },
+    private readonly recordEvent: (kind: "fault" | "heal", text: string) => void,
   ) {}
 
   /** Returns up to when acknowledged writes are certainly in the backup: monotonic ms. */
   async backUp(): Promise<number> {
     const { ctx } = this;
     const before = ctx.clock.monotonic();
-    await this.replicasCatchUp();
-    const wish = { store: this.store(), from: null, full: false, underLease: true };
-    const manifest = await backup(ctx, wish, this.under.signal);
-    if (!isGood(manifest))
+    await this.waitForReplicas();
+    const request = { store: this.createStore(), from: null, full: false, holdsLease: true };
+    const manifest = await createBackup(ctx, request, this.operation.signal);
+    if (!hasPassedVerification(manifest))
       throw new VedetteError(`backing up ${ctx.topology.name}: ${manifest.id} is not good`);
-    this.id = manifest.id;
+    this.backupId = manifest.id;
     return before;
   }
 
   async destroy(): Promise<void> {
     const { runtime, topology, clock } = this.ctx;
-    await runtime.killSteward();
-    await Promise.all(allNodes(topology).map(({ id }) => runtime.stop(id, "kill", CATCH_UP_MS)));
+    await runtime.killSupervisor();
+    await Promise.all(listAllNodes(topology).map(({ id }) => runtime.stop(id, "kill", CATCH_UP_TIMEOUT_MS)));
     for (const { id } of topology.redis.nodes) {
       await runtime.data.setAside(id, clock.now());
       await runtime.data.deleteAside(id);
     }
-    this.note("fault", "every process is killed, and the data of every node deleted");
+    this.recordEvent("fault", "every process is killed, and the data of every node deleted");
   }
 
   async restore(): Promise<void> {
-    const { ctx, id } = this;
-    const { signal, lease } = this.under;
-    if (id === null) throw new VedetteError("restoring: nothing was backed up");
-    const doing = `restoring ${id}`;
+    const { ctx, backupId } = this;
+    const { signal, lease } = this.operation;
+    if (backupId === null) throw new VedetteError("restoring: nothing was backed up");
+    const action = `restoring ${backupId}`;
     await withWorkDir(ctx.topology, "backup", async (dir) => {
-      const source = await bringHere({
+      const source = await prepareRestoreSource({
         ctx,
-        store: this.store(),
-        owner: await ownerOf(ctx),
-        what: id,
-        identities: readIdentities(ctx.topology),
+        store: this.createStore(),
+        owner: await loadBackupOwner(ctx),
+        source: backupId,
+        identities: readAgeIdentities(ctx.topology),
         keepExpired: false,
         force: false,
         dir,
         cwd: ctx.topology.baseDir,
-        doing,
+        action,
         signal,
         onBytes: () => {},
       });
       const { record } = await planRestore(ctx, source, { node: null, parallel: null, keepExpired: false });
-      const { problems, ms } = await restoreLeased(ctx, lease, { record, source, signal });
-      if (problems.length > 0) throw new VedetteError(`${doing}: ${problems.join("; ")}`);
-      this.note("heal", `the data is back from the backup, after ${ms} ms`);
+      const { problems, ms } = await executeRestore(ctx, lease, { record, source, signal });
+      if (problems.length > 0) throw new VedetteError(`${action}: ${problems.join("; ")}`);
+      this.recordEvent("heal", `the data is back from the backup, after ${ms} ms`);
     });
-    await deleteOldData(ctx);
+    await deletePreRestoreData(ctx);
   }
 
-  private store(): DirectoryStore {
+  private createStore(): DirectoryStore {
     return new DirectoryStore(this.ctx.topology.backupDir);
   }
 
   /** Every write acknowledged so far is on every replica, whichever the backup is taken from. */
-  private async replicasCatchUp(): Promise<void> {
+  private async waitForReplicas(): Promise<void> {
     const { topology } = this.ctx;
-    const master = (await look(this.ctx)).master?.node;
+    const master = (await observeCluster(this.ctx)).master?.node;
     if (master == null) return;
     const replicas = topology.redis.nodes.length - 1;
     await withNode(this.ctx, requireNode(topology, master), (redis) =>
-      redis.callWithin(2 * CATCH_UP_MS, "WAIT", replicas, CATCH_UP_MS),
+      redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS),
     );
   }
 }

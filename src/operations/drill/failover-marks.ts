@@ -1,9 +1,9 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import type { HeardEvent } from "../events/sentinel-events.ts";
-import type { Acknowledged } from "./writer.ts";
+import type { ReceivedSentinelEvent } from "../events/sentinel-events.ts";
+import type { AcknowledgedWrite } from "./writer.ts";
 
 /** The times of a failover's stages: ms since the fault. Null for a stage that did not happen, or was not heard. */
-export interface FailoverMarks {
+export interface FailoverTimings {
   /** The first Sentinel held the master for down (s_down). */
   detectedMs: number | null;
   /** Enough of them agreed (o_down). */
@@ -23,30 +23,30 @@ export interface FailoverMarks {
 }
 
 /** The marks that the Sentinels' own events give; `faultAt` is monotonic ms. */
-export function sentinelMarks(
-  events: readonly HeardEvent[],
+export function getSentinelFailoverTimings(
+  events: readonly ReceivedSentinelEvent[],
   master: Address,
   faultAt: number,
-): Pick<FailoverMarks, "detectedMs" | "agreedMs" | "electedMs" | "promotedMs"> {
-  const first = (channel: string) => {
+): Pick<FailoverTimings, "detectedMs" | "agreedMs" | "electedMs" | "promotedMs"> {
+  const findFirstEventMs = (channel: string) => {
     const found = events.find(
-      ({ at, event }) => at >= faultAt && event.channel === channel && concerns(event, master),
+      ({ at, event }) => at >= faultAt && event.channel === channel && isAboutMaster(event, master),
     );
-    return found === undefined ? null : tenths(found.at - faultAt);
+    return found === undefined ? null : roundToTenths(found.at - faultAt);
   };
   return {
-    detectedMs: first("+sdown"),
-    agreedMs: first("+odown"),
-    electedMs: first("+elected-leader"),
-    promotedMs: first("+promoted-slave"),
+    detectedMs: findFirstEventMs("+sdown"),
+    agreedMs: findFirstEventMs("+odown"),
+    electedMs: findFirstEventMs("+elected-leader"),
+    promotedMs: findFirstEventMs("+promoted-slave"),
   };
 }
 
 /** The event is about this master itself, or about a replica of it that was promoted. */
-function concerns(event: HeardEvent["event"], master: Address): boolean {
+function isAboutMaster(event: ReceivedSentinelEvent["event"], master: Address): boolean {
   if (event.kind !== "instance") return false;
-  const about = event.channel === "+promoted-slave" ? event.master.address : event.address;
-  return about.host === master.host && about.port === master.port;
+  const subject = event.channel === "+promoted-slave" ? event.master.address : event.address;
+  return subject.host === master.host && subject.port === master.port;
 }
 
 export interface WriteGap {
@@ -58,25 +58,31 @@ export interface WriteGap {
 }
 
 /** How long a client that follows the Sentinels could not write. */
-export function writeGap(acknowledged: readonly Acknowledged[], old: Address, faultAt: number): WriteGap {
-  const isOld = ({ by }: Acknowledged) => by.host === old.host && by.port === old.port;
-  const first = acknowledged.find((each) => each.at >= faultAt && !isOld(each));
+export function measureWriteGap(
+  acknowledged: readonly AcknowledgedWrite[],
+  oldMaster: Address,
+  faultAt: number,
+): WriteGap {
+  const isFromOldMaster = ({ master }: AcknowledgedWrite) =>
+    master.host === oldMaster.host && master.port === oldMaster.port;
+  const first = acknowledged.find((write) => write.at >= faultAt && !isFromOldMaster(write));
   const last = acknowledged.findLast(
-    (each) => isOld(each) && (first === undefined || each.number < first.number),
+    (write) => isFromOldMaster(write) && (first === undefined || write.number < first.number),
   );
-  const since = (each: Acknowledged | undefined) => (each === undefined ? null : tenths(each.at - faultAt));
-  const gap = first === undefined || last === undefined ? null : tenths(first.at - last.at);
-  return { lastBeforeMs: since(last), firstAfterMs: since(first), gapMs: gap };
+  const getMsSinceFault = (write: AcknowledgedWrite | undefined) =>
+    write === undefined ? null : roundToTenths(write.at - faultAt);
+  const gap = first === undefined || last === undefined ? null : roundToTenths(first.at - last.at);
+  return { lastBeforeMs: getMsSinceFault(last), firstAfterMs: getMsSinceFault(first), gapMs: gap };
 }
 
 /** Every time that is known, by its name in the history: `writeGap` for `writeGapMs`. */
-export function durationsOf(figures: Record<string, number | null>): Record<string, number> {
-  const times = Object.entries(figures).flatMap(([name, ms]): [string, number][] =>
+export function toHistoryDurations(metrics: Record<string, number | null>): Record<string, number> {
+  const times = Object.entries(metrics).flatMap(([name, ms]): [string, number][] =>
     ms !== null && name.endsWith("Ms") ? [[name.slice(0, -2), ms]] : [],
   );
   return Object.fromEntries(times);
 }
 
-export function tenths(ms: number): number {
+export function roundToTenths(ms: number): number {
   return Math.round(ms * 10) / 10;
 }

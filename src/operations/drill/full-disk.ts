@@ -1,12 +1,12 @@
 import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { errorCode } from "../../errors.ts";
+import { getErrorCode } from "../../errors.ts";
 import type { RedisNode } from "../../topology/model.ts";
 
 const BLOCK = Buffer.alloc(64 * 1024);
 
 /** Fills the file system that a node's data is on, down to the last byte, and empties it again. */
-export class FullDisk {
+export class FullDiskFault {
   private readonly file: string;
   private filled = false;
 
@@ -20,7 +20,7 @@ export class FullDisk {
     try {
       let size = BLOCK.length;
       while (size >= 1) {
-        if (!writes(file, size)) size = Math.floor(size / 2);
+        if (!tryWrite(file, size)) size = Math.floor(size / 2);
       }
     } finally {
       closeSync(file);
@@ -36,11 +36,11 @@ export class FullDisk {
   }
 }
 
-function writes(file: number, size: number): boolean {
+function tryWrite(file: number, size: number): boolean {
   try {
     return writeSync(file, BLOCK, 0, size) === size;
   } catch (error) {
-    if (errorCode(error) === "ENOSPC") return false;
+    if (getErrorCode(error) === "ENOSPC") return false;
     throw error;
   }
 }

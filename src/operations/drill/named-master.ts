@@ -1,22 +1,22 @@
-import { ask } from "../../cluster/ask.ts";
+import { queryNodeBatch } from "../../cluster/ask.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/pool.ts";
-import { parseAddress } from "../../redis/sentinel-replies.ts";
-import { majority, type NodeId, type SentinelNode } from "../../topology/model.ts";
+import { parseMasterAddress } from "../../redis/sentinel-replies.ts";
+import { getSentinelMajority, type NodeId, type SentinelNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { authority, sameAddress } from "../../topology/names.ts";
+import { formatHostPort, isSameAddress } from "../../topology/names.ts";
 
 /** How often every Sentinel is asked, and how long it may take: ms. */
-const ASK_EVERY_MS = 25;
-const ANSWER_WITHIN_MS = 300;
+const POLL_INTERVAL_MS = 25;
+const QUERY_TIMEOUT_MS = 300;
 
 /**
  * Where the Sentinels send clients, moment by moment: asked over and over, and corrected at once by what they
  * announce. It finds out as fast as a client can, without waiting for a hung node as a look at everything does.
  */
-export class NamedMasterPoll {
+export class MasterAddressPoller {
   /** The latest opinion last. */
-  private readonly opinions = new Map<NodeId, Address>();
+  private readonly reportedMasters = new Map<NodeId, Address>();
   private readonly pool = new ConnectionPool();
 
   constructor(private readonly ctx: Context) {}
@@ -24,38 +24,52 @@ export class NamedMasterPoll {
   /** Asks until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await Promise.all(this.ctx.topology.sentinel.nodes.map((sentinel) => this.ask(sentinel)));
-      await this.ctx.clock.sleep(ASK_EVERY_MS, signal);
+      await Promise.all(this.ctx.topology.sentinel.nodes.map((sentinel) => this.poll(sentinel)));
+      await this.ctx.clock.sleep(POLL_INTERVAL_MS, signal);
     }
     this.pool.close();
   }
 
   /** Takes note of what a Sentinel names now. */
-  note(sentinel: NodeId, address: Address): void {
-    if (sameAddress(this.opinions.get(sentinel) ?? null, address)) return;
-    this.opinions.delete(sentinel);
-    this.opinions.set(sentinel, address);
+  record(sentinel: NodeId, address: Address): void {
+    if (isSameAddress(this.reportedMasters.get(sentinel) ?? null, address)) return;
+    this.reportedMasters.delete(sentinel);
+    this.reportedMasters.set(sentinel, address);
   }
 
   /** Every address that some Sentinel names, the one that was named last first. */
-  candidates(): Address[] {
-    const seen = new Map([...this.opinions.values()].map((each) => [authority(each), each]));
-    return [...seen.values()].toReversed();
+  listCandidates(): Address[] {
+    const unique = new Map(
+      [...this.reportedMasters.values()].map((reportedAddress) => [
+        formatHostPort(reportedAddress),
+        reportedAddress,
+      ]),
+    );
+    return [...unique.values()].toReversed();
   }
 
   /** The address that a majority of all configured Sentinels names, or null. */
-  majority(): Address | null {
-    const named = [...this.opinions.values()];
-    const votes = (address: Address) => named.filter((each) => sameAddress(each, address)).length;
-    return this.candidates().find((address) => votes(address) >= majority(this.ctx.topology)) ?? null;
+  getMajorityAddress(): Address | null {
+    const reported = [...this.reportedMasters.values()];
+    const countVotes = (address: Address) =>
+      reported.filter((reportedAddress) => isSameAddress(reportedAddress, address)).length;
+    return (
+      this.listCandidates().find(
+        (address) => countVotes(address) >= getSentinelMajority(this.ctx.topology),
+      ) ?? null
+    );
   }
 
-  private async ask(sentinel: SentinelNode): Promise<void> {
+  private async poll(sentinel: SentinelNode): Promise<void> {
     const { access, clock, topology } = this.ctx;
-    const options = { access, clock, deadlineMs: ANSWER_WITHIN_MS, pool: this.pool };
-    const heard = await ask(sentinel, [["SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name]], options);
+    const options = { access, clock, timeoutMs: QUERY_TIMEOUT_MS, pool: this.pool };
+    const result = await queryNodeBatch(
+      sentinel,
+      [["SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name]],
+      options,
+    );
     // A Sentinel that is silent keeps its last opinion: that is what its clients know, too.
-    const address = "error" in heard ? null : parseAddress(heard.replies[0]);
-    if (address !== null) this.note(sentinel.id, address);
+    const address = "error" in result ? null : parseMasterAddress(result.replies[0]);
+    if (address !== null) this.record(sentinel.id, address);
   }
 }

@@ -1,116 +1,124 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import type { Access } from "../../redis/access.ts";
-import { nameAt } from "../../cluster/view.ts";
+import type { ConnectionCredentials } from "../../redis/access.ts";
+import { formatNodeOrAddress } from "../../cluster/view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
-import { allNodes, type NodeId, type RedisNode } from "../../topology/model.ts";
+import { listAllNodes, type NodeId, type RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { isAboutUs, SentinelSubscription, type HeardEvent } from "../events/sentinel-events.ts";
-import { writeAddress } from "../inspect/proxied.ts";
-import { TEST_PREFIX } from "../test-replication.ts";
-import { tenths } from "./failover-marks.ts";
-import type { Switched } from "./figures.ts";
-import { NamedMasterPoll } from "./named-master.ts";
-import { RoleTimeline, type Accepted } from "./role-timeline.ts";
-import type { DrillEvent, Through } from "./record.ts";
+import {
+  isEventForCluster,
+  SentinelSubscription,
+  type ReceivedSentinelEvent,
+} from "../events/sentinel-events.ts";
+import { getProxyWriteAddress } from "../inspect/proxied.ts";
+import { TEST_KEY_PREFIX } from "../test-replication.ts";
+import { roundToTenths } from "./failover-marks.ts";
+import type { MasterSwitch } from "./figures.ts";
+import { MasterAddressPoller } from "./named-master.ts";
+import { RoleTimeline, type AcceptedWrite } from "./role-timeline.ts";
+import type { DrillEvent, DrillClientRouting } from "./record.ts";
 import { StickyClients } from "./sticky-clients.ts";
-import { Workload } from "./workload.ts";
-import { byProxy, bySentinels } from "./writer.ts";
+import { DrillWorkload } from "./workload.ts";
+import { createProxyRoute, createSentinelRoute } from "./writer.ts";
 
 /** Without an acknowledged write for so long clients notice: ms. */
-const OUTAGE_MS = 200;
-const NOTICE_MS = 20;
+const OUTAGE_THRESHOLD_MS = 200;
+const OUTAGE_CHECK_INTERVAL_MS = 20;
 /** A drill may end a Sentinel, and what it says when it is back is part of what is seen: ms. */
-const RETRY_MS = 50;
+const RESUBSCRIBE_INTERVAL_MS = 50;
 /** The number of clients that write to the master of old for as long as it lets them. */
-const STICKY_CLIENTS = 4;
+const STICKY_CLIENT_COUNT = 4;
 
 /** The settings of the clients that watch a run. */
-export interface Watch {
+export interface DrillObserverOptions {
   /** The name of its keys, behind the beginning that all tests have. */
-  keys: string;
+  keyNamespace: string;
   /**
    * Many clients write and read, also to the master of old, and every node is asked what it is. Else one client writes: it sees
    * what a failover costs, and is no load.
    */
-  closely: boolean;
+  isDetailed: boolean;
   /** So many replicas must confirm a write before it counts as acknowledged; 0 for none. */
-  confirmBy: number;
-  through: Through;
+  requiredReplicas: number;
+  through: DrillClientRouting;
 }
 
 /** Everything that watches a run: clients, the Sentinels' events, and what every node is from moment to moment. */
 export class DrillObserver {
-  readonly namedMaster: NamedMasterPoll;
-  readonly workload: Workload;
+  readonly masterPoller: MasterAddressPoller;
+  readonly workload: DrillWorkload;
   readonly timelines: RoleTimeline[];
   private readonly sticky: StickyClients;
-  readonly heard: HeardEvent[] = [];
+  readonly sentinelEvents: ReceivedSentinelEvent[] = [];
   readonly events: { at: number; event: Omit<DrillEvent, "ms"> }[] = [];
   /** Monotonic ms of the first fault: where the timeline counts from. */
-  zeroAt = Infinity;
-  private readonly watching = new AbortController();
+  firstFaultAt = Infinity;
+  private readonly abortController = new AbortController();
   private loops: Promise<void>[] = [];
 
   constructor(
     private readonly ctx: Context,
     master: RedisNode,
-    { keys, closely, confirmBy, through }: Watch,
-    ways: () => readonly Access[],
+    { keyNamespace, isDetailed, requiredReplicas, through }: DrillObserverOptions,
+    listAccessOptions: () => readonly ConnectionCredentials[],
     private readonly onEvent: (event: DrillEvent) => void,
   ) {
-    this.namedMaster = new NamedMasterPoll(ctx);
+    this.masterPoller = new MasterAddressPoller(ctx);
     const { topology } = ctx;
-    const proxy = through === "proxy" ? writeAddress(ctx) : null;
-    const named = () => this.namedMaster.candidates();
-    const route = proxy === null ? bySentinels(topology, named) : byProxy(topology, proxy);
-    const prefix = `${TEST_PREFIX}${keys}:${randomUUID().slice(0, 8)}:`;
-    this.workload = new Workload(ctx, prefix, closely, route, ways, confirmBy);
-    this.sticky = new StickyClients(ctx, master, this.workload.roleKey, closely ? STICKY_CLIENTS : 0);
-    this.timelines = (closely ? allNodes(topology) : []).map(
+    const proxy = through === "proxy" ? getProxyWriteAddress(ctx) : null;
+    const listMasterCandidates = () => this.masterPoller.listCandidates();
+    const route =
+      proxy === null
+        ? createSentinelRoute(topology, listMasterCandidates)
+        : createProxyRoute(topology, proxy);
+    const prefix = `${TEST_KEY_PREFIX}${keyNamespace}:${randomUUID().slice(0, 8)}:`;
+    this.workload = new DrillWorkload(ctx, prefix, isDetailed, route, listAccessOptions, requiredReplicas);
+    this.sticky = new StickyClients(ctx, master, this.workload.roleKey, isDetailed ? STICKY_CLIENT_COUNT : 0);
+    this.timelines = (isDetailed ? listAllNodes(topology) : []).map(
       (node) =>
         new RoleTimeline(ctx, node, this.workload.roleKey, (id, state, at) =>
-          this.tell({ node: id, kind: "state", text: state, channel: null }, at),
+          this.recordEvent({ node: id, kind: "state", text: state, channel: null }, at),
         ),
     );
   }
 
   /** Resolves once it hears every Sentinel that answers. `others` watch as long as this does. */
-  async start(others: readonly { run(signal: AbortSignal): Promise<void> }[]): Promise<void> {
-    const { signal } = this.watching;
+  async start(extraWatchers: readonly { run(signal: AbortSignal): Promise<void> }[]): Promise<void> {
+    const { signal } = this.abortController;
     // One listener a loop, which is no leak.
     setMaxListeners(0, signal);
     const sentinels = this.ctx.topology.sentinel.nodes.map(
-      (node) => new SentinelSubscription(this.ctx, node, { event: (heard) => this.hear(heard) }),
+      (node) =>
+        new SentinelSubscription(this.ctx, node, { onEvent: (received) => this.onSentinelEvent(received) }),
     );
-    await Promise.all(sentinels.map((each) => each.open()));
-    const timelines = this.timelines.map((each) => each.run(signal));
+    await Promise.all(sentinels.map((subscription) => subscription.open()));
+    const timelines = this.timelines.map((timeline) => timeline.run(signal));
     this.workload.start();
     this.loops = [
-      this.namedMaster.run(signal),
+      this.masterPoller.run(signal),
       this.sticky.run(signal),
-      ...sentinels.map((each) => each.run(signal, RETRY_MS)),
+      ...sentinels.map((subscription) => subscription.run(signal, RESUBSCRIBE_INTERVAL_MS)),
       ...timelines,
-      ...others.map((each) => each.run(signal)),
-      this.noticeOutages(signal),
+      ...extraWatchers.map((watcher) => watcher.run(signal)),
+      this.detectOutages(signal),
     ];
   }
 
-  async end(): Promise<void> {
+  async stop(): Promise<void> {
     await this.workload.stop();
-    this.watching.abort();
+    this.abortController.abort();
     await Promise.all(this.loops);
   }
 
-  get accepted(): Accepted[] {
+  get accepted(): AcceptedWrite[] {
     return [...this.timelines, this.sticky].flatMap((each) => each.accepted);
   }
 
   /** The nodes that Sentinels announced as master, and when. */
-  get switches(): Switched[] {
-    return this.heard.flatMap(({ sentinel, at, event }) =>
-      event.kind === "switch-master" && at >= this.zeroAt
-        ? [{ sentinel, at, to: this.nameOf(event.to) }]
+  get switches(): MasterSwitch[] {
+    return this.sentinelEvents.flatMap(({ sentinel, at, event }) =>
+      event.kind === "switch-master" && at >= this.firstFaultAt
+        ? [{ sentinel, at, to: this.getNodeName(event.to) }]
         : [],
     );
   }
@@ -121,49 +129,55 @@ export class DrillObserver {
   }
 
   /** Puts a line on the timeline, and tells it at once when the fault has been made. */
-  tell(event: Omit<DrillEvent, "ms">, at = this.ctx.clock.monotonic()): void {
+  recordEvent(event: Omit<DrillEvent, "ms">, at = this.ctx.clock.monotonic()): void {
     this.events.push({ at, event });
-    if (at >= this.zeroAt) this.onEvent({ ms: this.ms(at), ...event });
+    if (at >= this.firstFaultAt) this.onEvent({ ms: this.toTimelineMs(at), ...event });
   }
 
-  ms(at: number): number {
-    return tenths(at - this.zeroAt);
+  toTimelineMs(at: number): number {
+    return roundToTenths(at - this.firstFaultAt);
   }
 
   /** Tells when writes stop being acknowledged, and when they go on. */
-  private async noticeOutages(signal: AbortSignal): Promise<void> {
-    let since: number | null = null;
+  private async detectOutages(signal: AbortSignal): Promise<void> {
+    let outageStart: number | null = null;
     while (!signal.aborted) {
       const last = this.workload.lastAcknowledged();
       const now = this.ctx.clock.monotonic();
-      if (last !== null && since === null && now - last.at > OUTAGE_MS) {
-        since = last.at;
-        this.tell(
+      if (last !== null && outageStart === null && now - last.at > OUTAGE_THRESHOLD_MS) {
+        outageStart = last.at;
+        this.recordEvent(
           { node: null, kind: "client", text: "no write is acknowledged from here on", channel: null },
-          since,
+          outageStart,
         );
-      } else if (last !== null && since !== null && last.at > since) {
-        const first = this.workload.firstAcknowledgedAfter(since) ?? last;
-        const text = `writes are acknowledged again, after ${Math.round(first.at - since)} ms`;
-        this.tell({ node: this.nameOf(first.by), kind: "client", text, channel: null }, first.at);
-        since = null;
+      } else if (last !== null && outageStart !== null && last.at > outageStart) {
+        const first = this.workload.firstAcknowledgedAfter(outageStart) ?? last;
+        const text = `writes are acknowledged again, after ${Math.round(first.at - outageStart)} ms`;
+        this.recordEvent(
+          { node: this.getNodeName(first.master), kind: "client", text, channel: null },
+          first.at,
+        );
+        outageStart = null;
       }
-      await this.ctx.clock.sleep(NOTICE_MS, signal);
+      await this.ctx.clock.sleep(OUTAGE_CHECK_INTERVAL_MS, signal);
     }
   }
 
-  private hear(heard: HeardEvent): void {
-    const { event, sentinel } = heard;
-    if (!isAboutUs(this.ctx.topology, event)) return;
-    this.heard.push(heard);
+  private onSentinelEvent(received: ReceivedSentinelEvent): void {
+    const { event, sentinel } = received;
+    if (!isEventForCluster(this.ctx.topology, event)) return;
+    this.sentinelEvents.push(received);
     if (event.kind === "switch-master") {
-      this.namedMaster.note(sentinel, event.to);
+      this.masterPoller.record(sentinel, event.to);
       this.workload.switchTo(event.to);
     }
-    this.tell({ node: sentinel, kind: "sentinel", text: event.raw, channel: event.channel }, heard.at);
+    this.recordEvent(
+      { node: sentinel, kind: "sentinel", text: event.raw, channel: event.channel },
+      received.at,
+    );
   }
 
-  private nameOf(address: Address): NodeId {
-    return nameAt(this.ctx.topology, address);
+  private getNodeName(address: Address): NodeId {
+    return formatNodeOrAddress(this.ctx.topology, address);
   }
 }

@@ -1,26 +1,26 @@
 import { randomBytes } from "node:crypto";
-import type { Question } from "../../cluster/ask.ts";
-import type { Access } from "../../redis/access.ts";
+import type { BatchCommand } from "../../cluster/ask.ts";
+import type { ConnectionCredentials } from "../../redis/access.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { RedisNode } from "../../topology/model.ts";
-import type { User } from "../../topology/users.ts";
-import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
-import { assertObeyed, PENDING_DEMOTION_NAME } from "../actions/promotion/pending-demotion.ts";
-import { clientsIn } from "../examine/replies.ts";
+import type { AclUser } from "../../topology/users.ts";
+import { QUERY_TIMEOUT_MS, withNode, type Context } from "../context.ts";
+import { assertNoErrorReply, DEMOTION_CLIENT_NAME } from "../actions/promotion/pending-demotion.ts";
+import { parseClientList } from "../examine/replies.ts";
 
 /** ACL users of those that a partition keeps away. */
-const LOCKED_OUT: readonly User[] = ["replication", "sentinel"];
+const BLOCKED_USERS: readonly AclUser[] = ["replication", "sentinel"];
 
 /**
  * A partition that needs no privileges: the master's passwords are changed (in memory only, so that a restart undoes
  * it) and the connections of its replicas, the Sentinels and the steward are killed. They are locked out; clients that
  * are connected stay authenticated and go on.
  */
-export class Partition {
+export class PartitionFault {
   private readonly secret = randomBytes(24).toString("hex");
   /** The id of the last client that came before it began. */
-  private lastBefore = 0;
+  private lastClientId = 0;
   active = false;
 
   constructor(
@@ -29,21 +29,21 @@ export class Partition {
   ) {}
 
   /** How a client gets in, the most likely way first. */
-  ways(): Access[] {
-    return this.active ? [this.ctx.access, this.changed()] : [this.ctx.access];
+  listAccessOptions(): ConnectionCredentials[] {
+    return this.active ? [this.ctx.access, this.getPartitionAccess()] : [this.ctx.access];
   }
 
-  async begin(): Promise<void> {
+  async inject(): Promise<void> {
     this.active = true;
-    await this.use(this.ctx.access, async (redis) => {
-      this.lastBefore = Number(await redis.call("CLIENT", "ID"));
+    await this.withConnection(this.ctx.access, async (redis) => {
+      this.lastClientId = Number(await redis.call("CLIENT", "ID"));
       await this.lock(redis);
-      await disconnect(redis, peers(String(await redis.call("CLIENT", "LIST"))));
+      await disconnect(redis, findClusterPeerClientIds(String(await redis.call("CLIENT", "LIST"))));
     });
   }
 
-  async end(): Promise<void> {
-    await this.use(this.changed(), (redis) => this.unlock(redis));
+  async revert(): Promise<void> {
+    await this.withConnection(this.getPartitionAccess(), (redis) => this.unlock(redis));
     this.active = false;
   }
 
@@ -51,36 +51,39 @@ export class Partition {
     const { username } = this.ctx.access;
     if (username === null) await redis.call("CONFIG", "SET", "requirepass", this.secret);
     else {
-      for (const user of LOCKED_OUT) await redis.call("ACL", "SETUSER", user, "off");
+      for (const user of BLOCKED_USERS) await redis.call("ACL", "SETUSER", user, "off");
       await redis.call("ACL", "SETUSER", username, "resetpass", `>${this.secret}`);
     }
   }
 
   private async unlock(redis: RedisConnection): Promise<void> {
     const { username, password } = this.ctx.access;
-    const opening: Question[] =
+    const unlockCommands: BatchCommand[] =
       username === null
         ? [["CONFIG", "SET", "requirepass", password ?? ""]]
         : [
             ["ACL", "SETUSER", username, "resetpass", `>${password}`],
-            ...LOCKED_OUT.map((user): Question => ["ACL", "SETUSER", user, "on"]),
+            ...BLOCKED_USERS.map((user): BatchCommand => ["ACL", "SETUSER", user, "on"]),
           ];
-    const replies = await redis.callAll([...opening, ["CLIENT", "LIST"]]);
-    assertObeyed(replies);
+    const replies = await redis.callPipelined([...unlockCommands, ["CLIENT", "LIST"]]);
+    assertNoErrorReply(replies);
     try {
-      await disconnect(redis, turnedAway(String(replies.at(-1)), this.lastBefore));
+      await disconnect(redis, findUnauthenticatedClientIds(String(replies.at(-1)), this.lastClientId));
     } catch (error) {
       // The steward is let in by now, and demotes a master that was replaced: that ends every client, those and us.
       if (!(error instanceof RedisError && error.kind === "closed")) throw error;
     }
   }
 
-  private changed(): Access {
+  private getPartitionAccess(): ConnectionCredentials {
     return { ...this.ctx.access, password: this.secret };
   }
 
-  private async use(access: Access, work: (redis: RedisConnection) => Promise<void>): Promise<void> {
-    await withNode({ ...this.ctx, access }, this.node, work, ASK_DEADLINE_MS);
+  private async withConnection(
+    access: ConnectionCredentials,
+    work: (redis: RedisConnection) => Promise<void>,
+  ): Promise<void> {
+    await withNode({ ...this.ctx, access }, this.node, work, QUERY_TIMEOUT_MS);
   }
 }
 
@@ -91,21 +94,21 @@ export class Partition {
  * - A replica that needs no password goes on half way through its handshake, by SYNC (syncWithMaster). It acknowledges nothing then, and
  *   Sentinels know it at port 0.
  */
-function turnedAway(clients: string, lastBefore: number): string[] {
-  return clientsIn(clients).flatMap(({ id = "", name, user }) =>
-    Number(id) > lastBefore && name === "" && user === "default" ? [id] : [],
+function findUnauthenticatedClientIds(clients: string, lastClientId: number): string[] {
+  return parseClientList(clients).flatMap(({ id = "", name, user }) =>
+    Number(id) > lastClientId && name === "" && user === "default" ? [id] : [],
   );
 }
 
 async function disconnect(redis: RedisConnection, ids: readonly string[]): Promise<void> {
-  await redis.callAll(ids.map((id) => ["CLIENT", "KILL", "ID", id, "SKIPME", "yes"] as const));
+  await redis.callPipelined(ids.map((id) => ["CLIENT", "KILL", "ID", id, "SKIPME", "yes"] as const));
 }
 
 /** The ids of whoever carries decisions or data in a CLIENT LIST. Sentinel names its connections (sentinelSetClientName). */
-export function peers(clients: string): string[] {
-  return clientsIn(clients).flatMap(({ id, flags = "", name = "" }) => {
-    const replica = flags.includes("S");
-    const decides = /^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(name) || name === PENDING_DEMOTION_NAME;
-    return id !== undefined && (replica || decides) ? [id] : [];
+export function findClusterPeerClientIds(clients: string): string[] {
+  return parseClientList(clients).flatMap(({ id, flags = "", name = "" }) => {
+    const isReplica = flags.includes("S");
+    const isControlLink = /^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(name) || name === DEMOTION_CLIENT_NAME;
+    return id !== undefined && (isReplica || isControlLink) ? [id] : [];
   });
 }

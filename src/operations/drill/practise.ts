@@ -1,37 +1,48 @@
 import type { Lease } from "../../runtimes/cluster-store.ts";
 import type { AlertName } from "../../topology/alerts.ts";
 import { withNode, type Context } from "../context.ts";
-import { assertRoom } from "../inspect/memory-headroom.ts";
-import { AlertWatch } from "./alert-watch.ts";
-import { sentinelMarks, writeGap, type FailoverMarks, type WriteGap } from "./failover-marks.ts";
-import { Faults } from "./faults.ts";
-import { DrillObserver, type Watch } from "./observer.ts";
+import { assertMemoryHeadroom } from "../inspect/memory-headroom.ts";
+import { AlertWatcher } from "./alert-watch.ts";
+import {
+  getSentinelFailoverTimings,
+  measureWriteGap,
+  type FailoverTimings,
+  type WriteGap,
+} from "./failover-marks.ts";
+import { FaultInjector } from "./faults.ts";
+import { DrillObserver, type DrillObserverOptions } from "./observer.ts";
 import type { DrillEvent } from "./record.ts";
-import { assignTargets } from "./scenario.ts";
-import { DrillTrial, failoverDeadlineMs, troubledNodes, type Ordeal, type Outcome } from "./trial.ts";
+import { assignDrillTargets } from "./scenario.ts";
+import {
+  DrillStepRunner,
+  getDrillFailoverTimeoutMs,
+  listUnhealthyNodes,
+  type FaultPlan,
+  type DrillStepsOutcome,
+} from "./trial.ts";
 
 /** A failure to practise, on a cluster that was found fit for it. */
-export interface Practice extends Ordeal {
+export interface DrillSpec extends FaultPlan {
   /** Counted from 0: another run takes other nodes in turn. */
   run: number;
-  watch: Watch;
+  observerOptions: DrillObserverOptions;
   /** To be watched for. */
   alert: AlertName | null;
   lease: Lease;
 }
 
 /** The outcome of a practice, once nobody writes or watches any more. */
-export interface Practised extends Outcome {
-  practice: Practice;
-  marks: FailoverMarks;
+export interface DrillExecution extends DrillStepsOutcome {
+  spec: DrillSpec;
+  timings: FailoverTimings;
   gap: WriteGap;
   observer: DrillObserver;
-  alert: AlertWatch | null;
+  alert: AlertWatcher | null;
   /** Wall clock ms. */
   startedAt: number;
   /** The same, and the end: monotonic ms. */
-  begunAt: number;
-  endedAt: number;
+  monotonicStart: number;
+  monotonicEnd: number;
 }
 
 /** Some thousand numbers of one client, in a hash: bytes. */
@@ -43,47 +54,68 @@ const CLIENT_BYTES = 2_000_000;
  *
  * Whatever happens, also when `signal` aborts, every fault is taken back before this returns or throws.
  */
-export async function practise<T>(
+export async function executeDrill<T>(
   ctx: Context,
-  practice: Practice,
+  spec: DrillSpec,
   onEvent: (event: DrillEvent) => void,
   signal: AbortSignal,
-  judge: (practised: Practised) => Promise<T>,
+  evaluate: (execution: DrillExecution) => Promise<T>,
 ): Promise<T> {
-  const { before, master, run, lease } = practice;
-  const [startedAt, begunAt] = [ctx.clock.now(), ctx.clock.monotonic()];
-  const parts = assignTargets(ctx.topology, before, master.id, run);
-  const limitMs = failoverDeadlineMs(ctx) + 30_000;
-  const faults = new Faults(ctx, parts, master, limitMs, { lease, signal }, (kind, node, text) =>
-    observer.tell({ kind, node, text, channel: null }),
+  const { before, master, run, lease } = spec;
+  const [startedAt, monotonicStart] = [ctx.clock.now(), ctx.clock.monotonic()];
+  const targets = assignDrillTargets(ctx.topology, before, master.id, run);
+  const limitMs = getDrillFailoverTimeoutMs(ctx) + 30_000;
+  const faults = new FaultInjector(ctx, targets, master, limitMs, { lease, signal }, (kind, node, text) =>
+    observer.recordEvent({ kind, node, text, channel: null }),
   );
-  const observer = new DrillObserver(ctx, master, practice.watch, () => faults.ways(), onEvent);
-  await assertRoomFor(ctx, observer.workload.clients, practice);
-  const fires = (text: string) => observer.tell({ kind: "alert", node: null, text, channel: null });
-  const alert = await AlertWatch.on(ctx, practice.alert, fires, signal);
+  const observer = new DrillObserver(
+    ctx,
+    master,
+    spec.observerOptions,
+    () => faults.listAccessOptions(),
+    onEvent,
+  );
+  await assertMemoryForWorkload(ctx, observer.workload.writerCount, spec);
+  const onAlertFired = (text: string) =>
+    observer.recordEvent({ kind: "alert", node: null, text, channel: null });
+  const alert = await AlertWatcher.create(ctx, spec.alert, onAlertFired, signal);
   await observer.start(alert === null ? [] : [alert]);
   try {
-    const outcome = await new DrillTrial(ctx, practice, observer, faults, signal).run();
-    const endedAt = ctx.clock.monotonic();
-    await observer.end();
-    const acknowledged = observer.workload.all().toSorted((a, b) => a.at - b.at);
-    const gap = writeGap(acknowledged, master, outcome.faultAt);
-    const marks = {
-      ...sentinelMarks(observer.heard, master, outcome.faultAt),
+    const outcome = await new DrillStepRunner(ctx, spec, observer, faults, signal).run();
+    const monotonicEnd = ctx.clock.monotonic();
+    await observer.stop();
+    const acknowledged = observer.workload.listAcknowledgedWrites().toSorted((a, b) => a.at - b.at);
+    const gap = measureWriteGap(acknowledged, master, outcome.faultAt);
+    const timings = {
+      ...getSentinelFailoverTimings(observer.sentinelEvents, master, outcome.faultAt),
       firstWriteMs: gap.firstAfterMs,
-      ...outcome.marks,
+      ...outcome.timings,
     };
-    return await judge({ ...outcome, practice, marks, gap, observer, alert, startedAt, begunAt, endedAt });
+    return await evaluate({
+      ...outcome,
+      spec,
+      timings,
+      gap,
+      observer,
+      alert,
+      startedAt,
+      monotonicStart,
+      monotonicEnd,
+    });
   } finally {
-    await observer.end();
-    await observer.workload.clean();
+    await observer.stop();
+    await observer.workload.deleteKeys();
   }
 }
 
 /** On every node that answers, for any of them may be master next. */
-async function assertRoomFor(ctx: Context, clients: number, { before, doing }: Practice): Promise<void> {
-  const troubled = troubledNodes(before);
+async function assertMemoryForWorkload(
+  ctx: Context,
+  clients: number,
+  { before, action }: DrillSpec,
+): Promise<void> {
+  const unhealthy = listUnhealthyNodes(before);
   const next = "raise maxmemory, or delete keys, first";
-  for (const node of ctx.topology.redis.nodes.filter(({ id }) => !troubled.includes(id)))
-    await withNode(ctx, node, (redis) => assertRoom(redis, clients * CLIENT_BYTES, doing, next));
+  for (const node of ctx.topology.redis.nodes.filter(({ id }) => !unhealthy.includes(id)))
+    await withNode(ctx, node, (redis) => assertMemoryHeadroom(redis, clients * CLIENT_BYTES, action, next));
 }

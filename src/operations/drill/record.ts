@@ -1,8 +1,8 @@
 import type { AlertName } from "../../topology/alerts.ts";
 import type { NodeId } from "../../topology/model.ts";
-import type { FailoverMarks } from "./failover-marks.ts";
+import type { FailoverTimings } from "./failover-marks.ts";
 import type { ScenarioId } from "./scenario.ts";
-import type { RedisSeen } from "../../cluster/snapshot.ts";
+import type { RedisStatus } from "../../cluster/snapshot.ts";
 
 /** The record that a drill leaves behind, as values. All `ms` are since the fault; negative ones before it. */
 
@@ -22,7 +22,7 @@ export type ObservedRole =
   | "down";
 
 /** `ms`: from the first to the last of the writes, by the node's own clock; 0 for none. */
-export interface SecondMaster {
+export interface SplitBrainWrites {
   writes: number;
   nodes: NodeId[];
   ms: number;
@@ -35,7 +35,7 @@ export interface RoleTimelineRecord {
 }
 
 /** How the writing clients of a drill find the master: they ask the Sentinels, or go through the proxy. */
-export type Through = "sentinels" | "proxy";
+export type DrillClientRouting = "sentinels" | "proxy";
 
 /** One line of the timeline. */
 export interface DrillEvent {
@@ -48,7 +48,7 @@ export interface DrillEvent {
   channel: string | null;
 }
 
-export interface WriteFigures {
+export interface DrillWriteMetrics {
   writers: number;
   acknowledged: number;
   /** Attempts since the fault that were not acknowledged, by what the client was told. */
@@ -69,7 +69,7 @@ export interface WriteFigures {
   gapFromMs: number | null;
 }
 
-export interface ReadFigures {
+export interface DrillReadMetrics {
   reads: number;
   /** Reads that did not see the newest acknowledged write. */
   stale: number;
@@ -78,7 +78,7 @@ export interface ReadFigures {
 }
 
 /** Per bucket of time: acknowledged writes, those of them that were lost later, and failed attempts. */
-export interface Throughput {
+export interface DrillThroughput {
   fromMs: number;
   bucketMs: number;
   acknowledged: number[];
@@ -87,13 +87,13 @@ export interface Throughput {
 }
 
 /** One node at the end. */
-export interface NodeAudit extends Pick<RedisSeen, "node" | "role" | "link"> {
+export interface NodeAudit extends Pick<RedisStatus, "node" | "role" | "link"> {
   /** Acknowledged writes that it does not hold; null when it could not be asked. */
   missing: number | null;
 }
 
 /** The outcome of the alert that a scenario names; `unknown` where it could not be judged. */
-export type AlertSeen = { name: AlertName } & (
+export type DrillAlertStatus = { name: AlertName } & (
   | { state: "fired"; afterMs: number }
   /** Its condition held for longer than the ms that it needs. */
   | { state: "silent"; needsMs: number }
@@ -101,7 +101,7 @@ export type AlertSeen = { name: AlertName } & (
 );
 
 /** One line of the verdict. `ok` is null for what is told and not judged. */
-export interface Check {
+export interface DrillCheck {
   id:
     | "recovered"
     | "promotions"
@@ -129,19 +129,19 @@ export interface DrillRun {
   promoted: NodeId[];
   /** Those of them that were promoted before the first fault was taken back. */
   promotedUnhealed: NodeId[];
-  marks: FailoverMarks;
-  writes: WriteFigures;
-  reads: ReadFigures;
+  marks: FailoverTimings;
+  writes: DrillWriteMetrics;
+  reads: DrillReadMetrics;
   /** Writes that a node took while another one was master already. */
-  secondMaster: SecondMaster;
+  secondMaster: SplitBrainWrites;
   nodes: NodeAudit[];
   /** Null where the scenario names none. */
-  alert: AlertSeen | null;
-  checks: Check[];
+  alert: DrillAlertStatus | null;
+  checks: DrillCheck[];
   /** The parts of the cluster that still were not back when the drill gave up waiting. */
   missing: string[];
   caveat: string | null;
   events: DrillEvent[];
-  throughput: Throughput;
+  throughput: DrillThroughput;
   lanes: RoleTimelineRecord[];
 }

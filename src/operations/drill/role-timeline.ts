@@ -6,8 +6,8 @@ import type { ObservedRole } from "./record.ts";
 import type { Clock } from "../../clock.ts";
 
 /** How often every node is asked, and how long it may take: ms. */
-const EVERY_MS = 50;
-const ANSWER_WITHIN_MS = 300;
+const POLL_INTERVAL_MS = 50;
+const QUERY_TIMEOUT_MS = 300;
 
 /** A node's state from one moment to the next change. */
 export interface RolePeriod {
@@ -21,8 +21,8 @@ export interface RolePeriod {
  * nodes that take writes at one time are found whatever the Sentinels think.
  */
 export class RoleTimeline {
-  readonly stretches: RolePeriod[] = [];
-  readonly accepted: Accepted[] = [];
+  readonly periods: RolePeriod[] = [];
+  readonly accepted: AcceptedWrite[] = [];
   private redis: RedisConnection | null = null;
 
   constructor(
@@ -35,50 +35,50 @@ export class RoleTimeline {
 
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      this.note(await this.state());
-      await this.ctx.clock.sleep(EVERY_MS, signal);
+      this.recordState(await this.readState());
+      await this.ctx.clock.sleep(POLL_INTERVAL_MS, signal);
     }
     this.close();
   }
 
-  private note(state: ObservedRole): void {
-    if (this.stretches.at(-1)?.state === state) return;
+  private recordState(state: ObservedRole): void {
+    if (this.periods.at(-1)?.state === state) return;
     const at = this.ctx.clock.monotonic();
-    this.stretches.push({ at, state });
+    this.periods.push({ at, state });
     this.onChange(this.node.id, state, at);
   }
 
-  private async state(): Promise<ObservedRole> {
-    const kept = this.redis !== null;
+  private async readState(): Promise<ObservedRole> {
+    const wasConnected = this.redis !== null;
     try {
-      return await this.ask(await this.open());
+      return await this.queryRole(await this.open());
     } catch (error) {
       this.close();
       // A promotion ends every connection (CLIENT KILL): only one that cannot be made again tells of a dead node.
-      if (kept && error instanceof RedisError && error.kind === "closed") return this.state();
-      return stateWithout(error);
+      if (wasConnected && error instanceof RedisError && error.kind === "closed") return this.readState();
+      return getStateFromError(error);
     }
   }
 
   private async open(): Promise<RedisConnection> {
-    this.redis ??= await connectNode(this.ctx, this.node, ANSWER_WITHIN_MS);
+    this.redis ??= await connectNode(this.ctx, this.node, QUERY_TIMEOUT_MS);
     return this.redis;
   }
 
-  private async ask(redis: RedisConnection): Promise<ObservedRole> {
+  private async queryRole(redis: RedisConnection): Promise<ObservedRole> {
     if (this.node.kind === "sentinel") {
       await redis.call("PING");
       return "watching";
     }
     const role = await redis.call("ROLE");
     if (!Array.isArray(role)) return "silent";
-    if (role[0] === "master") return this.prove(redis);
+    if (role[0] === "master") return this.testWrite(redis);
     return role[3] === "connected" ? "replica" : "unlinked";
   }
 
-  private async prove(redis: RedisConnection): Promise<ObservedRole> {
+  private async testWrite(redis: RedisConnection): Promise<ObservedRole> {
     try {
-      this.accepted.push(await timedWrite(this.ctx.clock, redis, this.key, this.node.id));
+      this.accepted.push(await writeWithServerTime(this.ctx.clock, redis, this.key, this.node.id));
       return "master";
     } catch (error) {
       if (error instanceof RedisError && error.reply !== null) return "refusing";
@@ -92,7 +92,7 @@ export class RoleTimeline {
   }
 }
 
-function stateWithout(error: unknown): ObservedRole {
+function getStateFromError(error: unknown): ObservedRole {
   if (!(error instanceof RedisError)) return "down";
   if (error.kind === "timeout") return "silent";
   if (error.kind === "auth") return "locked";
@@ -100,14 +100,14 @@ function stateWithout(error: unknown): ObservedRole {
 }
 
 /** A write that a node took, whoever is master. */
-export interface Accepted {
+export interface AcceptedWrite {
   /** When it was done, by the node's own clock: monotonic ms. */
   at: number;
   node: NodeId;
 }
 
 /** The key goes by itself if nobody is left to delete it: s. */
-const EXPIRY_S = 900;
+const KEY_TTL_SECONDS = 900;
 
 /**
  * Writes the node's name, and returns when that was done. By the node's own clock: a client may be told much later, on a
@@ -115,16 +115,16 @@ const EXPIRY_S = 900;
  *
  * @throws RedisError when the write was not taken
  */
-export async function timedWrite(
+export async function writeWithServerTime(
   clock: Clock,
   redis: RedisConnection,
   key: string,
   node: NodeId,
-  deadlineMs?: number,
-): Promise<Accepted> {
-  const write = [["TIME"], ["SET", key, node, "EX", EXPIRY_S]] as const;
-  const [time, done] = await redis.callAll([...write], deadlineMs);
-  if (done instanceof Error) throw done;
+  timeoutMs?: number,
+): Promise<AcceptedWrite> {
+  const write = [["TIME"], ["SET", key, node, "EX", KEY_TTL_SECONDS]] as const;
+  const [time, setReply] = await redis.callPipelined([...write], timeoutMs);
+  if (setReply instanceof Error) throw setReply;
   const [seconds = NaN, micros = NaN] = Array.isArray(time) ? time.map(Number) : [];
   return { at: clock.monotonic() - clock.now() + seconds * 1000 + micros / 1000, node };
 }

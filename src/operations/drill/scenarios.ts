@@ -1,38 +1,44 @@
-import { masterFails, type Expectations, type Judged, type Scenario } from "./scenario.ts";
+import {
+  createMasterFailureSteps,
+  type DrillExpectations,
+  type MetricCheckMode,
+  type DrillScenario,
+} from "./scenario.ts";
 
-const JUDGED: Judged = { judge: true };
+const CHECKED: MetricCheckMode = { check: true };
 
-function reportedOnly(why: string): Judged {
-  return { judge: false, told: why };
+function createReportOnlyMode(reason: string): MetricCheckMode {
+  return { check: false, reason };
 }
 
 /** A move of the master as it should be: everything judged. */
-const ONE_MOVE: Expectations = {
+const ONE_MASTER_CHANGE: DrillExpectations = {
   promotions: 1,
-  writeGap: JUDGED,
-  lostWrites: JUDGED,
-  secondMaster: JUDGED,
+  writeGap: CHECKED,
+  lostWrites: CHECKED,
+  secondMaster: CHECKED,
 };
 
-const ONE_FAILOVER: Expectations = { ...ONE_MOVE, lostWrites: { judge: "replicated" } };
+const ONE_FAILOVER: DrillExpectations = { ...ONE_MASTER_CHANGE, lostWrites: { check: "replicated" } };
 
-const NO_FAILOVER: Expectations = { ...ONE_MOVE, promotions: 0 };
+const NO_FAILOVER: DrillExpectations = { ...ONE_MASTER_CHANGE, promotions: 0 };
 
-const REFUSED_MEANWHILE = reportedOnly(
+const EXPECTED_WRITE_OUTAGE = createReportOnlyMode(
   "nobody can take writes until the fault is over: refusing them is right",
 );
 /** It comes back as master, and finds word that it is none any more. */
-const WOKEN_MASTER = { judge: "returning", withinMs: 10 } as const;
+const RESUMED_MASTER = { check: "returning", withinMs: 10 } as const;
 /** Its clients may reach it before whoever brings it word; Sentinel alone would take 10 s. */
-const REACHED_MASTER = { judge: "returning", withinMs: 1_000 } as const;
+const RECONNECTED_MASTER = { check: "returning", withinMs: 1_000 } as const;
 
 /** Every scenario, in the order in which `drill all` runs them: the gentle ones first. */
-export const SCENARIOS: readonly Scenario[] = [
+export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   {
     id: "replica-loss",
     title: "A replica is killed",
-    shows: "Writes go on as if nothing had happened, nobody is promoted, and the replica comes back in sync.",
-    needs: ["replica"],
+    description:
+      "Writes go on as if nothing had happened, nobody is promoted, and the replica comes back in sync.",
+    requirements: ["replica"],
     steps: [
       { do: "kill", target: "replica" },
       { do: "let-pass", span: { downAfters: 1, ms: 500 } },
@@ -44,9 +50,9 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "slow-replica",
     title: "A replica stops answering for a while",
-    shows:
+    description:
       "A frozen replica holds neither the master nor its clients up, and catches up by itself once it goes on.",
-    needs: ["replica"],
+    requirements: ["replica"],
     steps: [
       { do: "hang", target: "replica" },
       { do: "let-pass", span: { downAfters: 1, ms: 1_500 } },
@@ -59,8 +65,9 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "hang-short",
     title: "The master freezes for less than down-after",
-    shows: "A hiccup (swap, a slow disk, a long script) moves nothing: the master goes on where it was.",
-    needs: [],
+    description:
+      "A hiccup (swap, a slow disk, a long script) moves nothing: the master goes on where it was.",
+    requirements: [],
     steps: [
       { do: "hang", target: "master" },
       { do: "let-pass", span: { downAfters: 0.75, ms: -100 } },
@@ -74,19 +81,19 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "switchover",
     title: "The master is moved on purpose",
-    shows: "A planned move holds writes back for a moment and loses none.",
-    needs: ["candidate"],
+    description: "A planned move holds writes back for a moment and loses none.",
+    requirements: ["candidate"],
     steps: [{ do: "switchover" }, { do: "await-other-master" }],
-    expects: ONE_MOVE,
+    expects: ONE_MASTER_CHANGE,
     alert: null,
     caveat: null,
   },
   {
     id: "kill",
     title: "The master's process is killed",
-    shows: "The commonest failure: a crash, the OOM killer, kill -9. One replica takes over.",
-    needs: ["candidate"],
-    steps: masterFails("kill"),
+    description: "The commonest failure: a crash, the OOM killer, kill -9. One replica takes over.",
+    requirements: ["candidate"],
+    steps: createMasterFailureSteps("kill"),
     expects: ONE_FAILOVER,
     alert: "RedisFailoverHappened",
     caveat: null,
@@ -94,9 +101,9 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "stop",
     title: "The master's process is stopped politely",
-    shows: "Somebody ends the process behind Vedette's back (SIGTERM), without a switchover first.",
-    needs: ["candidate"],
-    steps: masterFails("stop"),
+    description: "Somebody ends the process behind Vedette's back (SIGTERM), without a switchover first.",
+    requirements: ["candidate"],
+    steps: createMasterFailureSteps("stop"),
     expects: ONE_FAILOVER,
     alert: "RedisFailoverHappened",
     caveat: null,
@@ -104,19 +111,19 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "hang",
     title: "The master freezes for longer than down-after",
-    shows:
+    description:
       "Silence is ambiguous, so it takes down-after until the Sentinels agree. The frozen master wakes up later and must step down before it takes a write.",
-    needs: ["candidate"],
-    steps: masterFails("hang"),
-    expects: { ...ONE_FAILOVER, secondMaster: WOKEN_MASTER },
+    requirements: ["candidate"],
+    steps: createMasterFailureSteps("hang"),
+    expects: { ...ONE_FAILOVER, secondMaster: RESUMED_MASTER },
     alert: "RedisFailoverHappened",
     caveat: null,
   },
   {
     id: "old-master-return",
     title: "The old master comes back under load",
-    shows: "A node that was master is started again after it was replaced: it must never take a write.",
-    needs: ["candidate"],
+    description: "A node that was master is started again after it was replaced: it must never take a write.",
+    requirements: ["candidate"],
     steps: [
       { do: "kill", target: "master" },
       { do: "await-other-master" },
@@ -130,16 +137,16 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "partition",
     title: "The master is cut off, and clients still reach it",
-    shows:
+    description:
       "The hardest case: the Sentinels promote a replica while the old master goes on taking writes that nobody will have.",
-    needs: ["candidate"],
+    requirements: ["candidate"],
     steps: [{ do: "cut-off" }, { do: "await-other-master" }],
     expects: {
       ...ONE_FAILOVER,
-      lostWrites: reportedOnly(
+      lostWrites: createReportOnlyMode(
         "writes that a cut-off master acknowledges reach no replica: asynchronous replication cannot save them",
       ),
-      secondMaster: reportedOnly("it cannot know that it was replaced"),
+      secondMaster: createReportOnlyMode("it cannot know that it was replaced"),
     },
     alert: "RedisFailoverHappened",
     caveat:
@@ -148,19 +155,19 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "unplugged",
     title: "The master's network is unplugged",
-    shows:
+    description:
       "Its host is gone for everybody, clients included: silence, until the Sentinels agree. Plugged in again it must step down.",
-    needs: ["candidate", "network"],
+    requirements: ["candidate", "network"],
     steps: [{ do: "unplug" }, { do: "await-other-master" }],
-    expects: { ...ONE_FAILOVER, secondMaster: REACHED_MASTER },
+    expects: { ...ONE_FAILOVER, secondMaster: RECONNECTED_MASTER },
     alert: "RedisFailoverHappened",
     caveat: null,
   },
   {
     id: "sentinel-loss",
     title: "A Sentinel is lost, then the master",
-    shows: "With one Sentinel gone the others still reach a majority and move the master.",
-    needs: ["candidate", "spare-sentinel"],
+    description: "With one Sentinel gone the others still reach a majority and move the master.",
+    requirements: ["candidate", "spare-sentinel"],
     steps: [
       { do: "kill", target: "sentinel" },
       { do: "let-pass", span: { downAfters: 1, ms: 0 } },
@@ -174,8 +181,9 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "quorum-loss",
     title: "The majority of the Sentinels is lost, then the master",
-    shows: "Without a majority nobody may be promoted. Writes are refused until the Sentinels are back.",
-    needs: ["quorum-to-lose"],
+    description:
+      "Without a majority nobody may be promoted. Writes are refused until the Sentinels are back.",
+    requirements: ["quorum-to-lose"],
     steps: [
       { do: "kill", target: "quorum" },
       { do: "kill", target: "master" },
@@ -185,8 +193,8 @@ export const SCENARIOS: readonly Scenario[] = [
     expects: {
       ...NO_FAILOVER,
       promotions: "healed",
-      writeGap: REFUSED_MEANWHILE,
-      lostWrites: { judge: "on disk" },
+      writeGap: EXPECTED_WRITE_OUTAGE,
+      lostWrites: { check: "on disk" },
     },
     alert: "RedisSentinelQuorumLost",
     caveat: null,
@@ -194,8 +202,8 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "steward-loss",
     title: "The steward is killed, then the master",
-    shows: "Vedette's own process is expendable: without it Sentinel does the same at its own pace.",
-    needs: ["candidate", "steward"],
+    description: "Vedette's own process is expendable: without it Sentinel does the same at its own pace.",
+    requirements: ["candidate", "steward"],
     steps: [{ do: "kill-steward" }, { do: "kill", target: "master" }, { do: "await-other-master" }],
     expects: ONE_FAILOVER,
     alert: "RedisFailoverHappened",
@@ -204,15 +212,15 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "full-restart",
     title: "Every process is killed at once",
-    shows:
+    description:
       "A power cut for all processes: everything comes back, the right node is master, the data is there.",
-    needs: ["append-only"],
+    requirements: ["append-only"],
     steps: [{ do: "kill", target: "everything" }],
     expects: {
       promotions: null,
-      writeGap: reportedOnly("everything is down at once, and comes back with its data"),
-      lostWrites: { judge: "on disk" },
-      secondMaster: JUDGED,
+      writeGap: createReportOnlyMode("everything is down at once, and comes back with its data"),
+      lostWrites: { check: "on disk" },
+      secondMaster: CHECKED,
     },
     alert: "RedisNodeRestarted",
     caveat:
@@ -221,20 +229,20 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     id: "disk-full",
     title: "The master's disk is full",
-    shows:
+    description:
       "A master that cannot write to its disk refuses writes rather than losing them, and answers PING with an error: Sentinel takes it for down, and a replica takes over.",
-    needs: ["candidate", "append-only", "small-disk"],
+    requirements: ["candidate", "append-only", "small-disk"],
     steps: [{ do: "fill-disk" }, { do: "await-other-master" }],
-    expects: { ...ONE_FAILOVER, secondMaster: WOKEN_MASTER },
+    expects: { ...ONE_FAILOVER, secondMaster: RESUMED_MASTER },
     alert: "RedisPersistenceFailing",
     caveat: null,
   },
   {
     id: "restore",
     title: "Everything is lost, and comes back from a backup",
-    shows:
+    description:
       "A backup that was never restored is a hope. Every data directory is deleted, and the clock runs until clients write again.",
-    needs: ["throw-away"],
+    requirements: ["throw-away"],
     steps: [
       { do: "back-up" },
       { do: "let-pass", span: { downAfters: 0, ms: 500 } },
@@ -243,9 +251,9 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
     expects: {
       promotions: null,
-      writeGap: reportedOnly("everything is down until the data is back"),
-      lostWrites: { judge: "backed up" },
-      secondMaster: JUDGED,
+      writeGap: createReportOnlyMode("everything is down until the data is back"),
+      lostWrites: { check: "backed up" },
+      secondMaster: CHECKED,
     },
     alert: "RedisNoMaster",
     caveat:
@@ -253,6 +261,6 @@ export const SCENARIOS: readonly Scenario[] = [
   },
 ];
 
-export function findScenario(id: string): Scenario | null {
-  return SCENARIOS.find((each) => each.id === id) ?? null;
+export function findDrillScenario(id: string): DrillScenario | null {
+  return DRILL_SCENARIOS.find((scenario) => scenario.id === id) ?? null;
 }

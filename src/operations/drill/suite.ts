@@ -1,16 +1,21 @@
-import { explain, VedetteError } from "../../errors.ts";
-import { neededReplicas } from "../../topology/durability.ts";
+import { describeError, VedetteError } from "../../errors.ts";
+import { getMinReplicasToWrite } from "../../topology/durability.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { assertOurs } from "../preconditions.ts";
+import { assertManagedCluster } from "../preconditions.ts";
 import type { Context } from "../context.ts";
-import { votersOf } from "../events/sentinel-events.ts";
-import type { Question, Verb } from "../verb.ts";
-import { notApplicable, type Surroundings, type Scenario, type ScenarioId } from "./scenario.ts";
-import { drill } from "./drill.ts";
-import { durationsOf } from "./failover-marks.ts";
-import type { DrillEvent, DrillRun, Through } from "./record.ts";
-import { summarise, FIGURES, type Summary } from "./figures.ts";
-import { proveHealth } from "./trial.ts";
+import { fetchSentinelVoterIds } from "../events/sentinel-events.ts";
+import type { ConfirmationPrompt, Operation } from "../verb.ts";
+import {
+  findScenarioSkipReason,
+  type DrillEnvironment,
+  type DrillScenario,
+  type ScenarioId,
+} from "./scenario.ts";
+import { runDrill } from "./drill.ts";
+import { toHistoryDurations } from "./failover-marks.ts";
+import type { DrillEvent, DrillRun, DrillClientRouting } from "./record.ts";
+import { summarizeDrillRuns, DRILL_METRICS, type DrillMetricSummary } from "./figures.ts";
+import { requireHealthyCluster } from "./trial.ts";
 
 /** One scenario with all its runs. */
 export interface ScenarioResult {
@@ -23,13 +28,13 @@ export interface ScenarioResult {
   /** Why a run could not be brought to its end. */
   failed: string | null;
   runs: DrillRun[];
-  summary: Summary;
+  summary: DrillMetricSummary;
 }
 
 export interface DrillSuite {
   cluster: string;
   sandbox: boolean;
-  through: Through;
+  through: DrillClientRouting;
   ok: boolean;
   /** Wall clock ms. */
   startedAt: number;
@@ -37,67 +42,75 @@ export interface DrillSuite {
   scenarios: ScenarioResult[];
 }
 
-export interface SuiteRequest {
-  scenarios: readonly Scenario[];
+export interface DrillSuiteRequest {
+  scenarios: readonly DrillScenario[];
   runs: number;
-  place: Surroundings;
+  environment: DrillEnvironment;
   sandbox: boolean;
-  confirmBy: number;
+  requiredReplicas: number;
   /** Absent: sentinels. */
-  through?: Through;
+  through?: DrillClientRouting;
 }
 
 /** Told as it goes. */
-export interface SuiteEvents {
-  begins(scenario: Scenario, run: number): void;
-  skips(scenario: Scenario, why: string): void;
-  event(event: DrillEvent): void;
-  ends(scenario: Scenario, run: DrillRun): void;
-  fails(scenario: Scenario, why: string): void;
+export interface DrillSuiteListener {
+  onRunStart(scenario: DrillScenario, run: number): void;
+  onSkip(scenario: DrillScenario, reason: string): void;
+  onEvent(event: DrillEvent): void;
+  onRunFinish(scenario: DrillScenario, run: DrillRun): void;
+  onError(scenario: DrillScenario, reason: string): void;
 }
 
-export interface DrillRequest extends Pick<SuiteRequest, "scenarios" | "runs"> {
-  through: Through;
+export interface DrillRequest extends Pick<DrillSuiteRequest, "scenarios" | "runs"> {
+  through: DrillClientRouting;
   /** The place, where it is a copy of which nothing is to be kept. */
-  copy: Surroundings | null;
+  sandboxEnvironment: DrillEnvironment | null;
 }
 
 /** `eventsFor` gets the ids under which the Sentinels vote for each other. */
-export function drillVerb(
-  eventsFor: (voters: ReadonlyMap<string, NodeId>) => SuiteEvents,
-): Verb<DrillRequest, object, DrillSuite> {
+export function createDrillOperation(
+  createListener: (voters: ReadonlyMap<string, NodeId>) => DrillSuiteListener,
+): Operation<DrillRequest, object, DrillSuite> {
   return {
-    propose: async ({ topology }, { scenarios, copy }) => ({
+    propose: async ({ topology }, { scenarios, sandboxEnvironment }) => ({
       plan: {},
-      question: copy === null ? questionOf(topology, scenarios) : null,
+      question: sandboxEnvironment === null ? buildConfirmation(topology, scenarios) : null,
     }),
-    run: async (ctx, { copy, ...request }, _, signal) => {
-      const steward = copy === null && (await ctx.runtime.steward()).running;
-      const place = copy ?? { steward, smallDisk: false, throwAway: false };
-      const wish = { ...request, place, sandbox: copy !== null, confirmBy: confirmBy(ctx.topology) };
-      return runDrills(ctx, wish, eventsFor(await votersOf(ctx)), signal);
+    run: async (ctx, { sandboxEnvironment, ...request }, _, signal) => {
+      const hasSupervisor = sandboxEnvironment === null && (await ctx.runtime.getSupervisorStatus()).running;
+      const environment = sandboxEnvironment ?? { hasSupervisor, hasSmallDisk: false, isDisposable: false };
+      const suiteRequest = {
+        ...request,
+        environment,
+        sandbox: sandboxEnvironment !== null,
+        requiredReplicas: getRequiredReplicas(ctx.topology),
+      };
+      return runDrillSuite(ctx, suiteRequest, createListener(await fetchSentinelVoterIds(ctx)), signal);
     },
-    answer: drillSuiteJson,
+    toJson: toDrillSuiteJson,
   };
 }
 
-function questionOf({ name, production }: Topology, scenarios: readonly Scenario[]): Question {
-  const what = scenarios.length === 1 ? `drill ${scenarios[0]?.id ?? ""}` : `${scenarios.length} drills`;
+function buildConfirmation(
+  { name, production }: Topology,
+  scenarios: readonly DrillScenario[],
+): ConfirmationPrompt {
+  const subject = scenarios.length === 1 ? `drill ${scenarios[0]?.id ?? ""}` : `${scenarios.length} drills`;
   return production
     ? {
-        text: `${name} is marked as production, and ${what} makes it fail; --sandbox practises on a throw-away copy.`,
+        text: `${name} is marked as production, and ${subject} makes it fail; --sandbox practises on a throw-away copy.`,
         answer: "name-by-hand",
       }
-    : { text: `Run ${what} on ${name}? Its clients will notice.`, answer: "yes" };
+    : { text: `Run ${subject} on ${name}? Its clients will notice.`, answer: "yes" };
 }
 
 /** With confirmed durability a write counts once a majority of the nodes has it: WAIT says so. */
-function confirmBy({ durability, redis }: Topology): number {
-  return durability === "confirmed" ? neededReplicas(durability, redis.nodes.length - 1) : 0;
+function getRequiredReplicas({ durability, redis }: Topology): number {
+  return durability === "confirmed" ? getMinReplicasToWrite(durability, redis.nodes.length - 1) : 0;
 }
 
 /** The suite as JSON, for programs: see docs/json-output.md. */
-export function drillSuiteJson(suite: DrillSuite) {
+export function toDrillSuiteJson(suite: DrillSuite) {
   return {
     schema: 1,
     ...suite,
@@ -110,93 +123,100 @@ export function drillSuiteJson(suite: DrillSuite) {
 }
 
 /** After a run that failed: how long the cluster may take to be whole before the next one begins: ms. */
-const HEALED_WITHIN_MS = 60_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
 
 /**
  * Runs scenarios one after the other. One that fails does not keep the others from running, as long as the cluster is
  * whole again. Throws when `signal` aborts; every fault is taken back by then. Throws at once when another cluster answers.
  */
-export async function runDrills(
+export async function runDrillSuite(
   ctx: Context,
-  wish: SuiteRequest,
-  events: SuiteEvents,
+  suiteRequest: DrillSuiteRequest,
+  listener: DrillSuiteListener,
   signal: AbortSignal,
 ): Promise<DrillSuite> {
-  await assertOurs(ctx, `practising on ${ctx.topology.name}`);
+  await assertManagedCluster(ctx, `practising on ${ctx.topology.name}`);
   const startedAt = ctx.clock.now();
   const scenarios: ScenarioResult[] = [];
-  let unwell: string | null = null;
-  for (const scenario of wish.scenarios) {
-    const skipped: string | null = unwell ?? notApplicable(scenario, ctx.topology, wish.place);
+  let unhealthyReason: string | null = null;
+  for (const scenario of suiteRequest.scenarios) {
+    const skipped: string | null =
+      unhealthyReason ?? findScenarioSkipReason(scenario, ctx.topology, suiteRequest.environment);
     if (skipped !== null) {
-      events.skips(scenario, skipped);
-      scenarios.push(result(scenario, [], { skipped, failed: null, ok: unwell === null ? null : false }));
+      listener.onSkip(scenario, skipped);
+      scenarios.push(
+        createScenarioResult(scenario, [], {
+          skipped,
+          failed: null,
+          ok: unhealthyReason === null ? null : false,
+        }),
+      );
       continue;
     }
-    const { runs, failed } = await runAll(ctx, scenario, wish, events, signal);
+    const { runs, failed } = await runScenario(ctx, scenario, suiteRequest, listener, signal);
     const ok = failed === null && runs.every((run) => run.ok);
-    scenarios.push(result(scenario, runs, { skipped: null, failed, ok }));
-    if (!ok) unwell = await stillUnwell(ctx, scenario);
+    scenarios.push(createScenarioResult(scenario, runs, { skipped: null, failed, ok }));
+    if (!ok) unhealthyReason = await findUnhealthyReason(ctx, scenario);
   }
-  const ok = scenarios.every((each) => each.ok !== false);
+  const ok = scenarios.every((scenario) => scenario.ok !== false);
   const { name: cluster, slo } = ctx.topology;
-  const { sandbox, through = "sentinels" } = wish;
+  const { sandbox, through = "sentinels" } = suiteRequest;
   return { cluster, sandbox, through, ok, startedAt, slo, scenarios };
 }
 
-async function runAll(
+async function runScenario(
   ctx: Context,
-  scenario: Scenario,
-  { runs: count, confirmBy, through = "sentinels" }: SuiteRequest,
-  events: SuiteEvents,
+  scenario: DrillScenario,
+  { runs: count, requiredReplicas, through = "sentinels" }: DrillSuiteRequest,
+  listener: DrillSuiteListener,
   signal: AbortSignal,
 ): Promise<{ runs: DrillRun[]; failed: string | null }> {
   const runs: DrillRun[] = [];
   for (let run = 0; run < count; run++) {
-    events.begins(scenario, run);
+    listener.onRunStart(scenario, run);
     try {
-      const request = { scenario, run, confirmBy, through };
-      const done = await drill(ctx, request, (event) => events.event(event), signal);
-      runs.push(done);
-      await ctx.runtime.store.tell(eventOf(done, ctx.clock.now()));
-      events.ends(scenario, done);
+      const request = { scenario, run, requiredReplicas, through };
+      const finishedRun = await runDrill(ctx, request, (event) => listener.onEvent(event), signal);
+      runs.push(finishedRun);
+      await ctx.runtime.store.appendEvent(toHistoryEntry(finishedRun, ctx.clock.now()));
+      listener.onRunFinish(scenario, finishedRun);
     } catch (error) {
       if (signal.aborted || !(error instanceof VedetteError)) throw error;
-      const failed = explain(error);
-      events.fails(scenario, failed);
+      const failed = describeError(error);
+      listener.onError(scenario, failed);
       return { runs, failed };
     }
   }
   return { runs, failed: null };
 }
 
-async function stillUnwell(ctx: Context, { id }: Scenario): Promise<string | null> {
+async function findUnhealthyReason(ctx: Context, { id }: DrillScenario): Promise<string | null> {
   try {
-    await proveHealth(ctx, `after ${id}`, HEALED_WITHIN_MS);
+    await requireHealthyCluster(ctx, `after ${id}`, RECOVERY_TIMEOUT_MS);
     return null;
   } catch (error) {
-    return `not run, for the cluster is not whole ${explain(error)}`;
+    return `not run, for the cluster is not whole ${describeError(error)}`;
   }
 }
 
-function result(
-  { id, title, shows }: Scenario,
+function createScenarioResult(
+  { id, title, description }: DrillScenario,
   runs: DrillRun[],
-  end: Pick<ScenarioResult, "ok" | "skipped" | "failed">,
+  outcome: Pick<ScenarioResult, "ok" | "skipped" | "failed">,
 ): ScenarioResult {
-  return { id, title, shows, ...end, runs, summary: summarise(runs) };
+  return { id, title, shows: description, ...outcome, runs, summary: summarizeDrillRuns(runs) };
 }
 
 /** Writes what was practised on a throw-away copy of a cluster into the cluster's own history: the copy's goes with it. */
-export async function rememberPractice(ctx: Context, { scenarios }: DrillSuite): Promise<void> {
+export async function appendSandboxDrillHistory(ctx: Context, { scenarios }: DrillSuite): Promise<void> {
   for (const run of scenarios.flatMap(({ runs }) => runs)) {
-    const { time, kind, cause, durationsMs, by } = eventOf(run, ctx.clock.now());
-    await ctx.runtime.store.tell({ time, kind, cause, durationsMs, by: `${by} --sandbox` });
+    const { time, kind, cause, durationsMs, by } = toHistoryEntry(run, ctx.clock.now());
+    await ctx.runtime.store.appendEvent({ time, kind, cause, durationsMs, by: `${by} --sandbox` });
   }
 }
 
 /** A run as the history has it. */
-function eventOf(run: DrillRun, time: number) {
+function toHistoryEntry(run: DrillRun, time: number) {
   const { lost, acknowledged } = run.writes;
   const verdict = run.ok ? "passed" : "FAILED";
   return {
@@ -206,7 +226,9 @@ function eventOf(run: DrillRun, time: number) {
     to: run.after.master,
     epoch: run.after.epoch,
     cause: `${run.scenario}: ${verdict}, ${lost ?? "unknown"} of ${acknowledged} acknowledged writes lost`,
-    durationsMs: durationsOf(Object.fromEntries(FIGURES.map(({ id, of }) => [id, of(run)]))),
+    durationsMs: toHistoryDurations(
+      Object.fromEntries(DRILL_METRICS.map(({ id, getValue }) => [id, getValue(run)])),
+    ),
     by: `vedette drill ${run.scenario}`,
   };
 }

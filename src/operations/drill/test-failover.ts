@@ -1,28 +1,28 @@
-import { masterName } from "../../cluster/view.ts";
+import { getMasterName } from "../../cluster/view.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { endPause } from "../actions/sentinel-timing/pause-timing.ts";
-import { tellHistory, underLease, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { votersOf } from "../events/sentinel-events.ts";
-import { candidatesFor } from "../history/promotion-choice.ts";
-import { assertCan, namedMaster, withoutOwnOperation } from "../preconditions.ts";
-import { durationsOf, type FailoverMarks, type WriteGap } from "./failover-marks.ts";
-import type { Verb } from "../verb.ts";
-import { practise, type Practised } from "./practise.ts";
+import { endExpiredPause } from "../actions/sentinel-timing/pause-timing.ts";
+import { appendHistory, withLease, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
+import { fetchSentinelVoterIds } from "../events/sentinel-events.ts";
+import { listPromotionCandidates } from "../history/promotion-choice.ts";
+import { assertOperationAllowed, requireSnapshotMaster, withoutOwnOperation } from "../preconditions.ts";
+import { toHistoryDurations, type FailoverTimings, type WriteGap } from "./failover-marks.ts";
+import type { Operation } from "../verb.ts";
+import { executeDrill, type DrillExecution } from "./practise.ts";
 import type { DrillEvent } from "./record.ts";
-import { masterFails, type Failure } from "./scenario.ts";
+import { createMasterFailureSteps, type ProcessFault } from "./scenario.ts";
 
-export interface FailoverRequest {
-  fault: Failure;
+export interface FailoverTestRequest {
+  fault: ProcessFault;
   /** The master that the user was shown: if another one is named by now, the test is refused. */
   master: NodeId;
 }
 
 /** The findings of a test of the failover. */
-export interface FailoverTest {
+export interface FailoverTestResult {
   cluster: string;
-  fault: Failure;
+  fault: ProcessFault;
   /** Another node is master, takes writes, and the old one is back as its replica. */
   ok: boolean;
   before: NodeId;
@@ -30,7 +30,7 @@ export interface FailoverTest {
   after: NodeId | null;
   epochBefore: number | null;
   epochAfter: number | null;
-  marks: FailoverMarks;
+  timings: FailoverTimings;
   writes: WriteGap & {
     acknowledged: number;
     /** Acknowledged, and not on the master at the end. Null when they could not be read back. */
@@ -42,16 +42,19 @@ export interface FailoverTest {
 }
 
 /** The cluster as the user is shown it before the test. Throws when the test is not allowed now. */
-export async function beforeFailoverTest(
+export async function prepareFailoverTest(
   ctx: Context,
 ): Promise<{ master: NodeId; voters: Map<string, NodeId> }> {
-  const doing = `testing the failover of ${ctx.topology.name}`;
-  const snapshot = await look(ctx);
-  assertCan(ctx, snapshot, { operation: "testFailover" }, doing);
-  return { master: namedMaster(ctx, snapshot, doing).id, voters: await votersOf(ctx) };
+  const action = `testing the failover of ${ctx.topology.name}`;
+  const snapshot = await observeCluster(ctx);
+  assertOperationAllowed(ctx, snapshot, { operation: "testFailover" }, action);
+  return {
+    master: requireSnapshotMaster(ctx, snapshot, action).id,
+    voters: await fetchSentinelVoterIds(ctx),
+  };
 }
 
-export interface FailoverPlan {
+export interface FailoverTestPlan {
   master: NodeId;
   /** Run ids of the Sentinels, by which their votes name them. */
   voters: Record<string, NodeId>;
@@ -60,14 +63,14 @@ export interface FailoverPlan {
 }
 
 /** `onEvent` gets what the Sentinels say as they say it, with who they are. */
-export function failoverTestVerb(
-  onEvent: (event: DrillEvent, plan: FailoverPlan) => void,
-): Verb<{ fault: Failure }, FailoverPlan, FailoverTest> {
+export function createFailoverTestOperation(
+  onEvent: (event: DrillEvent, plan: FailoverTestPlan) => void,
+): Operation<{ fault: ProcessFault }, FailoverTestPlan, FailoverTestResult> {
   return {
     propose: async (ctx, { fault }) => {
       const { name, production, failover } = ctx.topology;
-      const { master, voters } = await beforeFailoverTest(ctx);
-      const fast = fault !== "hang" && failover.fast && (await ctx.runtime.steward()).running;
+      const { master, voters } = await prepareFailoverTest(ctx);
+      const fast = fault !== "hang" && failover.fast && (await ctx.runtime.getSupervisorStatus()).running;
       return {
         plan: { master, voters: Object.fromEntries(voters), fast },
         question: production
@@ -88,36 +91,41 @@ export function failoverTestVerb(
  */
 export async function testFailover(
   ctx: Context,
-  { fault, master: shown }: FailoverRequest,
+  { fault, master: expectedMaster }: FailoverTestRequest,
   onEvent: (event: DrillEvent) => void,
   signal: AbortSignal,
-): Promise<FailoverTest> {
-  const doing = `testing the failover of ${ctx.topology.name}`;
-  const tell = (event: DrillEvent) => {
+): Promise<FailoverTestResult> {
+  const action = `testing the failover of ${ctx.topology.name}`;
+  const forwardEvent = (event: DrillEvent) => {
     if (event.kind === "sentinel") onEvent(event);
     // A user who interrupts the test wants to know what becomes of the master.
     if (event.kind === "heal" && signal.aborted) ctx.report(`${event.node ?? ""} ${event.text}`);
   };
-  return underLease(
+  return withLease(
     ctx,
     "test-failover",
     "practise",
     async (lease) => {
-      await endPause(ctx, "vedette test-failover");
-      const before = withoutOwnOperation(await look(ctx));
-      assertCan(ctx, before, { operation: "testFailover" }, doing);
-      const master = namedMaster(ctx, before, doing);
-      if (master.id !== shown) {
+      await endExpiredPause(ctx, "vedette test-failover");
+      const before = withoutOwnOperation(await observeCluster(ctx));
+      assertOperationAllowed(ctx, before, { operation: "testFailover" }, action);
+      const master = requireSnapshotMaster(ctx, before, action);
+      if (master.id !== expectedMaster) {
         throw new VedetteError(
-          `${doing}: the master was ${shown} and is now ${master.id}; nothing was touched`,
+          `${action}: the master was ${expectedMaster} and is now ${master.id}; nothing was touched`,
         );
       }
-      const watch = { keys: "failover", closely: false, confirmBy: 0, through: "sentinels" } as const;
-      const steps = masterFails(fault);
-      const practice = { steps, alert: null, before, master, doing, run: 0, lease, watch };
-      return practise(ctx, practice, tell, signal, async (practised) => {
-        const test = await found(ctx, fault, practised);
-        await remember(ctx, test, practised);
+      const observerOptions = {
+        keyNamespace: "failover",
+        isDetailed: false,
+        requiredReplicas: 0,
+        through: "sentinels",
+      } as const;
+      const steps = createMasterFailureSteps(fault);
+      const spec = { steps, alert: null, before, master, action, run: 0, lease, observerOptions };
+      return executeDrill(ctx, spec, forwardEvent, signal, async (execution) => {
+        const test = await buildTestResult(ctx, fault, execution);
+        await appendFailoverHistory(ctx, test, execution);
         return test;
       });
     },
@@ -125,33 +133,33 @@ export async function testFailover(
   );
 }
 
-async function found(
+async function buildTestResult(
   ctx: Context,
-  fault: Failure,
-  { practice, observer, completed, missing, marks, gap }: Practised,
-): Promise<FailoverTest> {
-  const { before, master: old } = practice;
+  fault: ProcessFault,
+  { spec, observer, completed, missing, timings, gap }: DrillExecution,
+): Promise<FailoverTestResult> {
+  const { before, master: oldMaster } = spec;
   const { workload } = observer;
-  const end = await look(ctx);
-  const after = masterName(end);
-  const node = end.master?.node ?? null;
-  const moved = completed && after !== null && after !== old.id;
-  const lost = node === null ? null : await workload.countOn(node);
+  const finalSnapshot = await observeCluster(ctx);
+  const after = getMasterName(finalSnapshot);
+  const node = finalSnapshot.master?.node ?? null;
+  const moved = completed && after !== null && after !== oldMaster.id;
+  const lost = node === null ? null : await workload.auditNode(node);
   return {
     cluster: ctx.topology.name,
     fault,
     ok: moved && node !== null && missing.length === 0,
-    before: old.id,
+    before: oldMaster.id,
     after: moved ? after : null,
     epochBefore: before.epoch,
-    epochAfter: end.epoch,
-    marks,
+    epochAfter: finalSnapshot.epoch,
+    timings,
     writes: { ...gap, acknowledged: workload.acknowledged, lost: lost?.missing.length ?? null },
     missing,
-    events: observer.heard
-      .filter(({ at }) => at >= observer.zeroAt)
+    events: observer.sentinelEvents
+      .filter(({ at }) => at >= observer.firstFaultAt)
       .map(({ at, sentinel, event }) => ({
-        ms: observer.ms(at),
+        ms: observer.toTimelineMs(at),
         sentinel,
         event: event.channel,
         message: event.raw,
@@ -160,21 +168,21 @@ async function found(
 }
 
 /** Writes a failover that happened into the history. */
-async function remember(
+async function appendFailoverHistory(
   ctx: Context,
-  { after, before, epochAfter, fault, marks, writes }: FailoverTest,
-  { practice, startedAt, begunAt, faultAt }: Practised,
+  { after, before, epochAfter, fault, timings, writes }: FailoverTestResult,
+  { spec, startedAt, monotonicStart, faultAt }: DrillExecution,
 ): Promise<void> {
   if (after === null) return;
-  await tellHistory(ctx, {
+  await appendHistory(ctx, {
     kind: "failover",
     from: before,
     to: after,
     epoch: epochAfter,
     cause: `test-failover (${fault}): ${writes.lost ?? "unknown"} of ${writes.acknowledged} acknowledged writes lost`,
-    faultAt: Math.round(startedAt + faultAt - begunAt),
-    durationsMs: durationsOf({ ...marks, writeGapMs: writes.gapMs }),
-    candidates: candidatesFor(before, practice.before, practice.before),
+    faultAt: Math.round(startedAt + faultAt - monotonicStart),
+    durationsMs: toHistoryDurations({ ...timings, writeGapMs: writes.gapMs }),
+    candidates: listPromotionCandidates(before, spec.before, spec.before),
     by: "vedette test-failover",
   });
 }

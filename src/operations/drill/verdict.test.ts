@@ -1,22 +1,22 @@
 import { describe, expect, it } from "vitest";
 import {
-  longestGap,
-  timelineRecord,
-  lostThoughReplicated,
-  promotions,
-  secondMasterWrites,
-  tally,
-  throughput,
-  rangeOf,
+  findLongestWriteGap,
+  toRoleTimelineRecord,
+  countUnexplainedLostWrites,
+  listPromotedNodes,
+  findSplitBrainWrites,
+  countByReason,
+  computeThroughput,
+  computeMetricRange,
 } from "./figures.ts";
 import type { ScenarioId } from "./scenario.ts";
-import { findScenario } from "./scenarios.ts";
-import { isOk, verdict, type Evidence } from "./verdict.ts";
+import { findDrillScenario } from "./scenarios.ts";
+import { hasPassedDrillChecks, evaluateDrillChecks, type DrillEvidence } from "./verdict.ts";
 
 const SLO = { writeGapMs: 10_000, lostWrites: 0 };
 
 /** A failover as it should be. */
-const WELL: Evidence = {
+const CLEAN_FAILOVER: DrillEvidence = {
   completed: true,
   promoted: ["b"],
   promotedUnhealed: [],
@@ -42,17 +42,19 @@ const WELL: Evidence = {
   alert: null,
 };
 
-function failing(id: ScenarioId, change: Partial<Evidence> = {}, slo = SLO): string[] {
-  const scenario = findScenario(id);
+function listFailedChecks(id: ScenarioId, change: Partial<DrillEvidence> = {}, slo = SLO): string[] {
+  const scenario = findDrillScenario(id);
   if (scenario === null) throw new Error(`no scenario ${id}`);
-  const checks = verdict(scenario, slo, { ...WELL, ...change });
+  const checks = evaluateDrillChecks(scenario, slo, { ...CLEAN_FAILOVER, ...change });
   const failed = checks.filter((check) => check.ok === false).map((check) => check.id);
-  expect(isOk(checks)).toBe(failed.length === 0);
+  expect(hasPassedDrillChecks(checks)).toBe(failed.length === 0);
   return failed;
 }
 
-const writes = (change: Partial<Evidence["writes"]>) => ({ writes: { ...WELL.writes, ...change } });
-const alert = (
+const withWrites = (change: Partial<DrillEvidence["writes"]>) => ({
+  writes: { ...CLEAN_FAILOVER.writes, ...change },
+});
+const withAlert = (
   state:
     | { state: "silent"; needsMs: number }
     | { state: "fired"; afterMs: number }
@@ -60,24 +62,24 @@ const alert = (
 ) => ({
   alert: { name: "RedisFailoverHappened" as const, ...state },
 });
-const behind = (missing: number | null) => ({
-  nodes: WELL.nodes.map((node) => (node.node === "a" ? { ...node, missing } : node)),
+const withReplicaMissing = (missing: number | null) => ({
+  nodes: CLEAN_FAILOVER.nodes.map((node) => (node.node === "a" ? { ...node, missing } : node)),
 });
-const second = (ms: number) => ({ secondMaster: { writes: 1, nodes: ["a"], ms } });
-const lost = (count: number, { onDisk = 0, replicated = count } = {}) => ({
-  ...writes({ lost: count, lostOnDisk: onDisk, lostReplicated: replicated }),
-  nodes: WELL.nodes.map((node) => ({ ...node, missing: count })),
+const withSplitBrain = (ms: number) => ({ secondMaster: { writes: 1, nodes: ["a"], ms } });
+const withLostWrites = (count: number, { onDisk = 0, replicated = count } = {}) => ({
+  ...withWrites({ lost: count, lostOnDisk: onDisk, lostReplicated: replicated }),
+  nodes: CLEAN_FAILOVER.nodes.map((node) => ({ ...node, missing: count })),
 });
 
-const stays = { promoted: [], after: { master: "a", epoch: 0 } };
+const masterUnchanged = { promoted: [], after: { master: "a", epoch: 0 } };
 
 describe("the verdict", () => {
-  it.each<[what: string, id: ScenarioId, change: Partial<Evidence>, failed: string[]]>([
+  it.each<[what: string, id: ScenarioId, change: Partial<DrillEvidence>, failed: string[]]>([
     ["a clean failover", "kill", {}, []],
     ["no promotion where one is due", "kill", { promoted: [] }, ["promotions"]],
-    ["an alert that stays silent", "kill", alert({ state: "silent", needsMs: 30_000 }), ["alert"]],
-    ["an alert that fires", "kill", alert({ state: "fired", afterMs: 31_000 }), []],
-    ["an alert that nobody could see", "kill", alert({ state: "unknown", why: "why" }), []],
+    ["an alert that stays silent", "kill", withAlert({ state: "silent", needsMs: 30_000 }), ["alert"]],
+    ["an alert that fires", "kill", withAlert({ state: "fired", afterMs: 31_000 }), []],
+    ["an alert that nobody could see", "kill", withAlert({ state: "unknown", why: "why" }), []],
     ["a double failover", "kill", { promoted: ["b", "c"] }, ["promotions"]],
     ["a promotion without a quorum", "quorum-loss", { promotedUnhealed: ["b"] }, ["promotions"]],
     ["none without a quorum", "quorum-loss", { promoted: [] }, []],
@@ -85,50 +87,64 @@ describe("the verdict", () => {
     ["two once they are back", "quorum-loss", { promoted: ["b", "a"] }, ["promotions"]],
     ["one promotion at a full restart", "full-restart", {}, []],
     ["two promotions at a full restart", "full-restart", { promoted: ["b", "a"] }, ["promotions"]],
-    ["a long gap", "kill", writes({ gapMs: 10_001 }), ["writeGap"]],
-    ["a long gap that is right", "quorum-loss", { promoted: [], ...writes({ gapMs: 60_000 }) }, []],
-    ["no write any more", "kill", writes({ gapMs: null }), ["recovered", "writeGap"]],
+    ["a long gap", "kill", withWrites({ gapMs: 10_001 }), ["writeGap"]],
+    ["a long gap that is right", "quorum-loss", { promoted: [], ...withWrites({ gapMs: 60_000 }) }, []],
+    ["no write any more", "kill", withWrites({ gapMs: null }), ["recovered", "writeGap"]],
     ["a step that did not come true", "kill", { completed: false }, ["recovered"]],
     ["no master", "kill", { after: { master: null, epoch: 1 }, nodes: [] }, ["recovered"]],
-    ["a lost write", "kill", lost(1), ["lostWrites"]],
-    ["a write that was on its way to the replicas", "kill", lost(1, { replicated: 0 }), []],
-    ["one on its way when the master was moved", "switchover", lost(1, { replicated: 0 }), ["lostWrites"]],
+    ["a lost write", "kill", withLostWrites(1), ["lostWrites"]],
+    ["a write that was on its way to the replicas", "kill", withLostWrites(1, { replicated: 0 }), []],
+    [
+      "one on its way when the master was moved",
+      "switchover",
+      withLostWrites(1, { replicated: 0 }),
+      ["lostWrites"],
+    ],
     [
       "one on its way from a master that stays",
       "hang-short",
-      { ...stays, ...lost(1, { replicated: 0 }) },
+      { ...masterUnchanged, ...withLostWrites(1, { replicated: 0 }) },
       ["lostWrites"],
     ],
-    ["writes lost in a partition", "partition", lost(700), []],
+    ["writes lost in a partition", "partition", withLostWrites(700), []],
     [
       "a confirmed write lost in a partition",
       "partition",
-      { ...lost(1), ...writes({ lost: 1, confirmedBy: 2 }) },
+      { ...withLostWrites(1), ...withWrites({ lost: 1, confirmedBy: 2 }) },
       ["lostWrites"],
     ],
     [
       "writes that could not be read back",
       "partition",
-      writes({ lost: null, lostOnDisk: null }),
+      withWrites({ lost: null, lostOnDisk: null }),
       ["lostWrites", "replicas"],
     ],
-    ["the last writes before a full restart", "full-restart", lost(5), []],
-    ["a write on disk lost by a full restart", "full-restart", lost(5, { onDisk: 1 }), ["lostWrites"]],
-    ["the last writes of all who had them", "quorum-loss", lost(5), []],
-    ["a second master", "kill", second(0), ["secondMaster"]],
-    ["the first writes of a master that woke up", "hang", second(10), []],
-    ["a woken master that goes on", "hang", second(10.1), ["secondMaster"]],
-    ["a replica that lacks a write", "kill", behind(1), ["replicas"]],
-    ["a replica that does not answer", "kill", behind(null), ["replicas"]],
+    ["the last writes before a full restart", "full-restart", withLostWrites(5), []],
+    [
+      "a write on disk lost by a full restart",
+      "full-restart",
+      withLostWrites(5, { onDisk: 1 }),
+      ["lostWrites"],
+    ],
+    ["the last writes of all who had them", "quorum-loss", withLostWrites(5), []],
+    ["a second master", "kill", withSplitBrain(0), ["secondMaster"]],
+    ["the first writes of a master that woke up", "hang", withSplitBrain(10), []],
+    ["a woken master that goes on", "hang", withSplitBrain(10.1), ["secondMaster"]],
+    ["a replica that lacks a write", "kill", withReplicaMissing(1), ["replicas"]],
+    ["a replica that does not answer", "kill", withReplicaMissing(null), ["replicas"]],
     ["a node that is not back", "kill", { missing: ["a is down"] }, ["whole"]],
   ])("of %s (%s)", (_, id, change, failed) => {
-    expect(failing(id, change)).toEqual(failed);
+    expect(listFailedChecks(id, change)).toEqual(failed);
   });
 
   it("goes by the topology's thresholds", () => {
-    expect(failing("kill", writes({ gapMs: 300 }), { writeGapMs: 299, lostWrites: 0 })).toEqual(["writeGap"]);
-    expect(failing("kill", lost(3), { writeGapMs: 10_000, lostWrites: 3 })).toEqual([]);
-    expect(failing("kill", lost(4), { writeGapMs: 10_000, lostWrites: 3 })).toEqual(["lostWrites"]);
+    expect(listFailedChecks("kill", withWrites({ gapMs: 300 }), { writeGapMs: 299, lostWrites: 0 })).toEqual([
+      "writeGap",
+    ]);
+    expect(listFailedChecks("kill", withLostWrites(3), { writeGapMs: 10_000, lostWrites: 3 })).toEqual([]);
+    expect(listFailedChecks("kill", withLostWrites(4), { writeGapMs: 10_000, lostWrites: 3 })).toEqual([
+      "lostWrites",
+    ]);
   });
 });
 
@@ -141,7 +157,7 @@ describe("figures", () => {
     [[80, 90], 105, null],
     [[], 105, null],
   ])("longest gap of %j after %d", (times, faultAt, gap) => {
-    expect(longestGap(times, faultAt)).toEqual(gap);
+    expect(findLongestWriteGap(times, faultAt)).toEqual(gap);
   });
 
   it("a lost write is excused if the old master acknowledged it just before its end, and no other is", () => {
@@ -150,50 +166,69 @@ describe("figures", () => {
       { host: "h", port: 2 },
     ];
     const faultAt = 10_000;
-    const lost = (at: number, by = old, sentAt = at) =>
-      lostThoughReplicated([{ at, sentAt, by }], old, faultAt);
-    expect([lost(9_990), lost(9_100), lost(10_100), lost(11_000, old, 9_990)]).toEqual([0, 0, 0, 0]);
-    expect([lost(8_900), lost(12_000), lost(9_990, next)]).toEqual([1, 1, 1]);
-    expect(lostThoughReplicated([], old, faultAt)).toBe(0);
+    const countUnexplained = (at: number, by = old, sentAt = at) =>
+      countUnexplainedLostWrites([{ at, sentAt, master: by }], old, faultAt);
+    expect([
+      countUnexplained(9_990),
+      countUnexplained(9_100),
+      countUnexplained(10_100),
+      countUnexplained(11_000, old, 9_990),
+    ]).toEqual([0, 0, 0, 0]);
+    expect([countUnexplained(8_900), countUnexplained(12_000), countUnexplained(9_990, next)]).toEqual([
+      1, 1, 1,
+    ]);
+    expect(countUnexplainedLostWrites([], old, faultAt)).toBe(0);
   });
 
-  const heard = (sentinel: string, at: number, to: string) => ({ sentinel, at, to });
-  const took = (node: string, ...times: number[]) => times.map((at) => ({ at, node }));
+  const createSwitch = (sentinel: string, at: number, to: string) => ({ sentinel, at, to });
+  const createWrites = (node: string, ...times: number[]) => times.map((at) => ({ at, node }));
 
   it("promotions are those of the Sentinel that heard of the most", () => {
-    expect(promotions([], "a", "a")).toEqual([]);
-    expect(promotions([], "a", "b")).toEqual(["b"]);
-    expect(promotions([heard("1", 5, "b"), heard("2", 6, "b")], "a", "b")).toEqual(["b"]);
-    expect(promotions([heard("1", 5, "b"), heard("2", 6, "b"), heard("2", 9, "a")], "a", "a")).toEqual([
+    expect(listPromotedNodes([], "a", "a")).toEqual([]);
+    expect(listPromotedNodes([], "a", "b")).toEqual(["b"]);
+    expect(listPromotedNodes([createSwitch("1", 5, "b"), createSwitch("2", 6, "b")], "a", "b")).toEqual([
       "b",
-      "a",
     ]);
+    expect(
+      listPromotedNodes(
+        [createSwitch("1", 5, "b"), createSwitch("2", 6, "b"), createSwitch("2", 9, "a")],
+        "a",
+        "a",
+      ),
+    ).toEqual(["b", "a"]);
   });
 
   it("a second master is one that takes writes after another has begun", () => {
-    expect(secondMasterWrites([...took("a", 1, 2), ...took("b", 3, 4)], [])).toEqual({
+    expect(findSplitBrainWrites([...createWrites("a", 1, 2), ...createWrites("b", 3, 4)], [])).toEqual({
       writes: 0,
       nodes: [],
       ms: 0,
     });
-    expect(secondMasterWrites([...took("a", 1, 2, 5, 6), ...took("b", 3, 4, 7)], [])).toEqual({
+    expect(
+      findSplitBrainWrites([...createWrites("a", 1, 2, 5, 6), ...createWrites("b", 3, 4, 7)], []),
+    ).toEqual({
       writes: 2,
       nodes: ["a"],
       ms: 1,
     });
-    const back = [...took("a", 1, 9, 10), ...took("b", 3, 4)];
-    expect(secondMasterWrites(back, [heard("1", 3, "b"), heard("1", 8, "a")])).toEqual({
+    const writesAfterReturn = [...createWrites("a", 1, 9, 10), ...createWrites("b", 3, 4)];
+    expect(
+      findSplitBrainWrites(writesAfterReturn, [createSwitch("1", 3, "b"), createSwitch("1", 8, "a")]),
+    ).toEqual({
       writes: 0,
       nodes: [],
       ms: 0,
     });
-    expect(secondMasterWrites(back, [heard("1", 3, "b")])).toMatchObject({ writes: 2, nodes: ["a"] });
+    expect(findSplitBrainWrites(writesAfterReturn, [createSwitch("1", 3, "b")])).toMatchObject({
+      writes: 2,
+      nodes: ["a"],
+    });
   });
 
   it("throughput counts every event once", () => {
     const span = { from: 1_000, to: 1_250, zeroAt: 1_100 };
     expect(
-      throughput(
+      computeThroughput(
         { acknowledged: [1_000, 1_099, 1_100, 1_249], lost: [1_099], failed: [1_200, 2_000] },
         span,
         100,
@@ -208,29 +243,31 @@ describe("figures", () => {
   });
 
   it("lanes reach from change to change, the last one to the end", () => {
-    const stretches = [
+    const periods = [
       { at: 10, state: "master" as const },
       { at: 25, state: "down" as const },
     ];
-    expect(timelineRecord({ id: "a", kind: "redis" }, stretches, { to: 40, zeroAt: 20 }).stretches).toEqual([
+    expect(
+      toRoleTimelineRecord({ id: "a", kind: "redis" }, periods, { to: 40, zeroAt: 20 }).stretches,
+    ).toEqual([
       { fromMs: -10, toMs: 5, state: "master" },
       { fromMs: 5, toMs: 20, state: "down" },
     ]);
   });
 
   it("reasons are told by how often they were given", () => {
-    expect(Object.entries(tally(["x", "y", "y"]))).toEqual([
+    expect(Object.entries(countByReason(["x", "y", "y"]))).toEqual([
       ["y", 2],
       ["x", 1],
     ]);
   });
 
-  it.each<[number[], ReturnType<typeof rangeOf>]>([
+  it.each<[number[], ReturnType<typeof computeMetricRange>]>([
     [[], null],
     [[3], { median: 3, min: 3, max: 3, runs: 1 }],
     [[9, 1, 4], { median: 4, min: 1, max: 9, runs: 3 }],
     [[9, 1, 4, 2], { median: 3, min: 1, max: 9, runs: 4 }],
   ])("spread of %j", (values, expected) => {
-    expect(rangeOf(values)).toEqual(expected);
+    expect(computeMetricRange(values)).toEqual(expected);
   });
 });

@@ -1,9 +1,9 @@
 import type { Topology } from "../../topology/model.ts";
-import type { Check, DrillRun } from "./record.ts";
-import type { Expectations, Judged, Scenario } from "./scenario.ts";
+import type { DrillCheck, DrillRun } from "./record.ts";
+import type { DrillExpectations, MetricCheckMode, DrillScenario } from "./scenario.ts";
 
 /** The evidence that the verdict is drawn from. */
-export type Evidence = Pick<
+export type DrillEvidence = Pick<
   DrillRun,
   "promoted" | "promotedUnhealed" | "writes" | "secondMaster" | "nodes" | "missing" | "after" | "alert"
 > & {
@@ -12,40 +12,47 @@ export type Evidence = Pick<
 };
 
 /** Every check of a run, judged and told ones. */
-export function verdict(scenario: Scenario, slo: Topology["slo"], seen: Evidence): Check[] {
+export function evaluateDrillChecks(
+  scenario: DrillScenario,
+  slo: Topology["slo"],
+  evidence: DrillEvidence,
+): DrillCheck[] {
   const { expects } = scenario;
   return [
-    recovered(seen),
-    promoted(scenario, seen),
-    writeGap(slo, expects.writeGap, seen),
-    lostWrites(scenario, slo, seen),
-    secondMaster(expects.secondMaster, seen),
-    replicas(seen),
-    whole(seen),
-    ...alert(seen),
+    checkRecovered(evidence),
+    checkPromotions(scenario, evidence),
+    checkWriteGap(slo, expects.writeGap, evidence),
+    checkLostWrites(scenario, slo, evidence),
+    checkSplitBrain(expects.secondMaster, evidence),
+    checkReplicasMatch(evidence),
+    checkClusterHealthy(evidence),
+    ...checkAlertFired(evidence),
   ];
 }
 
 /** A run is well when nothing that is judged failed. */
-export function isOk(checks: readonly Check[]): boolean {
+export function hasPassedDrillChecks(checks: readonly DrillCheck[]): boolean {
   return checks.every((check) => check.ok !== false);
 }
 
-function recovered({ completed, writes, after }: Evidence): Check {
+function checkRecovered({ completed, writes, after }: DrillEvidence): DrillCheck {
   const ok = completed && writes.gapMs !== null && after.master !== null;
-  const why = completed
+  const reason = completed
     ? "no write was acknowledged any more"
     : "the event that the scenario waits for did not happen";
   return {
     id: "recovered",
     what: "the cluster takes writes again",
     expected: "yes",
-    measured: ok ? "yes" : `no: ${why}`,
+    measured: ok ? "yes" : `no: ${reason}`,
     ok,
   };
 }
 
-function promoted({ expects }: Scenario, { promoted: names, promotedUnhealed }: Evidence): Check {
+function checkPromotions(
+  { expects }: DrillScenario,
+  { promoted: names, promotedUnhealed }: DrillEvidence,
+): DrillCheck {
   const { promotions } = expects;
   const check = {
     id: "promotions",
@@ -60,67 +67,79 @@ function promoted({ expects }: Scenario, { promoted: names, promotedUnhealed }: 
   return { ...check, expected: promotions === 0 ? "none" : "exactly 1", ok: names.length === promotions };
 }
 
-function writeGap(slo: Topology["slo"], judged: Judged, { writes }: Evidence): Check {
+function checkWriteGap(slo: Topology["slo"], mode: MetricCheckMode, { writes }: DrillEvidence): DrillCheck {
   const { gapMs } = writes;
   return {
     id: "writeGap",
     what: "longest time without an acknowledged write",
-    expected: judged.judge ? `at most ${seconds(slo.writeGapMs)}` : `not judged: ${judged.told}`,
-    measured: gapMs === null ? "no write came through" : seconds(gapMs),
-    ok: judged.judge ? gapMs !== null && gapMs <= slo.writeGapMs : null,
+    expected: mode.check ? `at most ${formatSeconds(slo.writeGapMs)}` : `not judged: ${mode.reason}`,
+    measured: gapMs === null ? "no write came through" : formatSeconds(gapMs),
+    ok: mode.check ? gapMs !== null && gapMs <= slo.writeGapMs : null,
   };
 }
 
-function lostWrites({ expects }: Scenario, slo: Topology["slo"], { writes }: Evidence): Check {
+function checkLostWrites(
+  { expects }: DrillScenario,
+  slo: Topology["slo"],
+  { writes }: DrillEvidence,
+): DrillCheck {
   const { lost, lostOnDisk, lostReplicated, acknowledged, confirmedBy } = writes;
   const check = { id: "lostWrites", what: "acknowledged writes lost" } as const;
   if (lost === null || lostOnDisk === null || lostReplicated === null)
-    return { ...check, expected: atMost(slo.lostWrites), measured: "they could not be read back", ok: false };
+    return {
+      ...check,
+      expected: formatLimit(slo.lostWrites),
+      measured: "they could not be read back",
+      ok: false,
+    };
   const measured = `${lost} of ${acknowledged}`;
   // Writes that a majority has confirmed must survive whatever the scenario is.
   if (confirmedBy > 0) return { ...check, expected: "none: all were confirmed", measured, ok: lost === 0 };
-  const judged = expects.lostWrites;
-  if (typeof judged.judge === "string") {
-    const counted = judged.judge === "replicated" ? lostReplicated : lostOnDisk;
-    const whose = judged.judge === "replicated" ? "the replicas had had time to get" : `were ${judged.judge}`;
+  const mode = expects.lostWrites;
+  if (typeof mode.check === "string") {
+    const counted = mode.check === "replicated" ? lostReplicated : lostOnDisk;
+    const qualifier = mode.check === "replicated" ? "the replicas had had time to get" : `were ${mode.check}`;
     return {
       ...check,
-      expected: `${atMost(slo.lostWrites)} of those that ${whose}`,
+      expected: `${formatLimit(slo.lostWrites)} of those that ${qualifier}`,
       measured: `${counted} (${measured} of all)`,
       ok: counted <= slo.lostWrites,
     };
   }
-  if (!judged.judge) return { ...check, expected: `not judged: ${judged.told}`, measured, ok: null };
-  return { ...check, expected: atMost(slo.lostWrites), measured, ok: lost <= slo.lostWrites };
+  if (!mode.check) return { ...check, expected: `not judged: ${mode.reason}`, measured, ok: null };
+  return { ...check, expected: formatLimit(slo.lostWrites), measured, ok: lost <= slo.lostWrites };
 }
 
-function secondMaster(judged: Expectations["secondMaster"], { secondMaster: second }: Evidence): Check {
-  const { writes, nodes, ms } = second;
+function checkSplitBrain(
+  mode: DrillExpectations["secondMaster"],
+  { secondMaster: splitBrain }: DrillEvidence,
+): DrillCheck {
+  const { writes, nodes, ms } = splitBrain;
   const check = {
     id: "secondMaster",
     what: "writes taken by a second master",
     measured: writes === 0 ? "none" : `${writes} within ${ms} ms (${nodes.join(", ")})`,
   } as const;
-  if (judged.judge === "returning") {
-    const { withinMs } = judged;
+  if (mode.check === "returning") {
+    const { withinMs } = mode;
     return { ...check, expected: `none later than ${withinMs} ms after its first`, ok: ms <= withinMs };
   }
-  if (!judged.judge) return { ...check, expected: `not judged: ${judged.told}`, ok: null };
+  if (!mode.check) return { ...check, expected: `not judged: ${mode.reason}`, ok: null };
   return { ...check, expected: "none", ok: writes === 0 };
 }
 
-function replicas({ nodes, after, writes }: Evidence): Check {
-  const behind = nodes.filter(({ node, missing }) => node !== after.master && missing !== writes.lost);
+function checkReplicasMatch({ nodes, after, writes }: DrillEvidence): DrillCheck {
+  const diverged = nodes.filter(({ node, missing }) => node !== after.master && missing !== writes.lost);
   return {
     id: "replicas",
     what: "replicas that differ from the master",
     expected: "none",
-    measured: behind.length === 0 ? "none" : behind.map((each) => each.node).join(", "),
-    ok: behind.length === 0,
+    measured: diverged.length === 0 ? "none" : diverged.map((replica) => replica.node).join(", "),
+    ok: diverged.length === 0,
   };
 }
 
-function whole({ missing }: Evidence): Check {
+function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
   return {
     id: "whole",
     what: "the cluster is whole again",
@@ -131,20 +150,20 @@ function whole({ missing }: Evidence): Check {
 }
 
 /** Nobody looks at a cluster that is not known to be in trouble: an alert that stays silent is a failure. */
-function alert({ alert: seen }: Evidence): Check[] {
-  if (seen === null) return [];
-  const check = { id: "alert", what: `alert ${seen.name}` } as const;
-  if (seen.state === "unknown")
-    return [{ ...check, expected: `not judged: ${seen.why}`, measured: "not known", ok: null }];
-  const fired = seen.state === "fired";
-  const measured = fired ? `fired after ${seconds(seen.afterMs)}` : "stayed silent";
+function checkAlertFired({ alert: status }: DrillEvidence): DrillCheck[] {
+  if (status === null) return [];
+  const check = { id: "alert", what: `alert ${status.name}` } as const;
+  if (status.state === "unknown")
+    return [{ ...check, expected: `not judged: ${status.why}`, measured: "not known", ok: null }];
+  const fired = status.state === "fired";
+  const measured = fired ? `fired after ${formatSeconds(status.afterMs)}` : "stayed silent";
   return [{ ...check, expected: "fires", measured, ok: fired }];
 }
 
-function atMost(count: number): string {
+function formatLimit(count: number): string {
   return count === 0 ? "none" : `at most ${count}`;
 }
 
-function seconds(ms: number): string {
+function formatSeconds(ms: number): string {
   return `${(ms / 1000).toFixed(2)} s`;
 }

@@ -1,14 +1,14 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
-import { systemClock, until, type Clock } from "../../clock.ts";
-import { OPEN } from "../../redis/access.ts";
+import { systemClock, pollUntil, type Clock } from "../../clock.ts";
+import { NO_CREDENTIALS } from "../../redis/access.ts";
 import type { Context } from "../context.ts";
-import { Workload } from "./workload.ts";
-import type { Route } from "./writer.ts";
+import { DrillWorkload } from "./workload.ts";
+import type { MasterRoute } from "./writer.ts";
 
 /** One client of a master that gives each command the same reply, after `slowMs`. */
-async function writing(master: { reply: string; slowMs: number }, clock: Clock = systemClock) {
+async function startWorkload(master: { reply: string; slowMs: number }, clock: Clock = systemClock) {
   const server = createServer((socket) => {
     socket.on("error", () => {});
     socket.on("data", (commands) => {
@@ -18,20 +18,20 @@ async function writing(master: { reply: string; slowMs: number }, clock: Clock =
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
-  const route: Route = {
-    where: () => [address],
-    dial: (_, access) => ({ ...address, ...access }),
-    masterBehind: async (redis) => (await redis.call("ROLE"), address),
-    hears: false,
+  const route: MasterRoute = {
+    listAddresses: () => [address],
+    getConnectOptions: (_, access) => ({ ...address, ...access }),
+    identifyMaster: async (redis) => (await redis.call("ROLE"), address),
+    receivesSwitchEvents: false,
   };
-  const workload = new Workload({ clock } as Context, "", false, route, () => [OPEN], 0);
+  const workload = new DrillWorkload({ clock } as Context, "", false, route, () => [NO_CREDENTIALS], 0);
   workload.start();
   onTestFinished(() => workload.stop().then(() => void server.close()));
   return workload;
 }
 
 it("begins with a master that is slower than a write usually may be", async () => {
-  const workload = await writing({ reply: ":1", slowMs: 400 });
+  const workload = await startWorkload({ reply: ":1", slowMs: 400 });
   await workload.warmUp(2, "a drill");
   expect(workload.acknowledged).toBeGreaterThanOrEqual(2);
   expect(workload.caveat).toMatch(/waited up to \d+ ms for one, not 250/);
@@ -39,17 +39,19 @@ it("begins with a master that is slower than a write usually may be", async () =
 
 it("grows no more patient after that: waiting at a master that hangs would lengthen the write gap", async () => {
   const master = { reply: ":1", slowMs: 0 };
-  const workload = await writing(master);
+  const workload = await startWorkload(master);
   await workload.warmUp(2, "a drill");
   master.slowMs = 1_500; // the fourth try would wait for that
-  const before = workload.failed().length;
-  expect(await until(async () => workload.failed().length > before + 5, { deadlineMs: 15_000 })).toBe(true);
+  const before = workload.listFailedWrites().length;
+  expect(
+    await pollUntil(async () => workload.listFailedWrites().length > before + 5, { timeoutMs: 15_000 }),
+  ).toBe(true);
 });
 
 it("says what kept a client from writing", async () => {
-  const hurried = { ...systemClock, monotonic: () => 10 * systemClock.monotonic() };
-  const workload = await writing({ reply: "-NOPERM no way", slowMs: 0 }, hurried);
-  await until(async () => workload.failed().length > 0, { deadlineMs: 15_000 });
+  const fastClock = { ...systemClock, monotonic: () => 10 * systemClock.monotonic() };
+  const workload = await startWorkload({ reply: "-NOPERM no way", slowMs: 0 }, fastClock);
+  await pollUntil(async () => workload.listFailedWrites().length > 0, { timeoutMs: 15_000 });
   await expect(workload.warmUp(2, "a drill")).rejects.toThrow(
     /no write acknowledged .*NOPERM.*nothing was touched/,
   );

@@ -1,39 +1,39 @@
 import { setMaxListeners } from "node:events";
-import type { Access } from "../../redis/access.ts";
-import { until } from "../../clock.ts";
+import type { ConnectionCredentials } from "../../redis/access.ts";
+import { pollUntil } from "../../clock.ts";
 import type { Address } from "../../cluster/snapshot.ts";
-import { explain, untouched } from "../../errors.ts";
+import { describeError, createRefusalError } from "../../errors.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import type { NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { StaleReader, type Read } from "./stale-reader.ts";
+import { observeCluster } from "../look.ts";
+import { StaleReader, type StalenessSample } from "./stale-reader.ts";
 import {
-  PATIENCE_MS,
-  WriterLink,
+  DRILL_WRITE_TIMEOUT_MS,
+  WriterConnection,
   DrillWriter,
-  type Route,
-  type Acknowledged,
-  type Failed,
-  type Written,
-  type Count,
+  type MasterRoute,
+  type AcknowledgedWrite,
+  type FailedWrite,
+  type RecordedWrite,
+  type WriteVerification,
 } from "./writer.ts";
 
 /** How many clients write at one time while a drill looks closely. */
-const WRITERS = 4;
+const WRITER_COUNT = 4;
 
 /** Reading and deleting some thousand numbers, a batch at a time: ms a batch. */
-const BATCH_DEADLINE_MS = 5_000;
+const BATCH_TIMEOUT_MS = 5_000;
 
 /** A master that has just come back refuses writes for a moment: ms. */
-const CLEAN_DEADLINE_MS = 20_000;
-const RECENT = 200;
+const CLEANUP_TIMEOUT_MS = 20_000;
+const RECENT_WRITE_COUNT = 200;
 /** So long a writer may have no write acknowledged before the fault: ms. */
-const STUCK_MS = 10_000;
+const WARM_UP_STALL_TIMEOUT_MS = 10_000;
 
 /** Clients that write, clients that read from every node, and what they were told. */
-export class Workload {
-  private readonly writing = new AbortController();
+export class DrillWorkload {
+  private readonly abortController = new AbortController();
   private readonly writers: DrillWriter[];
   private readonly readers: StaleReader[];
   private loops: Promise<void>[] = [];
@@ -43,20 +43,26 @@ export class Workload {
     /** Keys begin with this; `lane` is left for the lanes. */
     private readonly prefix: string,
     /** Without it one client writes, and nobody reads. */
-    closely: boolean,
-    route: Route,
-    ways: () => readonly Access[],
-    readonly confirmBy: number,
+    isDetailed: boolean,
+    route: MasterRoute,
+    listAccessOptions: () => readonly ConnectionCredentials[],
+    readonly requiredReplicas: number,
   ) {
     this.writers = Array.from(
-      { length: closely ? WRITERS : 1 },
-      (_, i) => new DrillWriter(ctx, `${prefix}writer-${i + 1}`, new WriterLink(route, ways), confirmBy),
+      { length: isDetailed ? WRITER_COUNT : 1 },
+      (_, i) =>
+        new DrillWriter(
+          ctx,
+          `${prefix}writer-${i + 1}`,
+          new WriterConnection(route, listAccessOptions),
+          requiredReplicas,
+        ),
     );
-    const read = closely ? ctx.topology.redis.nodes : [];
-    this.readers = read.map((node) => new StaleReader(ctx, node, () => this.lastAcknowledged()));
+    const readNodes = isDetailed ? ctx.topology.redis.nodes : [];
+    this.readers = readNodes.map((node) => new StaleReader(ctx, node, () => this.lastAcknowledged()));
   }
 
-  get clients(): number {
+  get writerCount(): number {
     return this.writers.length;
   }
 
@@ -66,19 +72,19 @@ export class Workload {
   }
 
   start(): void {
-    const { signal } = this.writing;
+    const { signal } = this.abortController;
     setMaxListeners(0, signal);
-    this.loops = [...this.writers, ...this.readers].map((each) => each.run(signal));
+    this.loops = [...this.writers, ...this.readers].map((client) => client.run(signal));
   }
 
   async stop(): Promise<void> {
-    this.writing.abort();
+    this.abortController.abort();
     await Promise.all(this.loops);
   }
 
   /** A Sentinel has announced another master. */
   switchTo(to: Address): void {
-    for (const writer of this.writers) writer.link.switchTo(to);
+    for (const writer of this.writers) writer.connection.switchTo(to);
   }
 
   get acknowledged(): number {
@@ -90,106 +96,118 @@ export class Workload {
    *
    * @throws VedetteError when the slowest gets no further
    */
-  async warmUp(each: number, doing: string, signal?: AbortSignal): Promise<void> {
+  async warmUp(writesPerClient: number, action: string, signal?: AbortSignal): Promise<void> {
     const { writers, ctx } = this;
-    const fewest = () => Math.min(...writers.map(({ acknowledged }) => acknowledged.length));
-    const patience = { deadlineMs: STUCK_MS, everyMs: 10, clock: ctx.clock, progress: fewest };
-    await until(async () => fewest() >= each, { ...patience, ...(signal && { signal }) });
+    const getFewestWrites = () => Math.min(...writers.map(({ acknowledged }) => acknowledged.length));
+    const pollOptions = {
+      timeoutMs: WARM_UP_STALL_TIMEOUT_MS,
+      intervalMs: 10,
+      clock: ctx.clock,
+      progress: getFewestWrites,
+    };
+    await pollUntil(async () => getFewestWrites() >= writesPerClient, {
+      ...pollOptions,
+      ...(signal && { signal }),
+    });
     signal?.throwIfAborted();
-    for (const { link } of writers) link.isPatienceFixed = true;
-    const stuck = writers.find(({ acknowledged }) => acknowledged.length === fewest() && fewest() < each);
+    for (const { connection } of writers) connection.isTimeoutFrozen = true;
+    const stuck = writers.find(
+      ({ acknowledged }) => acknowledged.length === getFewestWrites() && getFewestWrites() < writesPerClient,
+    );
     if (stuck === undefined) return;
-    const why = stuck.link.trouble ?? stuck.failed.at(-1)?.reason ?? "no answer";
-    throw untouched(
-      `${doing}: a client has had no write acknowledged for ${STUCK_MS / 1000} s (${why})`,
+    const reason = stuck.connection.lastError ?? stuck.failed.at(-1)?.reason ?? "no answer";
+    throw createRefusalError(
+      `${action}: a client has had no write acknowledged for ${WARM_UP_STALL_TIMEOUT_MS / 1000} s (${reason})`,
       "vedette doctor",
     );
   }
 
   /** A warning to read its figures with; null when they are as usual. */
   get caveat(): string | null {
-    const ms = Math.max(...this.writers.map(({ link }) => link.patienceMs));
-    if (ms === PATIENCE_MS) return null;
-    return `Answers were slow before the fault, so clients waited up to ${ms} ms for one, not ${PATIENCE_MS}: the write gap may be longer by that.`;
+    const ms = Math.max(...this.writers.map(({ connection }) => connection.timeoutMs));
+    if (ms === DRILL_WRITE_TIMEOUT_MS) return null;
+    return `Answers were slow before the fault, so clients waited up to ${ms} ms for one, not ${DRILL_WRITE_TIMEOUT_MS}: the write gap may be longer by that.`;
   }
 
-  lastAcknowledged(): Written | null {
+  lastAcknowledged(): RecordedWrite | null {
     const last = this.writers.map((writer) => writer.acknowledged.at(-1) ?? null);
-    return last.reduce((newest, each) => ((each?.at ?? 0) > (newest?.at ?? 0) ? each : newest), null);
+    return last.reduce((newest, write) => ((write?.at ?? 0) > (newest?.at ?? 0) ? write : newest), null);
   }
 
-  firstAcknowledgedAfter(at: number): Acknowledged | null {
-    return this.recent().find((each) => each.at > at) ?? null;
+  firstAcknowledgedAfter(at: number): AcknowledgedWrite | null {
+    return this.listRecentWrites().find((write) => write.at > at) ?? null;
   }
 
   /** Of each writer the last writes only: for conditions that are asked again and again. */
-  recent(): Acknowledged[] {
+  listRecentWrites(): AcknowledgedWrite[] {
     return this.writers
-      .flatMap((writer) => writer.acknowledged.slice(-RECENT))
+      .flatMap((writer) => writer.acknowledged.slice(-RECENT_WRITE_COUNT))
       .toSorted((a, b) => a.at - b.at);
   }
 
-  all(): Written[] {
+  listAcknowledgedWrites(): RecordedWrite[] {
     return this.writers.flatMap((writer) => writer.acknowledged);
   }
 
-  failed(): Failed[] {
+  listFailedWrites(): FailedWrite[] {
     return this.writers.flatMap((writer) => writer.failed);
   }
 
-  reads(): { reads: Read[]; unanswered: number } {
+  collectReads(): { collectReads: StalenessSample[]; unanswered: number } {
     return {
-      reads: this.readers.flatMap((reader) => reader.reads),
+      collectReads: this.readers.flatMap((reader) => reader.reads),
       unanswered: this.readers.reduce((sum, reader) => sum + reader.unanswered, 0),
     };
   }
 
   /** The writes that one node lacks, and holds twice; null when it could not be asked. */
-  async countOn(id: NodeId): Promise<Count | null> {
+  async auditNode(id: NodeId): Promise<WriteVerification | null> {
     const count = async (redis: RedisConnection) => {
-      const counts: Count[] = [];
-      for (const writer of this.writers) counts.push(await writer.countOn(redis));
-      const twice = counts.reduce((sum, each) => sum + each.twice, 0);
-      return { missing: counts.flatMap(({ missing }) => missing), twice };
+      const counts: WriteVerification[] = [];
+      for (const writer of this.writers) counts.push(await writer.verifyOn(redis));
+      const duplicates = counts.reduce((sum, result) => sum + result.duplicates, 0);
+      return { missing: counts.flatMap(({ missing }) => missing), duplicates };
     };
     try {
-      return await withNode(this.ctx, id, count, BATCH_DEADLINE_MS);
+      return await withNode(this.ctx, id, count, BATCH_TIMEOUT_MS);
     } catch (error) {
-      this.ctx.report(`the drill's writes could not be read back from ${id}: ${explain(error)}`);
+      this.ctx.report(`the drill's writes could not be read back from ${id}: ${describeError(error)}`);
       return null;
     }
   }
 
   /** Deletes the clients' keys. What cannot be deleted now expires by itself. */
-  async clean(): Promise<void> {
-    let why = "no master is named";
+  async deleteKeys(): Promise<void> {
+    let reason = "no master is named";
     const keys = [...this.writers.map((writer) => writer.key), this.roleKey];
     const unlink = async () => {
       try {
-        const master = (await look(this.ctx)).master?.node ?? null;
+        const master = (await observeCluster(this.ctx)).master?.node ?? null;
         if (master === null) return false;
-        await withNode(this.ctx, master, (redis) => redis.call("UNLINK", ...keys), BATCH_DEADLINE_MS);
+        await withNode(this.ctx, master, (redis) => redis.call("UNLINK", ...keys), BATCH_TIMEOUT_MS);
         return true;
       } catch (error) {
-        why = explain(error);
+        reason = describeError(error);
         return false;
       }
     };
-    if (await until(unlink, { deadlineMs: CLEAN_DEADLINE_MS, clock: this.ctx.clock })) return;
+    if (await pollUntil(unlink, { timeoutMs: CLEANUP_TIMEOUT_MS, clock: this.ctx.clock })) return;
     this.ctx.report(
-      `keys that were written to practise could not be deleted and go within 15 minutes: ${why}`,
+      `keys that were written to practise could not be deleted and go within 15 minutes: ${reason}`,
     );
   }
 }
 
 /** When the last write before the fault must have been made to be on the disk by then: ms before it. */
-export function diskDelayMs(topology: Topology): number {
-  return Math.max(...topology.redis.nodes.map(delayOf));
+export function getMaxPersistenceDelayMs(topology: Topology): number {
+  return Math.max(...topology.redis.nodes.map(getPersistenceDelayMs));
 }
 
 /** A background fsync may postpone a write by two seconds (flushAppendOnlyFile). */
-function delayOf(node: RedisNode): number {
-  const policy = node.directives.find((each) => each.name === "appendfsync")?.args[0]?.toLowerCase();
+function getPersistenceDelayMs(node: RedisNode): number {
+  const policy = node.directives
+    .find((directive) => directive.name === "appendfsync")
+    ?.args[0]?.toLowerCase();
   if (!node.appendOnly || policy === "no") return Infinity;
   return policy === "always" ? 0 : 2_000;
 }

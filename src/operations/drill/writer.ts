@@ -1,24 +1,24 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import { explain, VedetteError } from "../../errors.ts";
+import { describeError, VedetteError } from "../../errors.ts";
 import { connect, type RedisConnection, type ConnectOptions } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Context } from "../context.ts";
-import { accessAt, type Access } from "../../redis/access.ts";
-import { dialAt, type Topology } from "../../topology/model.ts";
+import { getCredentialsForAddress, type ConnectionCredentials } from "../../redis/access.ts";
+import { resolveConnectTarget, type Topology } from "../../topology/model.ts";
 
 /** One write that a master acknowledged. */
-export interface Acknowledged {
+export interface AcknowledgedWrite {
   number: number;
   /** Monotonic ms. */
   at: number;
-  by: Address;
+  master: Address;
 }
 
 /** An acknowledged write and the key that it is in. `sentAt` is monotonic ms. */
-export type Written = Acknowledged & { key: string; sentAt: number };
+export type RecordedWrite = AcknowledgedWrite & { key: string; sentAt: number };
 
 /** A write that was not acknowledged: what its client was told. */
-export interface Failed {
+export interface FailedWrite {
   /** Monotonic ms. */
   at: number;
   /** `READONLY`, `NOREPLICAS`, `timeout`, `refused`, `no master`, `unconfirmed`, … */
@@ -26,18 +26,18 @@ export interface Failed {
 }
 
 /** Acknowledged writes that a node does not hold, and how many it holds more than once. */
-export interface Count {
-  missing: Written[];
-  twice: number;
+export interface WriteVerification {
+  missing: RecordedWrite[];
+  duplicates: number;
 }
 
-const PERIOD_MS = 10;
+const WRITE_INTERVAL_MS = 10;
 /** The keys go by themselves if nobody is left to delete them: s. */
-const EXPIRY_S = 900;
+const KEY_TTL_S = 900;
 /** Its expiry is set again every so many writes, should the first ones have been lost. */
-const EXPIRE_EVERY = 50;
+const WRITES_PER_TTL_REFRESH = 50;
 /** Numbers per round trip when they are looked for. */
-const BATCH = 500;
+const VERIFY_BATCH_SIZE = 500;
 
 /**
  * A client that counts numbers up in a hash, one after the other, trying each until it is acknowledged, as clients do. It
@@ -45,200 +45,210 @@ const BATCH = 500;
  * was applied although its client was told otherwise.
  */
 export class DrillWriter {
-  readonly acknowledged: Written[] = [];
-  readonly failed: Failed[] = [];
-  private next = 1;
+  readonly acknowledged: RecordedWrite[] = [];
+  readonly failed: FailedWrite[] = [];
+  private nextNumber = 1;
 
   constructor(
     private readonly ctx: Context,
     readonly key: string,
-    readonly link: WriterLink,
+    readonly connection: WriterConnection,
     /** So many replicas must have confirmed a write (WAIT) before it counts as acknowledged; 0 for none. */
-    private readonly confirmBy: number,
+    private readonly requiredReplicas: number,
   ) {}
 
   /** Writes until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.ctx;
     while (!signal.aborted) {
-      const begun = clock.monotonic();
+      const startedAt = clock.monotonic();
       await this.write();
-      await clock.sleep(Math.max(1, PERIOD_MS - (clock.monotonic() - begun)), signal);
+      await clock.sleep(Math.max(1, WRITE_INTERVAL_MS - (clock.monotonic() - startedAt)), signal);
     }
-    this.link.close();
+    this.connection.close();
   }
 
   /** Compares a node with what was acknowledged. */
-  async countOn(redis: RedisConnection): Promise<Count> {
-    const count: Count = { missing: [], twice: 0 };
+  async verifyOn(redis: RedisConnection): Promise<WriteVerification> {
+    const result: WriteVerification = { missing: [], duplicates: 0 };
     const writes = [...this.acknowledged];
-    for (let from = 0; from < writes.length; from += BATCH) {
-      const part = writes.slice(from, from + BATCH);
-      const values = await redis.call("HMGET", this.key, ...part.map(({ number }) => String(number)));
+    for (let start = 0; start < writes.length; start += VERIFY_BATCH_SIZE) {
+      const batch = writes.slice(start, start + VERIFY_BATCH_SIZE);
+      const values = await redis.call("HMGET", this.key, ...batch.map(({ number }) => String(number)));
       if (!Array.isArray(values)) throw new VedetteError("reading writes back: HMGET gave no list");
-      part.forEach((write, at) => {
-        const times = Number(values[at] ?? 0);
-        if (times === 0) count.missing.push(write);
-        else if (times > 1) count.twice += 1;
+      batch.forEach((write, index) => {
+        const times = Number(values[index] ?? 0);
+        if (times === 0) result.missing.push(write);
+        else if (times > 1) result.duplicates += 1;
       });
     }
-    return count;
+    return result;
   }
 
   /** Tries once, and never throws: what was not acknowledged is part of what is seen. */
   private async write(): Promise<void> {
-    const number = this.next;
+    const number = this.nextNumber;
     try {
-      const reached = await this.link.open();
-      if (reached === null) return this.fail("no master");
-      const { redis, master: by } = reached;
+      const connected = await this.connection.open();
+      if (connected === null) return this.recordFailure("no master");
+      const { redis, master: by } = connected;
       const sentAt = this.ctx.clock.monotonic();
       await this.send(redis, number);
-      this.link.trouble = null;
-      if (this.confirmBy > 0 && !(await this.confirmed(redis))) return this.fail("unconfirmed");
-      this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), by, key: this.key, sentAt });
-      this.next += 1;
+      this.connection.lastError = null;
+      if (this.requiredReplicas > 0 && !(await this.waitForReplicas(redis)))
+        return this.recordFailure("unconfirmed");
+      this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), master: by, key: this.key, sentAt });
+      this.nextNumber += 1;
     } catch (error) {
       // After any error (closed, silent, READONLY, NOREPLICAS): ask anew who is master.
-      this.link.close();
-      this.link.noteError(error);
-      this.fail(reasonOf(error));
+      this.connection.close();
+      this.connection.recordError(error);
+      this.recordFailure(getFailureReason(error));
     }
   }
 
   private async send(redis: RedisConnection, number: number): Promise<void> {
     const write = ["HINCRBY", this.key, String(number), "1"] as const;
-    const expire = ["EXPIRE", this.key, EXPIRY_S] as const;
-    const commands = number % EXPIRE_EVERY === 1 ? [write, expire] : [write];
-    const [reply] = await redis.callAll(commands, this.link.patienceMs);
+    const expire = ["EXPIRE", this.key, KEY_TTL_S] as const;
+    const commands = number % WRITES_PER_TTL_REFRESH === 1 ? [write, expire] : [write];
+    const [reply] = await redis.callPipelined(commands, this.connection.timeoutMs);
     if (reply instanceof Error) throw reply;
   }
 
-  private async confirmed(redis: RedisConnection): Promise<boolean> {
-    const patience = this.link.patienceMs;
-    return Number(await redis.callWithin(2 * patience, "WAIT", this.confirmBy, patience)) >= this.confirmBy;
+  private async waitForReplicas(redis: RedisConnection): Promise<boolean> {
+    const timeoutMs = this.connection.timeoutMs;
+    return (
+      Number(await redis.callWithTimeout(2 * timeoutMs, "WAIT", this.requiredReplicas, timeoutMs)) >=
+      this.requiredReplicas
+    );
   }
 
-  private fail(reason: string): void {
+  private recordFailure(reason: string): void {
     this.failed.push({ at: this.ctx.clock.monotonic(), reason });
   }
 }
 
-function reasonOf(error: unknown): string {
+function getFailureReason(error: unknown): string {
   if (error instanceof RedisError) return error.reply ?? error.kind;
-  return explain(error);
+  return describeError(error);
 }
 
 /** A write, or a step of connecting, without an answer for so long is given up and counts as not acknowledged: ms. */
-export const PATIENCE_MS = 250;
-const MOST_PATIENCE_MS = 2_000;
+export const DRILL_WRITE_TIMEOUT_MS = 250;
+const MAX_WRITE_TIMEOUT_MS = 2_000;
 
 /** How a client comes to the master. */
-export interface Route {
+export interface MasterRoute {
   /** Where to look for it, the most likely address first. */
-  where(): Address[];
-  dial(address: Address, access: Access): Omit<ConnectOptions, "deadlineMs">;
+  listAddresses(): Address[];
+  getConnectOptions(address: Address, access: ConnectionCredentials): Omit<ConnectOptions, "timeoutMs">;
   /** Null for who is no master. */
-  masterBehind(redis: RedisConnection, address: Address): Promise<Address | null>;
+  identifyMaster(redis: RedisConnection, address: Address): Promise<Address | null>;
   /** Whether it hears of another master that a Sentinel announces. */
-  hears: boolean;
+  receivesSwitchEvents: boolean;
 }
 
 /** To a node that says itself that it is master. */
-export function bySentinels(topology: Topology, where: () => Address[]): Route {
+export function createSentinelRoute(topology: Topology, listAddresses: () => Address[]): MasterRoute {
   return {
-    where,
-    dial: (address, access) => ({ ...dialAt(topology, address), ...accessAt(topology, address, access) }),
-    masterBehind: async (redis, address) => {
+    listAddresses,
+    getConnectOptions: (address, access) => ({
+      ...resolveConnectTarget(topology, address),
+      ...getCredentialsForAddress(topology, address, access),
+    }),
+    identifyMaster: async (redis, address) => {
       const role = await redis.call("ROLE");
       return Array.isArray(role) && role[0] === "master" ? address : null;
     },
-    hears: true,
+    receivesSwitchEvents: true,
   };
 }
 
 /** To one address, taking whoever is behind it for the master: to end a connection is the proxy's business. */
-export function byProxy({ redis: { nodes } }: Topology, proxy: Address): Route {
+export function createProxyRoute({ redis: { nodes } }: Topology, proxy: Address): MasterRoute {
   return {
-    where: () => [proxy],
-    dial: (address, access) => ({ ...address, ...access }),
-    masterBehind: async (redis) => {
+    listAddresses: () => [proxy],
+    getConnectOptions: (address, access) => ({ ...address, ...access }),
+    identifyMaster: async (redis) => {
       // Nodes have ports of their own, on this machine as in their network.
       const port = Number(/^tcp_port:(\d+)/m.exec(String(await redis.call("INFO", "server")))?.[1]);
       const node = nodes.find((each) => each.port === port);
       return node === undefined ? proxy : { host: node.host, port: node.port };
     },
-    hears: false,
+    receivesSwitchEvents: false,
   };
 }
 
 /** A connection, and the master that it leads to. */
-interface Reached {
+interface MasterConnection {
   redis: RedisConnection;
   master: Address;
 }
 
 /** A writing client's one connection, found anew when it has ended. */
-export class WriterLink {
-  private reached: Reached | null = null;
+export class WriterConnection {
+  private current: MasterConnection | null = null;
   /** ms. It doubles with each timeout before the fault: on a busy machine each cost a TLS handshake, which made the next one sure. */
-  patienceMs = PATIENCE_MS;
+  timeoutMs = DRILL_WRITE_TIMEOUT_MS;
   /** From the fault on, for waiting at a master that hangs counts as write gap. */
-  isPatienceFixed = false;
+  isTimeoutFrozen = false;
   /** The failure since the last write was answered, in words. */
-  trouble: string | null = null;
+  lastError: string | null = null;
 
   constructor(
-    private readonly route: Route,
+    private readonly route: MasterRoute,
     /** Ways in to try, the most likely first. */
-    private readonly ways: () => readonly Access[],
+    private readonly listAccessSettings: () => readonly ConnectionCredentials[],
   ) {}
 
   /** Null when there is no master to be had. */
-  async open(): Promise<Reached | null> {
-    this.reached ??= await this.find();
-    return this.reached;
+  async open(): Promise<MasterConnection | null> {
+    this.current ??= await this.findMaster();
+    return this.current;
   }
 
   /** A Sentinel has announced another master: leave the present one, as a Sentinel-aware client does. */
   switchTo({ host, port }: Address): void {
-    const master = this.reached?.master;
-    if (this.route.hears && (master?.host !== host || master.port !== port)) this.close();
+    const master = this.current?.master;
+    if (this.route.receivesSwitchEvents && (master?.host !== host || master.port !== port)) this.close();
   }
 
   close(): void {
-    this.reached?.redis.close();
-    this.reached = null;
+    this.current?.redis.close();
+    this.current = null;
   }
 
-  noteError(error: unknown): void {
-    this.trouble = explain(error);
-    if (!this.isPatienceFixed && error instanceof RedisError && error.kind === "timeout")
-      this.patienceMs = Math.min(2 * this.patienceMs, MOST_PATIENCE_MS);
+  recordError(error: unknown): void {
+    this.lastError = describeError(error);
+    if (!this.isTimeoutFrozen && error instanceof RedisError && error.kind === "timeout")
+      this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_WRITE_TIMEOUT_MS);
   }
 
-  private async find(): Promise<Reached | null> {
-    for (const address of this.route.where()) {
-      for (const access of this.ways()) {
-        const found = await this.tryMaster(address, access);
-        if (found === "wrong password") continue;
-        if (found !== null) return found;
+  private async findMaster(): Promise<MasterConnection | null> {
+    for (const address of this.route.listAddresses()) {
+      for (const access of this.listAccessSettings()) {
+        const result = await this.tryConnect(address, access);
+        if (result === "wrong password") continue;
+        if (result !== null) return result;
         break;
       }
     }
     return null;
   }
 
-  private async tryMaster(address: Address, access: Access): Promise<Reached | "wrong password" | null> {
+  private async tryConnect(
+    address: Address,
+    access: ConnectionCredentials,
+  ): Promise<MasterConnection | "wrong password" | null> {
     let redis: RedisConnection | null = null;
     try {
-      redis = await connect({ ...this.route.dial(address, access), deadlineMs: this.patienceMs });
-      const master = await this.route.masterBehind(redis, address);
+      redis = await connect({ ...this.route.getConnectOptions(address, access), timeoutMs: this.timeoutMs });
+      const master = await this.route.identifyMaster(redis, address);
       if (master !== null) return { redis, master };
     } catch (error) {
       // Dead, hung or loading: the next address.
       redis?.close();
-      this.noteError(error);
+      this.recordError(error);
       return error instanceof RedisError && error.kind === "auth" ? "wrong password" : null;
     }
     redis.close();

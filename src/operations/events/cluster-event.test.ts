@@ -1,37 +1,39 @@
 import { describe, expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { InOrder, ofSentinelLog, type ClusterEvent } from "./cluster-event.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { EventReorderBuffer, parseSentinelLogEvents, type ClusterEvent } from "./cluster-event.ts";
 import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 
-const back = (time: number): ClusterEvent => ({ time, kind: "back", sentinel: "redis-sentinel-1" });
+const createEvent = (time: number): ClusterEvent => ({ time, kind: "back", sentinel: "redis-sentinel-1" });
 
 describe("events of several sources", () => {
   it("come in the order of time, once nothing older can come any more", () => {
-    const order = new InOrder(400);
-    order.add(back(1_000));
-    order.add(back(1_300));
-    expect(order.ripe(1_350)).toEqual([]);
-    order.add(back(900));
-    expect(order.ripe(1_500)).toEqual([back(900), back(1_000)]);
-    expect(order.ripe(1_500), "once only").toEqual([]);
-    order.add(back(1_200));
-    expect(order.ripe(Infinity)).toEqual([back(1_200), back(1_300)]);
+    const buffer = new EventReorderBuffer(400);
+    buffer.add(createEvent(1_000));
+    buffer.add(createEvent(1_300));
+    expect(buffer.takeReady(1_350)).toEqual([]);
+    buffer.add(createEvent(900));
+    expect(buffer.takeReady(1_500)).toEqual([createEvent(900), createEvent(1_000)]);
+    expect(buffer.takeReady(1_500), "once only").toEqual([]);
+    buffer.add(createEvent(1_200));
+    expect(buffer.takeReady(Infinity)).toEqual([createEvent(1_200), createEvent(1_300)]);
   });
 });
 
 describe("an event from a file", () => {
-  const { topology } = seedCluster();
-  const line = (message: string) =>
+  const { topology } = buildDefaultCluster();
+  const createLogLine = (message: string) =>
     parseLogLine("redis-sentinel-1", `7:X 23 Nov 2026 12:33:33.696 # ${message}`, null);
 
   it("of a Sentinel's log is as it was published", () => {
-    expect(ofSentinelLog(topology, line("+sdown master mymaster 127.0.0.1 6379"))).toMatchObject([
+    expect(
+      parseSentinelLogEvents(topology, createLogLine("+sdown master mymaster 127.0.0.1 6379")),
+    ).toMatchObject([
       { kind: "sentinel", sentinel: "redis-sentinel-1", event: { channel: "+sdown", kind: "instance" } },
     ]);
   });
 
   it.each([["+sdown master theirs 127.0.0.1 6379"], ["Sentinel ID is 3c88"], ["Next failover delay: …"]])(
     "is not there in: %s",
-    (message) => expect(ofSentinelLog(topology, line(message))).toEqual([]),
+    (message) => expect(parseSentinelLogEvents(topology, createLogLine(message))).toEqual([]),
   );
 });

@@ -2,9 +2,9 @@ import type { SentinelEvent } from "../../redis/events.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
-import { eventFields } from "../history/happenings.ts";
-import { eventOfLine } from "../history/failover-logs.ts";
-import { isAboutUs } from "./sentinel-events.ts";
+import { toHistoryEventJson } from "../history/happenings.ts";
+import { parseSentinelLogEvent } from "../history/failover-logs.ts";
+import { isEventForCluster } from "./sentinel-events.ts";
 
 /** An event that `vedette events` reports. `time` is wall clock ms. */
 export type ClusterEvent = { time: number } & (
@@ -15,20 +15,20 @@ export type ClusterEvent = { time: number } & (
   | { kind: "back"; sentinel: NodeId }
 );
 
-export function ofHistory(event: HistoryEvent): ClusterEvent {
+export function toClusterEvent(event: HistoryEvent): ClusterEvent {
   return { time: event.time, kind: "history", event };
 }
 
 /** The event in a line of a Sentinel's log, or nothing. */
-export function ofSentinelLog(topology: Topology, line: LogLine): ClusterEvent[] {
+export function parseSentinelLogEvents(topology: Topology, line: LogLine): ClusterEvent[] {
   const { node: sentinel, time } = line;
-  const event = eventOfLine(line);
-  if (time === null || event === null || !isAboutUs(topology, event)) return [];
+  const event = parseSentinelLogEvent(line);
+  if (time === null || event === null || !isEventForCluster(topology, event)) return [];
   return [{ time, kind: "sentinel", sentinel, event }];
 }
 
 /** One object a line, with the event as it was said. */
-export function eventJson(event: ClusterEvent): string {
+export function formatEventJson(event: ClusterEvent): string {
   const time = new Date(event.time).toISOString();
   switch (event.kind) {
     case "sentinel": {
@@ -36,7 +36,7 @@ export function eventJson(event: ClusterEvent): string {
       return JSON.stringify({ time, source: event.sentinel, kind: "sentinel", event: channel, message: raw });
     }
     case "history": {
-      const { by, ...fields } = eventFields(event.event);
+      const { by, ...fields } = toHistoryEventJson(event.event);
       return JSON.stringify({ time, source: by, ...fields });
     }
     case "lost":
@@ -50,20 +50,20 @@ export function eventJson(event: ClusterEvent): string {
  * Puts what comes from several sources into the order of time: some are heard at once and some only looked at now
  * and then, so everything is held back a little.
  */
-export class InOrder {
-  private waiting: ClusterEvent[] = [];
+export class EventReorderBuffer {
+  private pending: ClusterEvent[] = [];
 
-  constructor(private readonly holdBackMs: number) {}
+  constructor(private readonly delayMs: number) {}
 
   add(event: ClusterEvent): void {
-    this.waiting.push(event);
+    this.pending.push(event);
   }
 
   /** The events that are old enough by now, oldest first. `now` is wall clock ms; Infinity gives everything. */
-  ripe(now: number): ClusterEvent[] {
-    const isRipe = ({ time }: ClusterEvent) => time <= now - this.holdBackMs;
-    const ripe = this.waiting.filter(isRipe).sort((a, b) => a.time - b.time);
-    this.waiting = this.waiting.filter((event) => !isRipe(event));
-    return ripe;
+  takeReady(now: number): ClusterEvent[] {
+    const isReady = ({ time }: ClusterEvent) => time <= now - this.delayMs;
+    const ready = this.pending.filter(isReady).sort((a, b) => a.time - b.time);
+    this.pending = this.pending.filter((event) => !isReady(event));
+    return ready;
   }
 }

@@ -1,11 +1,11 @@
 import { NO_SECRETS } from "../../runtimes/secrets.ts";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { FakeRedis } from "../../../test/kit/fake-redis.ts";
-import { memoryStore } from "../../../test/kit/memory-store.ts";
+import { createMemoryStore } from "../../../test/kit/memory-store.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import type { SentinelNode, Topology } from "../../topology/model.ts";
-import { context } from "../context.ts";
+import { createContext } from "../context.ts";
 import { EventStream } from "./event-stream.ts";
 
 let redis: FakeRedis;
@@ -15,17 +15,24 @@ beforeEach(async () => {
 afterEach(() => redis.stop());
 
 it("ends as a whole when one log cannot be read, so that the command ends, too", async () => {
-  const { topology } = seedCluster();
-  const here = (node: SentinelNode): SentinelNode => ({ ...node, ...redis.address, reach: redis.address });
+  const { topology } = buildDefaultCluster();
+  const pointAtFakeRedis = (node: SentinelNode): SentinelNode => ({
+    ...node,
+    ...redis.address,
+    reach: redis.address,
+  });
   const [first, ...others] = topology.sentinel.nodes;
-  const sentinel = { ...topology.sentinel, nodes: [here(first), ...others.map(here)] };
+  const sentinel = {
+    ...topology.sentinel,
+    nodes: [pointAtFakeRedis(first), ...others.map(pointAtFakeRedis)],
+  };
   const logFiles = async (id: string) => {
     if (id !== first.id) return [];
-    await vi.waitFor(() => expect(redis.listeners).toBe(sentinel.nodes.length));
+    await vi.waitFor(() => expect(redis.subscriberCount).toBe(sentinel.nodes.length));
     throw new Error("the engine is away");
   };
-  const runtime: Partial<Runtime> = { logFiles, store: memoryStore() };
-  const ctx = context({ ...topology, sentinel } as Topology, runtime as Runtime, NO_SECRETS);
+  const runtime: Partial<Runtime> = { listLogFiles: logFiles, store: createMemoryStore() };
+  const ctx = createContext({ ...topology, sentinel } as Topology, runtime as Runtime, NO_SECRETS);
   await expect(new EventStream(ctx).follow(new AbortController().signal, () => {})).rejects.toThrow("away");
-  await vi.waitFor(() => expect(redis.listeners).toBe(0));
+  await vi.waitFor(() => expect(redis.subscriberCount).toBe(0));
 });

@@ -1,84 +1,89 @@
-import { InOrder, ofHistory, ofSentinelLog, type ClusterEvent } from "./cluster-event.ts";
+import {
+  EventReorderBuffer,
+  toClusterEvent,
+  parseSentinelLogEvents,
+  type ClusterEvent,
+} from "./cluster-event.ts";
 import type { Context } from "../context.ts";
-import { readLines } from "../logs/logs.ts";
+import { searchLogs } from "../logs/logs.ts";
 import type { HistoryReader } from "../../runtimes/cluster-store.ts";
-import { SENTINEL_LINE } from "../history/failover-logs.ts";
+import { SENTINEL_EVENT_LINE_PATTERN } from "../history/failover-logs.ts";
 import type { SentinelEvent } from "../../redis/events.ts";
 import type { SentinelNode } from "../../topology/model.ts";
-import { isAboutUs, SentinelSubscription, type HeardEvent } from "./sentinel-events.ts";
+import { isEventForCluster, SentinelSubscription, type ReceivedSentinelEvent } from "./sentinel-events.ts";
 
-const FLUSH_EVERY_MS = 50;
-const HISTORY_EVERY_MS = 250;
+const FLUSH_INTERVAL_MS = 50;
+const HISTORY_POLL_INTERVAL_MS = 250;
 /** The history is looked at less often than the Sentinels speak: what is this old can be put into order. */
-const HOLD_BACK_MS = 400;
+const REORDER_DELAY_MS = 400;
 
 /** Everything that happens to one cluster: what each Sentinel says, and what the history gets. */
 export class EventStream {
   private readonly history: HistoryReader;
   /** The start of the stream; Sentinel events from then on are told by `follow`, earlier ones by `last`: wall clock ms. */
-  private readonly begun: number;
+  private readonly startedAt: number;
 
   constructor(private readonly ctx: Context) {
     this.history = ctx.runtime.store.followHistory();
-    this.begun = ctx.clock.now();
+    this.startedAt = ctx.clock.now();
   }
 
   /**
    * The last `count` events until now that are wanted, oldest first. To be called once, before `follow`; `wanted` is
    * asked of each in the order of time.
    */
-  async last(count: number, wanted: (event: ClusterEvent) => boolean): Promise<ClusterEvent[]> {
+  async readRecent(count: number, shouldInclude: (event: ClusterEvent) => boolean): Promise<ClusterEvent[]> {
     const { topology } = this.ctx;
-    const told = (await this.history.tail(count)).map(ofHistory);
+    const historyEvents = (await this.history.tail(count)).map(toClusterEvent);
     const sentinels = topology.sentinel.nodes.map(({ id }) => id);
-    const said = (await readLines(this.ctx, sentinels, SENTINEL_LINE)).flatMap((line) =>
-      ofSentinelLog(topology, line),
+    const sentinelEvents = (await searchLogs(this.ctx, sentinels, SENTINEL_EVENT_LINE_PATTERN)).flatMap(
+      (line) => parseSentinelLogEvents(topology, line),
     );
-    const before = said.filter(({ time }) => time < this.begun);
-    return [...told, ...before]
+    const pastSentinelEvents = sentinelEvents.filter(({ time }) => time < this.startedAt);
+    return [...historyEvents, ...pastSentinelEvents]
       .sort((a, b) => a.time - b.time)
-      .filter(wanted)
+      .filter(shouldInclude)
       .slice(-count);
   }
 
   /** Hands on what happens, in the order of time, until `signal` aborts. Throws when a log cannot be read. */
-  async follow(signal: AbortSignal, use: (event: ClusterEvent) => void): Promise<void> {
+  async follow(signal: AbortSignal, onEvent: (event: ClusterEvent) => void): Promise<void> {
     // An error thrown by one of the tasks ends the others: they would keep the process alive after its last word.
-    const end = new AbortController();
-    const until = AbortSignal.any([signal, end.signal]);
-    const order = new InOrder(HOLD_BACK_MS);
-    const tell = (event: ClusterEvent) => order.add(event);
+    const controller = new AbortController();
+    const stopSignal = AbortSignal.any([signal, controller.signal]);
+    const buffer = new EventReorderBuffer(REORDER_DELAY_MS);
+    const enqueue = (event: ClusterEvent) => buffer.add(event);
     const flush = async () => {
-      while (!until.aborted) {
-        for (const event of order.ripe(this.ctx.clock.now())) use(event);
-        await this.ctx.clock.sleep(FLUSH_EVERY_MS, until);
+      while (!stopSignal.aborted) {
+        for (const event of buffer.takeReady(this.ctx.clock.now())) onEvent(event);
+        await this.ctx.clock.sleep(FLUSH_INTERVAL_MS, stopSignal);
       }
     };
     try {
       await Promise.all([
-        this.followHistory(until, tell),
+        this.followHistory(stopSignal, enqueue),
         ...this.ctx.topology.sentinel.nodes.map((node) =>
-          new GaplessSubscription(this.ctx, node, this.begun, tell).run(until),
+          new GaplessSubscription(this.ctx, node, this.startedAt, enqueue).run(stopSignal),
         ),
         flush(),
       ]);
     } finally {
-      end.abort();
+      controller.abort();
     }
-    for (const event of order.ripe(Infinity)) use(event);
+    for (const event of buffer.takeReady(Infinity)) onEvent(event);
   }
 
-  private async followHistory(signal: AbortSignal, tell: (event: ClusterEvent) => void): Promise<void> {
-    const read = async () => (await this.history.fresh()).map(ofHistory).forEach(tell);
+  private async followHistory(signal: AbortSignal, onEvent: (event: ClusterEvent) => void): Promise<void> {
+    const readNewEntries = async () => (await this.history.readNew()).map(toClusterEvent).forEach(onEvent);
     while (!signal.aborted) {
-      await read();
-      await this.ctx.clock.sleep(HISTORY_EVERY_MS, signal);
+      await readNewEntries();
+      await this.ctx.clock.sleep(HISTORY_POLL_INTERVAL_MS, signal);
     }
-    await read();
+    await readNewEntries();
   }
 }
 
-const RETRY_MS = 250;
+const RESUBSCRIBE_DELAY_MS = 250;
 
 /**
  * Everything that one Sentinel says: what it said while nobody was subscribed is read from its log, so nothing is
@@ -86,61 +91,62 @@ const RETRY_MS = 250;
  */
 export class GaplessSubscription {
   /** The events that came between the subscription and the end of the look at the log: they may be in both. */
-  private seam: Set<string> | null = new Set();
-  private lost = false;
+  private overlapKeys: Set<string> | null = new Set();
+  private isLost = false;
 
   constructor(
     private readonly ctx: Context,
     private readonly node: SentinelNode,
     /** Since when nobody is subscribed, null while somebody is: wall clock ms. */
-    private deafSince: number | null,
-    private readonly tell: (event: ClusterEvent) => void,
+    private unsubscribedAt: number | null,
+    private readonly onEvent: (event: ClusterEvent) => void,
   ) {}
 
   /** Until `signal` aborts. */
   run(signal: AbortSignal): Promise<void> {
     const subscription = new SentinelSubscription(this.ctx, this.node, {
-      event: (heard) => this.hear(heard),
-      opened: () => this.catchUp(),
-      lost: (reason) => this.lose(reason),
+      onEvent: (received) => this.handleEvent(received),
+      onSubscribed: () => this.catchUp(),
+      onLost: (reason) => this.handleDisconnect(reason),
     });
-    return subscription.run(signal, RETRY_MS);
+    return subscription.run(signal, RESUBSCRIBE_DELAY_MS);
   }
 
-  private hear({ sentinel, event }: HeardEvent): void {
-    this.seam?.add(key(event));
-    if (isAboutUs(this.ctx.topology, event))
-      this.tell({ time: this.ctx.clock.now(), kind: "sentinel", sentinel, event });
+  private handleEvent({ sentinel, event }: ReceivedSentinelEvent): void {
+    this.overlapKeys?.add(getEventKey(event));
+    if (isEventForCluster(this.ctx.topology, event))
+      this.onEvent({ time: this.ctx.clock.now(), kind: "sentinel", sentinel, event });
   }
 
   private async catchUp(): Promise<void> {
-    const listening = this.ctx.clock.now();
-    const since = this.deafSince ?? listening;
-    this.deafSince = null;
-    if (this.lost) this.tell({ time: listening, kind: "back", sentinel: this.node.id });
-    this.lost = false;
-    const { seam } = this;
-    for (const missed of await this.missed(since, listening))
-      if (missed.kind === "sentinel" && seam?.has(key(missed.event)) !== true) this.tell(missed);
-    if (this.seam === seam) this.seam = null;
+    const subscribedAt = this.ctx.clock.now();
+    const since = this.unsubscribedAt ?? subscribedAt;
+    this.unsubscribedAt = null;
+    if (this.isLost) this.onEvent({ time: subscribedAt, kind: "back", sentinel: this.node.id });
+    this.isLost = false;
+    const { overlapKeys } = this;
+    for (const missed of await this.readMissedEvents(since, subscribedAt))
+      if (missed.kind === "sentinel" && overlapKeys?.has(getEventKey(missed.event)) !== true)
+        this.onEvent(missed);
+    if (this.overlapKeys === overlapKeys) this.overlapKeys = null;
   }
 
-  private async missed(since: number, until: number): Promise<ClusterEvent[]> {
-    const lines = await readLines(this.ctx, [this.node.id], SENTINEL_LINE, since);
+  private async readMissedEvents(since: number, until: number): Promise<ClusterEvent[]> {
+    const lines = await searchLogs(this.ctx, [this.node.id], SENTINEL_EVENT_LINE_PATTERN, since);
     return lines
-      .flatMap((line) => ofSentinelLog(this.ctx.topology, line))
+      .flatMap((line) => parseSentinelLogEvents(this.ctx.topology, line))
       .filter(({ time }) => time >= since && time <= until);
   }
 
-  private lose(reason: string): void {
+  private handleDisconnect(reason: string): void {
     const time = this.ctx.clock.now();
-    this.deafSince ??= time;
-    this.seam = new Set();
-    this.lost = true;
-    this.tell({ time, kind: "lost", sentinel: this.node.id, reason });
+    this.unsubscribedAt ??= time;
+    this.overlapKeys = new Set();
+    this.isLost = true;
+    this.onEvent({ time, kind: "lost", sentinel: this.node.id, reason });
   }
 }
 
-function key({ channel, raw }: SentinelEvent): string {
+function getEventKey({ channel, raw }: SentinelEvent): string {
   return `${channel} ${raw}`;
 }

@@ -1,12 +1,12 @@
 import type { RedisConnection } from "../../redis/client.ts";
-import { parseEvent, type SentinelEvent } from "../../redis/events.ts";
+import { parseSentinelEvent, type SentinelEvent } from "../../redis/events.ts";
 import type { NodeId, SentinelNode, Topology } from "../../topology/model.ts";
-import { ASK_DEADLINE_MS, askNode, connectNode, type Context } from "../context.ts";
+import { QUERY_TIMEOUT_MS, queryNode, connectNode, type Context } from "../context.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { explain } from "../../errors.ts";
+import { describeError } from "../../errors.ts";
 
 /** One event as one Sentinel told it. */
-export interface HeardEvent {
+export interface ReceivedSentinelEvent {
   sentinel: NodeId;
   /** Monotonic ms. */
   at: number;
@@ -14,32 +14,32 @@ export interface HeardEvent {
 }
 
 /** The id under which each Sentinel votes → its name. It is not the run id that its INFO shows. */
-export async function votersOf(ctx: Context): Promise<Map<string, NodeId>> {
-  const asked = await Promise.allSettled(
+export async function fetchSentinelVoterIds(ctx: Context): Promise<Map<string, NodeId>> {
+  const results = await Promise.allSettled(
     ctx.topology.sentinel.nodes.map(async (node): Promise<[string, NodeId]> => {
-      const id = await askNode(ctx, node, "SENTINEL", "MYID");
+      const id = await queryNode(ctx, node, "SENTINEL", "MYID");
       return [String(id), node.id];
     }),
   );
-  return new Map(asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : [])));
+  return new Map(results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])));
 }
 
 /** A Sentinel may watch other masters, too: true unless the event is about one of those. */
-export function isAboutUs({ name }: Topology, event: SentinelEvent): boolean {
+export function isEventForCluster({ name }: Topology, event: SentinelEvent): boolean {
   if (event.kind === "switch-master") return event.name === name;
   return event.kind !== "instance" || event.master.name === name;
 }
 
 /** Listens to one Sentinel on a connection of its own. Throws RedisError when it cannot be subscribed to. */
-export async function listen(
+export async function subscribeToSentinel(
   ctx: Context,
   node: SentinelNode,
-  onEvent: (heard: HeardEvent) => void,
+  onEvent: (received: ReceivedSentinelEvent) => void,
 ): Promise<RedisConnection> {
-  const redis = await connectNode(ctx, node, ASK_DEADLINE_MS);
+  const redis = await connectNode(ctx, node, QUERY_TIMEOUT_MS);
   try {
     await redis.psubscribe("*", (message, channel) => {
-      onEvent({ sentinel: node.id, at: ctx.clock.monotonic(), event: parseEvent(channel, message) });
+      onEvent({ sentinel: node.id, at: ctx.clock.monotonic(), event: parseSentinelEvent(channel, message) });
     });
     return redis;
   } catch (error) {
@@ -50,11 +50,11 @@ export async function listen(
 
 /** The notifications that a subscriber gets. */
 export interface SentinelListener {
-  event(heard: HeardEvent): void;
+  onEvent(received: ReceivedSentinelEvent): void;
   /** It is subscribed, also after each `lost`. */
-  opened?(): Promise<void>;
+  onSubscribed?(): Promise<void>;
   /** Nothing can be heard until `opened`. What is told then does not continue what was told before. */
-  lost?(reason: string): void;
+  onLost?(reason: string): void;
 }
 
 /** A subscription to everything that one Sentinel says. A restart of the Sentinel ends it; it can be made again. */
@@ -62,9 +62,9 @@ export class SentinelSubscription {
   private redis: RedisConnection | null = null;
   /** Of the process that the last look found. */
   private runId: string | null = null;
-  private opening = false;
-  private lost = false;
-  private closed = false;
+  private isOpening = false;
+  private isLost = false;
+  private isClosed = false;
 
   constructor(
     private readonly ctx: Context,
@@ -74,25 +74,27 @@ export class SentinelSubscription {
 
   /** Subscribes, unless it is subscribed. Never throws for a Sentinel that cannot be heard: `lost` tells why. */
   async open(): Promise<void> {
-    if (this.opening || this.redis !== null) return;
-    this.opening = true;
+    if (this.isOpening || this.redis !== null) return;
+    this.isOpening = true;
     try {
-      this.keep(await listen(this.ctx, this.node, (heard) => this.listener.event(heard)));
+      this.attachConnection(
+        await subscribeToSentinel(this.ctx, this.node, (received) => this.listener.onEvent(received)),
+      );
     } catch (error) {
-      return this.lose(explain(error));
+      return this.reportLost(describeError(error));
     } finally {
-      this.opening = false;
+      this.isOpening = false;
     }
-    if (this.redis !== null) await this.listener.opened?.();
+    if (this.redis !== null) await this.listener.onSubscribed?.();
   }
 
   /** Subscribes once a look has found it to be ours: another cluster may answer at the address of one that is down. */
-  follow({ sentinels }: Snapshot): void {
-    const seen = sentinels.find(({ node, up }) => up && node === this.node.id);
-    if (seen === undefined) return;
+  updateFromSnapshot({ sentinels }: Snapshot): void {
+    const status = sentinels.find(({ node, up }) => up && node === this.node.id);
+    if (status === undefined) return;
     // A Sentinel that ended with its machine has not closed the connection, on which nothing is said any more. The next look makes another.
-    if (seen.runId !== this.runId) this.redis?.close();
-    this.runId = seen.runId;
+    if (status.runId !== this.runId) this.redis?.close();
+    this.runId = status.runId;
     void this.open();
   }
 
@@ -101,7 +103,7 @@ export class SentinelSubscription {
     try {
       while (!signal.aborted) {
         await this.open();
-        await this.end(signal);
+        await this.waitForDisconnect(signal);
         await this.ctx.clock.sleep(retryMs, signal);
       }
     } finally {
@@ -110,35 +112,35 @@ export class SentinelSubscription {
   }
 
   close(): void {
-    this.closed = true;
+    this.isClosed = true;
     this.redis?.close();
   }
 
-  private keep(redis: RedisConnection): void {
-    if (this.closed) return redis.close();
+  private attachConnection(redis: RedisConnection): void {
+    if (this.isClosed) return redis.close();
     this.redis = redis;
-    this.lost = false;
+    this.isLost = false;
     redis.onClose(() => {
       this.redis = null;
-      this.lose("the connection was closed");
+      this.reportLost("the connection was closed");
     });
   }
 
-  private lose(reason: string): void {
-    if (!this.lost && !this.closed) this.listener.lost?.(reason);
-    this.lost = true;
+  private reportLost(reason: string): void {
+    if (!this.isLost && !this.isClosed) this.listener.onLost?.(reason);
+    this.isLost = true;
   }
 
-  private end(signal: AbortSignal): Promise<void> {
+  private waitForDisconnect(signal: AbortSignal): Promise<void> {
     const { redis } = this;
     if (redis === null || signal.aborted) return Promise.resolve();
     return new Promise((resolve) => {
-      const ended = () => {
-        signal.removeEventListener("abort", ended);
+      const onDone = () => {
+        signal.removeEventListener("abort", onDone);
         resolve();
       };
-      signal.addEventListener("abort", ended);
-      redis.onClose(ended);
+      signal.addEventListener("abort", onDone);
+      redis.onClose(onDone);
     });
   }
 }

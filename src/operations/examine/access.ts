@@ -1,17 +1,17 @@
-import type { AccessExamined, NodeAccess } from "../../cluster/doctor/examination.ts";
+import type { AccessDiagnostics, NodeAccess } from "../../cluster/doctor/examination.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { OPEN } from "../../redis/access.ts";
+import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { withConnection } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
-import { allNodes, type ClusterNode } from "../../topology/model.ts";
-import { proxyHost } from "../../topology/proxy.ts";
-import { PATIENT_MS, withNode, type Context } from "../context.ts";
-import { figuresOf } from "./replies.ts";
+import { listAllNodes, type ClusterNode } from "../../topology/model.ts";
+import { getProxyHost } from "../../topology/proxy.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../context.ts";
+import { parseInfoMetrics } from "./replies.ts";
 
 /** Queries every node and Sentinel, and the proxy, for the access that they allow now. Omits nodes that do not answer. */
-export async function examineAccess(ctx: Context, snapshot: Snapshot): Promise<AccessExamined> {
+export async function collectAccessDiagnostics(ctx: Context, snapshot: Snapshot): Promise<AccessDiagnostics> {
   const [nodes, proxyAcceptsPlaintext] = await Promise.all([
-    Promise.all(allNodes(ctx.topology).map((node) => queryNodeAccess(ctx, node).catch(() => null))),
+    Promise.all(listAllNodes(ctx.topology).map((node) => queryNodeAccess(ctx, node).catch(() => null))),
     probeProxyPlaintext(ctx, snapshot),
   ]);
   return { nodes: nodes.filter((each) => each !== null), proxyAcceptsPlaintext };
@@ -22,11 +22,11 @@ async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAcc
     ctx,
     node,
     (redis) =>
-      redis.callAll([
+      redis.callPipelined([
         ["ACL", "LIST"],
         ["INFO", "server"],
       ]),
-    PATIENT_MS,
+    SLOW_QUERY_TIMEOUT_MS,
   );
   if (!Array.isArray(acl) || typeof info !== "string") return null;
   const enabledUsers = acl
@@ -34,7 +34,7 @@ async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAcc
     .filter(([, ...rules]) => rules.includes("on"))
     .map(([name = "", ...rules]) => ({ name, needsPassword: !rules.includes("nopass") }));
   // `tcp_port` is the plaintext port if one is open, otherwise the TLS port. Sentinel has no CONFIG GET.
-  const acceptsPlaintext = ctx.access.tls === null || figuresOf(info)["tcp_port"] !== node.port;
+  const acceptsPlaintext = ctx.access.tls === null || parseInfoMetrics(info)["tcp_port"] !== node.port;
   return { node: node.id, enabledUsers, acceptsPlaintext };
 }
 
@@ -42,7 +42,12 @@ async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAcc
 async function probeProxyPlaintext({ topology: { proxy } }: Context, snapshot: Snapshot): Promise<boolean> {
   if (proxy === null || !snapshot.companions.some(({ kind, pid }) => kind === "proxy" && pid !== null))
     return false;
-  const options = { ...OPEN, host: proxyHost(proxy), port: proxy.writePort, deadlineMs: PATIENT_MS };
+  const options = {
+    ...NO_CREDENTIALS,
+    host: getProxyHost(proxy),
+    port: proxy.writePort,
+    timeoutMs: SLOW_QUERY_TIMEOUT_MS,
+  };
   try {
     await withConnection(options, (redis) => redis.call("PING"));
     return true;

@@ -1,10 +1,10 @@
 import { canAdminister, findAclExcess, type AclCategories } from "../../cluster/doctor/acl-excess.ts";
-import type { UserExamined } from "../../cluster/doctor/examination.ts";
+import type { AclUserDiagnostics } from "../../cluster/doctor/examination.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import { listTopologyUsers } from "../../runtimes/auth-lines.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { usersOf } from "./replies.ts";
+import { parseAclUsers } from "./replies.ts";
 
 /**
  * Describes the users of a node and, with `auth: acl`, compares each with the topology.
@@ -12,13 +12,13 @@ import { usersOf } from "./replies.ts";
  * @param aclList the reply to `ACL LIST`
  * @returns null if the node does not list its users
  */
-export async function examineUsers(
+export async function collectUserDiagnostics(
   ctx: Context,
   node: RedisNode,
   redis: RedisConnection,
   aclList: unknown,
-): Promise<UserExamined[] | null> {
-  const users = usersOf(aclList, ctx);
+): Promise<AclUserDiagnostics[] | null> {
+  const users = parseAclUsers(aclList, ctx);
   if (users === null || !Array.isArray(aclList) || ctx.topology.security.auth !== "acl") return users;
   const categories = await readCategories(redis);
   const defined = listTopologyUsers(ctx.topology, node, ctx.secrets);
@@ -37,6 +37,6 @@ async function readCategories(redis: RedisConnection): Promise<AclCategories> {
     return reply.map((name) => String(name).toLowerCase());
   };
   const names = toNames(await redis.call("ACL", "CAT"));
-  const replies = await redis.callAll(names.map((name) => ["ACL", "CAT", name] as const));
+  const replies = await redis.callPipelined(names.map((name) => ["ACL", "CAT", name] as const));
   return new Map(names.map((name, index) => [name, toNames(replies[index])]));
 }

@@ -1,33 +1,37 @@
-import type { BackupsExamined, BackupSeen } from "../../cluster/doctor/examination.ts";
-import { explain } from "../../errors.ts";
-import { catalogOf, isAhead } from "../backup/kept/catalog.ts";
-import { ownerOf } from "../backup/kept/owner.ts";
-import { isGood, type BackupManifest } from "../backup/manifest.ts";
-import { periodOf } from "../backup/scheduled.ts";
-import { openStore } from "../backup/store/open-store.ts";
+import type { BackupDiagnostics, BackupStatus } from "../../cluster/doctor/examination.ts";
+import { describeError } from "../../errors.ts";
+import { readBackupCatalog, isFutureBackup } from "../backup/kept/catalog.ts";
+import { loadBackupOwner } from "../backup/kept/owner.ts";
+import { hasPassedVerification, type BackupManifest } from "../backup/manifest.ts";
+import { getLongestScheduleInterval } from "../backup/scheduled.ts";
+import { openBackupStore } from "../backup/store/open-store.ts";
 import type { Context } from "../context.ts";
 
 /** The newest backup and the newest good one, wherever the topology keeps them. */
-export async function examineBackups(ctx: Context): Promise<BackupsExamined> {
+export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiagnostics> {
   const { topology, clock } = ctx;
   try {
-    const store = await openStore(topology, null, topology.baseDir);
-    const owner = await ownerOf(ctx);
-    const { backups: all } = await catalogOf(store, owner);
-    const backups = all.filter((each) => !isAhead(owner, each));
-    const good = backups.find((each) => isGood(each));
+    const store = await openBackupStore(topology, null, topology.baseDir);
+    const owner = await loadBackupOwner(ctx);
+    const { backups: all } = await readBackupCatalog(store, owner);
+    const backups = all.filter((each) => !isFutureBackup(owner, each));
+    const good = backups.find((each) => hasPassedVerification(each));
     return {
-      newest: seen(backups[0]),
-      newestGood: seen(good),
+      newest: toBackupStatus(backups[0]),
+      newestGood: toBackupStatus(good),
       ahead: all.slice(backups.length).map(({ id, time }) => ({ id, time: Date.parse(time) })),
-      expectedEveryMs: periodOf(topology.backup.schedule, topology.backup.timeZone, clock.now()),
+      expectedEveryMs: getLongestScheduleInterval(
+        topology.backup.schedule,
+        topology.backup.timeZone,
+        clock.now(),
+      ),
     };
   } catch (error) {
-    return { failed: explain(error) };
+    return { failed: describeError(error) };
   }
 }
 
-function seen(manifest: BackupManifest | undefined): BackupSeen | null {
+function toBackupStatus(manifest: BackupManifest | undefined): BackupStatus | null {
   if (manifest === undefined) return null;
-  return { time: Date.parse(manifest.time), bytes: manifest.bytes, good: isGood(manifest) };
+  return { time: Date.parse(manifest.time), bytes: manifest.bytes, good: hasPassedVerification(manifest) };
 }

@@ -1,16 +1,16 @@
 import { expect, it } from "vitest";
-import { astrayIn, refusedBetween } from "./clients.ts";
+import { findMisdirectedClients, diffRejectionCounters } from "./clients.ts";
 
 it("finds who writes to a replica by the last command of each connection", () => {
-  const line = (addr: string, name: string, flags: string, cmd: string) =>
+  const formatClientLine = (addr: string, name: string, flags: string, cmd: string) =>
     `id=7 addr=${addr} laddr=127.0.0.1:6380 fd=9 name=${name} age=9 idle=0 flags=${flags} db=0 cmd=${cmd} user=default`;
   const list = [
-    line("10.0.0.5:4000", "worker", "N", "set"),
-    line("10.0.0.6:4000", "", "N", "xgroup|create"),
-    line("10.0.0.7:4000", "", "N", "get"),
-    line("10.0.0.8:6379", "", "M", "set"), // its master, which sends it all writes
+    formatClientLine("10.0.0.5:4000", "worker", "N", "set"),
+    formatClientLine("10.0.0.6:4000", "", "N", "xgroup|create"),
+    formatClientLine("10.0.0.7:4000", "", "N", "get"),
+    formatClientLine("10.0.0.8:6379", "", "M", "set"), // its master, which sends it all writes
   ];
-  expect(astrayIn(list.join("\n"))).toEqual([
+  expect(findMisdirectedClients(list.join("\n"))).toEqual([
     { client: "10.0.0.5:4000 (worker)", command: "SET" },
     { client: "10.0.0.6:4000", command: "XGROUP|CREATE" },
   ]);
@@ -25,11 +25,11 @@ it("tells what was refused between two looks at one server, and nothing of anoth
     errorstat_ERR: 9,
     rejected_connections: 1,
   };
-  expect(refusedBetween(before, now)).toEqual([
-    { why: "READONLY", count: 7 },
-    { why: "maxclients", count: 1 },
-    { why: "OOM", count: 2 },
+  expect(diffRejectionCounters(before, now)).toEqual([
+    { reason: "READONLY", count: 7 },
+    { reason: "maxclients", count: 1 },
+    { reason: "OOM", count: 2 },
   ]);
-  expect(refusedBetween(before, { ...now, process_id: 8 })).toEqual([]);
-  expect(refusedBetween(undefined, now)).toEqual([]);
+  expect(diffRejectionCounters(before, { ...now, process_id: 8 })).toEqual([]);
+  expect(diffRejectionCounters(undefined, now)).toEqual([]);
 });

@@ -1,24 +1,24 @@
 import { expect, it } from "vitest";
-import { byPrefix } from "./key-sample.ts";
+import { groupKeysByPrefix } from "./key-sample.ts";
 
 it("tells what takes the memory by the beginnings of names, and no name that few keys share", () => {
-  const keys = (prefix: string, count: number, bytes: number) =>
+  const createKeys = (prefix: string, count: number, bytes: number) =>
     Array.from({ length: count }, (_, i): [string, number] => [`${prefix}${i}`, bytes]);
   const sampled = [
-    ...keys("session:", 50, 100),
-    ...keys("cart:", 47, 1_000),
-    ...keys("TOKEN:", 2, 10),
+    ...createKeys("session:", 50, 100),
+    ...createKeys("cart:", 47, 1_000),
+    ...createKeys("TOKEN:", 2, 10),
     ["x", 10],
   ];
   expect(
-    byPrefix([
+    groupKeysByPrefix([
       { database: 0, size: 1_000, keys: sampled as [string, number][] },
-      { database: 1, size: 3, keys: keys("cart:", 3, 7) },
+      { database: 1, size: 3, keys: createKeys("cart:", 3, 7) },
     ]),
   ).toEqual([
     { prefix: "cart:", keys: 473, bytes: 470_021 },
     { prefix: "session:", keys: 500, bytes: 50_000 },
     { prefix: null, keys: 30, bytes: 300 },
   ]);
-  expect(byPrefix([])).toEqual([]);
+  expect(groupKeysByPrefix([])).toEqual([]);
 });

@@ -1,20 +1,20 @@
-import type { BigKey, NodeExamined } from "../../cluster/doctor/examination.ts";
+import type { BigKey, NodeDiagnostics } from "../../cluster/doctor/examination.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import { withNode, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { chooseNode } from "../inspect/choose-node.ts";
+import { observeCluster } from "../look.ts";
+import { selectConnectionTarget } from "../inspect/choose-node.ts";
 import type { NodeId } from "../../topology/model.ts";
 
 /** With so few every key is looked at; of more, so many at random. */
-const KEYS = 5_000;
+const KEY_SAMPLE_SIZE = 5_000;
 /** Asked at once: a node that serves clients answers them in between. */
-const BATCH = 200;
+const BATCH_SIZE = 200;
 /** Of a collection so many elements are measured (MEMORY USAGE ... SAMPLES). */
-const SAMPLES = 5;
+const ELEMENT_SAMPLE_SIZE = 5;
 /** Smaller keys are not worth a place in the list: bytes. */
-const FLOOR = 2 ** 20;
+const MIN_BIG_KEY_BYTES = 2 ** 20;
 /** Of big keys, and of prefixes, so many are told. */
-const MOST = 20;
+const MAX_RESULTS = 20;
 
 export interface SampledDatabase {
   database: number;
@@ -26,68 +26,70 @@ export interface SampledDatabase {
 
 /** Looks at the sizes of keys, of all databases. Not at their values. */
 async function sampleKeys(redis: RedisConnection, databases = 16): Promise<SampledDatabase[]> {
-  const found: SampledDatabase[] = [];
+  const samples: SampledDatabase[] = [];
   for (let database = 0; database < databases; database += 1) {
-    const [selected, size] = await redis.callAll([["SELECT", database], ["DBSIZE"]]);
+    const [selected, size] = await redis.callPipelined([["SELECT", database], ["DBSIZE"]]);
     if (selected !== "OK") break; // there are no more databases
     if (typeof size !== "number" || size === 0) continue;
-    const names = size <= KEYS ? await scanned(redis) : await drawn(redis);
-    found.push({ database, size, keys: await sizes(redis, names) });
+    const names = size <= KEY_SAMPLE_SIZE ? await scanKeyNames(redis) : await pickRandomKeyNames(redis);
+    samples.push({ database, size, keys: await measureKeySizes(redis, names) });
   }
   await redis.call("SELECT", 0);
-  return found;
+  return samples;
 }
 
-export async function bigKeys(
+export async function findBigKeys(
   redis: RedisConnection,
-  figures: Record<string, number>,
-): Promise<NodeExamined["bigKeys"]> {
-  const samples = await sampleKeys(redis, figures["databases"]);
+  metrics: Record<string, number>,
+): Promise<NodeDiagnostics["bigKeys"]> {
+  const samples = await sampleKeys(redis, metrics["databases"]);
   const sampled = samples.reduce((sum, { keys }) => sum + keys.length, 0);
   const found = samples.flatMap(({ database, keys }) =>
-    keys.flatMap(([key, bytes]): BigKey[] => (bytes >= FLOOR ? [{ database, key, bytes }] : [])),
+    keys.flatMap(([key, bytes]): BigKey[] => (bytes >= MIN_BIG_KEY_BYTES ? [{ database, key, bytes }] : [])),
   );
-  return { sampled, found: found.toSorted((one, other) => other.bytes - one.bytes).slice(0, MOST) };
+  return { sampled, found: found.toSorted((one, other) => other.bytes - one.bytes).slice(0, MAX_RESULTS) };
 }
 
-async function scanned(redis: RedisConnection): Promise<string[]> {
+async function scanKeyNames(redis: RedisConnection): Promise<string[]> {
   const keys = new Set<string>();
   let cursor = "0";
   do {
-    const reply = await redis.call("SCAN", cursor, "COUNT", BATCH);
+    const reply = await redis.call("SCAN", cursor, "COUNT", BATCH_SIZE);
     const [next, batch] = Array.isArray(reply) ? (reply as unknown[]) : ["0", []];
     cursor = String(next);
     for (const key of Array.isArray(batch) ? (batch as unknown[]) : []) keys.add(String(key));
-  } while (cursor !== "0" && keys.size < 2 * KEYS);
+  } while (cursor !== "0" && keys.size < 2 * KEY_SAMPLE_SIZE);
   return [...keys];
 }
 
-async function drawn(redis: RedisConnection): Promise<string[]> {
+async function pickRandomKeyNames(redis: RedisConnection): Promise<string[]> {
   const keys = new Set<string>();
-  for (let at = 0; at < KEYS; at += BATCH) {
-    const replies = await redis.callAll(Array.from({ length: BATCH }, () => ["RANDOMKEY"] as const));
+  for (let start = 0; start < KEY_SAMPLE_SIZE; start += BATCH_SIZE) {
+    const replies = await redis.callPipelined(
+      Array.from({ length: BATCH_SIZE }, () => ["RANDOMKEY"] as const),
+    );
     for (const key of replies) if (typeof key === "string") keys.add(key);
   }
   return [...keys];
 }
 
-async function sizes(redis: RedisConnection, keys: readonly string[]): Promise<[string, number][]> {
-  const found: [string, number][] = [];
-  for (let at = 0; at < keys.length; at += BATCH) {
-    const batch = keys.slice(at, at + BATCH);
-    const replies = await redis.callAll(
-      batch.map((key) => ["MEMORY", "USAGE", key, "SAMPLES", SAMPLES] as const),
+async function measureKeySizes(redis: RedisConnection, keys: readonly string[]): Promise<[string, number][]> {
+  const sizes: [string, number][] = [];
+  for (let start = 0; start < keys.length; start += BATCH_SIZE) {
+    const batch = keys.slice(start, start + BATCH_SIZE);
+    const replies = await redis.callPipelined(
+      batch.map((key) => ["MEMORY", "USAGE", key, "SAMPLES", ELEMENT_SAMPLE_SIZE] as const),
     );
     replies.forEach((bytes, i) => {
       // Null: deleted meanwhile, or a name that is no text.
-      if (typeof bytes === "number") found.push([batch[i] ?? "", bytes]);
+      if (typeof bytes === "number") sizes.push([batch[i] ?? "", bytes]);
     });
   }
-  return found;
+  return sizes;
 }
 
 /** Keys whose names begin alike, up to the first colon. */
-export interface Prefix {
+export interface KeyPrefixUsage {
   /** `session:`; null for all whose beginnings are too rare to be named. */
   prefix: string | null;
   /** About so many, and so much memory: bytes. */
@@ -95,48 +97,62 @@ export interface Prefix {
   bytes: number;
 }
 
-export interface Prefixes {
+export interface KeyPrefixReport {
   node: NodeId;
   /** How many keys were looked at. */
   sampled: number;
   /** The prefix that takes most memory comes first. */
-  prefixes: Prefix[];
+  prefixes: KeyPrefixUsage[];
 }
 
 /** A prefix that only few keys begin with may be a name or a token itself. */
-const LEAST = 3;
+const MIN_KEYS_PER_PREFIX = 3;
 /** A sample is some hundred short questions one after the other: ms for each. */
-const ANSWER_WITHIN_MS = 5_000;
+const SAMPLE_QUERY_TIMEOUT_MS = 5_000;
 
 /** The key prefixes that take the memory, by a sample of keys from the replica that lags least, where it holds up no writes. */
-export async function keyPrefixes(ctx: Context): Promise<Prefixes> {
-  const snapshot = await look(ctx);
+export async function analyzeKeyPrefixes(ctx: Context): Promise<KeyPrefixReport> {
+  const snapshot = await observeCluster(ctx);
   const hasReplicas = ctx.topology.redis.nodes.length > 1;
-  const { node } = chooseNode(ctx.topology, snapshot, { role: hasReplicas ? "replica" : "master" });
-  const samples = await withNode(ctx, node, sampleKeys, ANSWER_WITHIN_MS);
+  const { node } = selectConnectionTarget(ctx.topology, snapshot, {
+    role: hasReplicas ? "replica" : "master",
+  });
+  const samples = await withNode(ctx, node, sampleKeys, SAMPLE_QUERY_TIMEOUT_MS);
   const sampled = samples.reduce((sum, { keys }) => sum + keys.length, 0);
-  return { node, sampled, prefixes: byPrefix(samples) };
+  return { node, sampled, prefixes: groupKeysByPrefix(samples) };
 }
 
-export function byPrefix(samples: readonly SampledDatabase[]): Prefix[] {
-  const found = new Map<string | null, Prefix & { seen: number }>();
-  const add = (prefix: string | null, { seen, keys, bytes }: Omit<Prefix, "prefix"> & { seen: number }) => {
-    const sum = found.get(prefix) ?? { prefix, seen: 0, keys: 0, bytes: 0 };
-    found.set(prefix, { prefix, seen: sum.seen + seen, keys: sum.keys + keys, bytes: sum.bytes + bytes });
+export function groupKeysByPrefix(samples: readonly SampledDatabase[]): KeyPrefixUsage[] {
+  const groups = new Map<string | null, KeyPrefixUsage & { sampleCount: number }>();
+  const add = (
+    prefix: string | null,
+    { sampleCount, keys, bytes }: Omit<KeyPrefixUsage, "prefix"> & { sampleCount: number },
+  ) => {
+    const sum = groups.get(prefix) ?? { prefix, sampleCount: 0, keys: 0, bytes: 0 };
+    groups.set(prefix, {
+      prefix,
+      sampleCount: sum.sampleCount + sampleCount,
+      keys: sum.keys + keys,
+      bytes: sum.bytes + bytes,
+    });
   };
   for (const { size, keys } of samples)
     for (const [name, bytes] of keys) {
-      const times = size / keys.length;
+      const scale = size / keys.length;
       const colon = name.indexOf(":");
-      add(colon === -1 ? null : name.slice(0, colon + 1), { seen: 1, keys: times, bytes: bytes * times });
+      add(colon === -1 ? null : name.slice(0, colon + 1), {
+        sampleCount: 1,
+        keys: scale,
+        bytes: bytes * scale,
+      });
     }
-  for (const [prefix, sum] of found)
-    if (prefix !== null && sum.seen < LEAST) {
-      found.delete(prefix);
+  for (const [prefix, sum] of groups)
+    if (prefix !== null && sum.sampleCount < MIN_KEYS_PER_PREFIX) {
+      groups.delete(prefix);
       add(null, sum);
     }
-  return [...found.values()]
+  return [...groups.values()]
     .toSorted((a, b) => b.bytes - a.bytes)
-    .slice(0, MOST)
+    .slice(0, MAX_RESULTS)
     .map(({ prefix, keys, bytes }) => ({ prefix, keys: Math.round(keys), bytes: Math.round(bytes) }));
 }

@@ -2,19 +2,19 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { cluster } from "../../../test/kit/cluster.ts";
-import { diagnosed } from "../../../test/kit/diagnosed.ts";
-import { serviceMark, serviceName } from "../../render/systemd-unit.ts";
+import { createClusterBuilder } from "../../../test/kit/cluster.ts";
+import { diagnoseFixture } from "../../../test/kit/diagnosed.ts";
+import { formatUnitOwnerComment, getSystemdUnitName } from "../../render/systemd-unit.ts";
 import type { Topology } from "../../topology/model.ts";
-import { examineService, SYSTEM_UNITS } from "./service.ts";
+import { collectServiceDiagnostics, SYSTEM_UNIT_DIR } from "./service.ts";
 
 describe("OUTSIDE_SERVICE", () => {
   const [MASTER, SENTINEL, SUPERVISOR] = [11, 12, 13];
-  const built = cluster()
+  const fixture = createClusterBuilder()
     .master("redis-master", { pid: MASTER })
     .sentinel("redis-sentinel-1", { pid: SENTINEL })
-    .steward({ running: true, pid: SUPERVISOR });
-  const unit = serviceName(built.topology);
+    .supervisor({ running: true, pid: SUPERVISOR });
+  const unit = getSystemdUnitName(fixture.topology);
   const IN_UNIT = `0::/system.slice/${unit}\n`;
   const IN_SESSION = "0::/user.slice/user-1000.slice/session-3.scope\n";
   let root: string;
@@ -24,15 +24,17 @@ describe("OUTSIDE_SERVICE", () => {
     writeFileSync(join(root, path), text);
   }
 
-  function findWarning(topology: Topology = built.topology) {
-    const service = examineService(topology, built.snapshot, root);
-    return diagnosed({ built, change: { service } }).find(({ code }) => code === "OUTSIDE_SERVICE");
+  function findWarning(topology: Topology = fixture.topology) {
+    const service = collectServiceDiagnostics(topology, fixture.snapshot, root);
+    return diagnoseFixture({ fixture, overrides: { service } }).find(
+      ({ code }) => code === "OUTSIDE_SERVICE",
+    );
   }
 
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), "vedette-service-"));
     mkdirSync(join(root, "run/systemd/system"), { recursive: true });
-    write(join(SYSTEM_UNITS, unit), `${serviceMark(built.topology)}\n`);
+    write(join(SYSTEM_UNIT_DIR, unit), `${formatUnitOwnerComment(fixture.topology)}\n`);
     for (const pid of [MASTER, SENTINEL, SUPERVISOR]) write(`proc/${pid}/cgroup`, IN_SESSION);
   });
   afterEach(() => rmSync(root, { recursive: true }));
@@ -58,10 +60,10 @@ describe("OUTSIDE_SERVICE", () => {
   });
 
   it("is absent for containers", () => {
-    expect(findWarning({ ...built.topology, runtime: "docker" })).toBeUndefined();
+    expect(findWarning({ ...fixture.topology, runtime: "docker" })).toBeUndefined();
   });
 
-  it.each(["run/systemd/system", SYSTEM_UNITS])("is absent without %s", (path) => {
+  it.each(["run/systemd/system", SYSTEM_UNIT_DIR])("is absent without %s", (path) => {
     rmSync(join(root, path), { recursive: true });
     expect(findWarning()).toBeUndefined();
   });

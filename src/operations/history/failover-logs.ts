@@ -1,153 +1,162 @@
-import { nameAt } from "../../cluster/view.ts";
-import { parseEvent, type SentinelEvent } from "../../redis/events.ts";
+import { formatNodeOrAddress } from "../../cluster/view.ts";
+import { parseSentinelEvent, type SentinelEvent } from "../../redis/events.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 
 /** One move of the master as one Sentinel logged it. Times are wall clock ms; null is what it did not log. */
-export interface SentinelFailover {
+export interface SentinelFailoverLog {
   sentinel: NodeId;
   from: NodeId;
   to: NodeId;
   epoch: number | null;
   /** It led the failover: its epoch is certain, others may have heard of a later one meanwhile. */
-  leads: boolean;
+  isLeader: boolean;
   /** It held the master for down (s_down), and a quorum agreed (o_down). */
   downAt: number | null;
   agreedAt: number | null;
   /** `3/2`: how many agreed, of how many needed. */
-  agreed: string | null;
+  quorumVotes: string | null;
   /** It was asked for this failover (SENTINEL FAILOVER). */
   askedAt: number | null;
-  triedAt: number | null;
+  attemptedAt: number | null;
   electedAt: number | null;
   /** How many attempts it made itself, this one included. */
   attempts: number;
   /** It saw the replica answer as master. */
   promotedAt: number | null;
   /** From then on it told clients the new master. */
-  namedAt: number;
+  announcedAt: number;
 }
 
 /** The lines of a Sentinel's log that tell of failovers. */
-export const SENTINEL_LINE = /(?:[*#] |message=")(?:[+-][a-z]|Executing user requested FAILOVER)/;
+export const SENTINEL_EVENT_LINE_PATTERN =
+  /(?:[*#] |message=")(?:[+-][a-z]|Executing user requested FAILOVER)/;
 
-type Draft = Omit<SentinelFailover, "sentinel" | "from" | "to" | "namedAt"> & {
+type PendingFailover = Omit<SentinelFailoverLog, "sentinel" | "from" | "to" | "announcedAt"> & {
   from: NodeId | null;
   to: NodeId | null;
 };
 
 /** The moves of this topology's master that a Sentinel's log tells, oldest first. */
-export function sentinelFailovers(topology: Topology, lines: readonly LogLine[]): SentinelFailover[] {
+export function parseSentinelFailovers(topology: Topology, lines: readonly LogLine[]): SentinelFailoverLog[] {
   const sentinels = [...new Set(lines.map((line) => line.node))];
-  return sentinels.flatMap((id) => new Reader(topology, id).read(lines.filter((line) => line.node === id)));
+  return sentinels.flatMap((id) =>
+    new SentinelLogParser(topology, id).parse(lines.filter((line) => line.node === id)),
+  );
 }
 
 /** The event that a log line tells, or null. */
-export function eventOfLine({ message }: LogLine): SentinelEvent | null {
+export function parseSentinelLogEvent({ message }: LogLine): SentinelEvent | null {
   if (!/^[+-][a-z]/.test(message)) return null;
-  const [channel = "", ...words] = message.split(" ");
-  return parseEvent(channel, words.join(" "));
+  const [channel = "", ...args] = message.split(" ");
+  return parseSentinelEvent(channel, args.join(" "));
 }
 
-class Reader {
-  private readonly failovers: SentinelFailover[] = [];
+class SentinelLogParser {
+  private readonly failovers: SentinelFailoverLog[] = [];
   private epoch: number | null = null;
-  private draft: Draft = empty(0);
+  private pending: PendingFailover = createPendingFailover(0);
 
   constructor(
     private readonly topology: Topology,
     private readonly sentinel: NodeId,
   ) {}
 
-  read(lines: readonly LogLine[]): SentinelFailover[] {
+  parse(lines: readonly LogLine[]): SentinelFailoverLog[] {
     for (const line of lines) {
       if (line.time === null) continue;
-      const event = eventOfLine(line);
-      if (event !== null) this.note(event, line.time);
+      const event = parseSentinelLogEvent(line);
+      if (event !== null) this.handleEvent(event, line.time);
       else if (line.message === `Executing user requested FAILOVER of '${this.topology.name}'`)
-        this.draft.askedAt = line.time;
+        this.pending.askedAt = line.time;
     }
     // It names the promoted replica before it has ended the failover.
-    const { from, to, promotedAt } = this.draft;
-    if (from !== null && to !== null && promotedAt !== null) this.tell(from, to, promotedAt);
+    const { from, to, promotedAt } = this.pending;
+    if (from !== null && to !== null && promotedAt !== null) this.recordFailover(from, to, promotedAt);
     return this.failovers;
   }
 
-  private note(event: SentinelEvent, time: number): void {
+  private handleEvent(event: SentinelEvent, time: number): void {
     if (event.kind === "epoch") this.epoch = event.epoch;
     if (event.kind === "switch-master" && event.name === this.topology.name)
-      this.tell(nameAt(this.topology, event.from), nameAt(this.topology, event.to), time);
-    if (event.kind === "instance" && event.master.name === this.topology.name) this.noteInstance(event, time);
+      this.recordFailover(
+        formatNodeOrAddress(this.topology, event.from),
+        formatNodeOrAddress(this.topology, event.to),
+        time,
+      );
+    if (event.kind === "instance" && event.master.name === this.topology.name)
+      this.handleInstanceEvent(event, time);
   }
 
-  private noteInstance(event: SentinelEvent & { kind: "instance" }, time: number): void {
-    const { draft } = this;
-    const aboutMaster = event.instance === "master";
+  private handleInstanceEvent(event: SentinelEvent & { kind: "instance" }, time: number): void {
+    const { pending } = this;
+    const isAboutMaster = event.instance === "master";
     switch (event.channel) {
       case "+sdown":
-        if (aboutMaster) draft.downAt ??= time;
+        if (isAboutMaster) pending.downAt ??= time;
         break;
       case "-sdown":
         // The old master answers again, as a replica, before a failover under way has ended.
-        if (aboutMaster && draft.triedAt === null) Object.assign(draft, { downAt: null, agreedAt: null });
+        if (isAboutMaster && pending.attemptedAt === null)
+          Object.assign(pending, { downAt: null, agreedAt: null });
         break;
       case "+odown":
-        draft.agreedAt ??= time;
-        draft.agreed ??= /#quorum (\d+\/\d+)/.exec(event.detail ?? "")?.[1] ?? null;
+        pending.agreedAt ??= time;
+        pending.quorumVotes ??= /#quorum (\d+\/\d+)/.exec(event.detail ?? "")?.[1] ?? null;
         break;
       case "+try-failover":
-        draft.triedAt = time;
-        draft.attempts += 1;
-        draft.epoch = this.epoch;
+        pending.attemptedAt = time;
+        pending.attempts += 1;
+        pending.epoch = this.epoch;
         break;
       case "+elected-leader":
-        draft.electedAt = time;
-        draft.leads = true;
+        pending.electedAt = time;
+        pending.isLeader = true;
         break;
       case "+selected-slave":
-        draft.from = nameAt(this.topology, event.master.address);
-        draft.to = nameAt(this.topology, event.address);
+        pending.from = formatNodeOrAddress(this.topology, event.master.address);
+        pending.to = formatNodeOrAddress(this.topology, event.address);
         break;
       case "+promoted-slave":
-        draft.promotedAt = time;
+        pending.promotedAt = time;
         break;
       default:
-        if (event.channel.startsWith("-failover-abort")) this.abort();
+        if (event.channel.startsWith("-failover-abort")) this.handleAbort();
     }
   }
 
-  private abort(): void {
-    const { downAt, agreedAt, agreed, attempts } = this.draft;
-    this.draft = { ...empty(attempts), downAt, agreedAt, agreed };
+  private handleAbort(): void {
+    const { downAt, agreedAt, quorumVotes, attempts } = this.pending;
+    this.pending = { ...createPendingFailover(attempts), downAt, agreedAt, quorumVotes };
   }
 
-  private tell(from: NodeId, to: NodeId, time: number): void {
-    const { draft } = this;
-    const leads = draft.leads && draft.to === to;
+  private recordFailover(from: NodeId, to: NodeId, time: number): void {
+    const { pending } = this;
+    const isLeader = pending.isLeader && pending.to === to;
     this.failovers.push({
-      ...draft,
+      ...pending,
       sentinel: this.sentinel,
       from,
       to,
-      leads,
-      epoch: leads ? draft.epoch : this.epoch,
-      namedAt: leads ? (draft.promotedAt ?? time) : time,
+      isLeader,
+      epoch: isLeader ? pending.epoch : this.epoch,
+      announcedAt: isLeader ? (pending.promotedAt ?? time) : time,
     });
-    this.draft = empty(0);
+    this.pending = createPendingFailover(0);
   }
 }
 
-function empty(attempts: number): Draft {
+function createPendingFailover(attempts: number): PendingFailover {
   return {
     from: null,
     to: null,
     epoch: null,
-    leads: false,
+    isLeader: false,
     downAt: null,
     agreedAt: null,
-    agreed: null,
+    quorumVotes: null,
     askedAt: null,
-    triedAt: null,
+    attemptedAt: null,
     electedAt: null,
     attempts,
     promotedAt: null,
@@ -155,48 +164,49 @@ function empty(attempts: number): Draft {
 }
 
 /** An event in a data node's log about its part in a failover. Times are wall clock ms. */
-export type NodeLogEvent = { node: NodeId; time: number } & Told;
+export type NodeLogEvent = { node: NodeId; time: number } & NodeLogEventDetails;
 
-type Told =
-  | { what: "promoted" }
+type NodeLogEventDetails =
+  | { kind: "promoted" }
   /** Where its history ends and its own begins: bytes. */
-  | { what: "forks"; replId: string; offset: number }
-  | { what: "lost" }
+  | { kind: "forks"; replId: string; offset: number }
+  | { kind: "lost" }
   /** It has everything up to this offset and asks for what follows: bytes. */
-  | { what: "asks"; replId: string; offset: number }
-  | { what: "linked"; to: NodeId | null };
+  | { kind: "asks"; replId: string; offset: number }
+  | { kind: "linked"; to: NodeId | null };
 
 /** The lines of a node's log that tell of failovers. Valkey says primary where Redis says master. */
-export const NODE_LINE =
+export const NODE_FAILOVER_LINE_PATTERN =
   /(?:MASTER|PRIMARY) MODE enabled|Setting secondary replication ID|Connection with (?:master|primary) lost|Connecting to (?:MASTER|PRIMARY)|Trying a partial resync|Successful partial resync|sync: Finished with success/;
 
-const FORKS = /^Setting secondary replication ID to (\w+), valid up to offset: (\d+)/;
-const ASKS = /^Trying a partial resynchronization \(request (\w+):(\d+)\)/;
-const CONNECTS = /^Connecting to (?:MASTER|PRIMARY) (.+):(\d+)/;
-const LINKED =
+const NEW_REPL_ID_PATTERN = /^Setting secondary replication ID to (\w+), valid up to offset: (\d+)/;
+const PSYNC_REQUEST_PATTERN = /^Trying a partial resynchronization \(request (\w+):(\d+)\)/;
+const CONNECTING_PATTERN = /^Connecting to (?:MASTER|PRIMARY) (.+):(\d+)/;
+const SYNC_FINISHED_PATTERN =
   /^(?:Successful partial resynchronization|(?:MASTER|PRIMARY) <-> REPLICA sync: Finished with success)/;
 
 /** The failover events that all nodes log, oldest first. */
-export function nodeLogEvents(topology: Topology, lines: readonly LogLine[]): NodeLogEvent[] {
-  const connecting = new Map<NodeId, NodeId>();
+export function parseNodeLogEvents(topology: Topology, lines: readonly LogLine[]): NodeLogEvent[] {
+  const masterByNode = new Map<NodeId, NodeId>();
   return lines
     .flatMap((line): NodeLogEvent[] => {
       const { node, time, message } = line;
-      const [, host, port] = CONNECTS.exec(message) ?? [];
-      if (host !== undefined) connecting.set(node, nameAt(topology, { host, port: Number(port) }));
-      const said = time === null ? null : tell(message, connecting.get(node) ?? null);
-      return said === null || time === null ? [] : [{ node, time, ...said }];
+      const [, host, port] = CONNECTING_PATTERN.exec(message) ?? [];
+      if (host !== undefined)
+        masterByNode.set(node, formatNodeOrAddress(topology, { host, port: Number(port) }));
+      const details = time === null ? null : parseNodeLogMessage(message, masterByNode.get(node) ?? null);
+      return details === null || time === null ? [] : [{ node, time, ...details }];
     })
     .sort((a, b) => a.time - b.time);
 }
 
-function tell(message: string, connecting: NodeId | null): Told | null {
-  if (/^(?:MASTER|PRIMARY) MODE enabled/.test(message)) return { what: "promoted" };
-  if (/^Connection with (?:master|primary) lost/.test(message)) return { what: "lost" };
-  if (LINKED.test(message)) return { what: "linked", to: connecting };
-  const [, forkId, forkOffset] = FORKS.exec(message) ?? [];
-  if (forkId !== undefined) return { what: "forks", replId: forkId, offset: Number(forkOffset) - 1 };
-  const [, askId, askOffset] = ASKS.exec(message) ?? [];
+function parseNodeLogMessage(message: string, master: NodeId | null): NodeLogEventDetails | null {
+  if (/^(?:MASTER|PRIMARY) MODE enabled/.test(message)) return { kind: "promoted" };
+  if (/^Connection with (?:master|primary) lost/.test(message)) return { kind: "lost" };
+  if (SYNC_FINISHED_PATTERN.test(message)) return { kind: "linked", to: master };
+  const [, forkId, forkOffset] = NEW_REPL_ID_PATTERN.exec(message) ?? [];
+  if (forkId !== undefined) return { kind: "forks", replId: forkId, offset: Number(forkOffset) - 1 };
+  const [, psyncId, psyncOffset] = PSYNC_REQUEST_PATTERN.exec(message) ?? [];
   // It names the first byte that it does not have.
-  return askId === undefined ? null : { what: "asks", replId: askId, offset: Number(askOffset) - 1 };
+  return psyncId === undefined ? null : { kind: "asks", replId: psyncId, offset: Number(psyncOffset) - 1 };
 }

@@ -1,14 +1,14 @@
-import { majority, type NodeId, type Topology } from "../../topology/model.ts";
-import type { Gathered } from "./failover-sources.ts";
+import { getSentinelMajority, type NodeId, type Topology } from "../../topology/model.ts";
+import type { FailoverGroup } from "./failover-sources.ts";
 import type { NodeLogEvent } from "./failover-logs.ts";
 
 /** All that is known of one failover. */
-export interface Evidence {
+export interface FailoverEvidence {
   topology: Topology;
   kind: "failover" | "switchover";
-  group: Gathered;
+  group: FailoverGroup;
   /** The events that the nodes logged between the failover before and the one after. */
-  fromNodes: readonly NodeLogEvent[];
+  nodeEvents: readonly NodeLogEvent[];
 }
 
 /** As in the marks of `test-failover`: ms, since the beginning or of the wall clock. Null is what nobody told. */
@@ -35,92 +35,102 @@ export interface FailoverTimes {
  * The event that times are counted from: the `fault` itself, the moment it was `detected` or `asked` for where nobody saw a
  * fault, or that somebody `noticed` the new master, where nothing else is known.
  */
-export type CountedFrom = "fault" | "detected" | "asked" | "noticed";
+export type FailoverTimeOrigin = "fault" | "detected" | "asked" | "noticed";
 
 /** A log's clock is cut to ms, and the Sentinel that publishes last is not the last to know: ms. */
-const SLACK_MS = 2_000;
+const TIMESTAMP_TOLERANCE_MS = 2_000;
 
 /** When everything happened: wall clock ms. */
-export function timesOf(evidence: Evidence): FailoverTimes {
-  const { fromSentinels, events, from } = evidence.group;
-  const leader = fromSentinels.find((each) => each.leads) ?? null;
-  const told = (name: string) => ofEvents(evidence, name);
-  const promoted = promotion(evidence)?.time ?? told("promoted") ?? leader?.promotedAt ?? null;
-  const asked = earliest([...fromSentinels, ...events].map((each) => each.askedAt));
+export function computeFailoverTimes(evidence: FailoverEvidence): FailoverTimes {
+  const { sentinelLogs, events, from } = evidence.group;
+  const leader = sentinelLogs.find((each) => each.isLeader) ?? null;
+  const getRecordedTime = (name: string) => findMilestoneInHistory(evidence, name);
+  const promoted =
+    findPromotionEvent(evidence)?.time ?? getRecordedTime("promoted") ?? leader?.promotedAt ?? null;
+  const requestedAt = findEarliest([...sentinelLogs, ...events].map((each) => each.askedAt));
   return {
-    detected: earliest([...fromSentinels.map((each) => each.downAt), asked]),
-    agreed: earliest(fromSentinels.map((each) => each.agreedAt)),
-    asked,
-    elected: leader?.electedAt ?? told("elected"),
+    detected: findEarliest([...sentinelLogs.map((each) => each.downAt), requestedAt]),
+    agreed: findEarliest(sentinelLogs.map((each) => each.agreedAt)),
+    asked: requestedAt,
+    elected: leader?.electedAt ?? getRecordedTime("elected"),
     promoted,
-    switched: named(evidence) ?? told("switched") ?? told("spread"),
-    firstWrite: told("firstWrite"),
-    reconfigured: reconfigured(evidence, promoted) ?? told("reconfigured"),
-    back: linked(evidence, from, promoted) ?? told("back"),
+    switched: findMajoritySwitchTime(evidence) ?? getRecordedTime("switched") ?? getRecordedTime("spread"),
+    firstWrite: getRecordedTime("firstWrite"),
+    reconfigured: findReconfiguredTime(evidence, promoted) ?? getRecordedTime("reconfigured"),
+    back: findSyncTime(evidence, from, promoted) ?? getRecordedTime("back"),
   };
 }
 
 /** When it began: wall clock ms. */
-export function beginningOf(
-  evidence: Evidence,
-  at: FailoverTimes,
-): { time: number; countedFrom: CountedFrom } {
-  const fault = evidence.kind === "switchover" ? null : faultOf(evidence, at);
-  if (fault !== null) return { time: fault, countedFrom: "fault" };
-  if (at.asked !== null && at.asked === at.detected) return { time: at.asked, countedFrom: "asked" };
-  if (at.detected !== null) return { time: at.detected, countedFrom: "detected" };
-  return { time: at.promoted ?? at.switched ?? evidence.group.at, countedFrom: "noticed" };
+export function findFailoverStart(
+  evidence: FailoverEvidence,
+  times: FailoverTimes,
+): { time: number; countedFrom: FailoverTimeOrigin } {
+  const faultAt = evidence.kind === "switchover" ? null : findFaultTime(evidence, times);
+  if (faultAt !== null) return { time: faultAt, countedFrom: "fault" };
+  if (times.asked !== null && times.asked === times.detected)
+    return { time: times.asked, countedFrom: "asked" };
+  if (times.detected !== null) return { time: times.detected, countedFrom: "detected" };
+  return { time: times.promoted ?? times.switched ?? evidence.group.announcedAt, countedFrom: "noticed" };
 }
 
 /** The promotion, as the promoted node logged it itself. */
-export function promotion({ group: { to, at }, fromNodes }: Evidence): NodeLogEvent | null {
-  const ours = ({ node, what, time }: NodeLogEvent) =>
-    node === to && what === "promoted" && time <= at + SLACK_MS;
-  return fromNodes.findLast(ours) ?? null;
+export function findPromotionEvent({
+  group: { to, announcedAt },
+  nodeEvents,
+}: FailoverEvidence): NodeLogEvent | null {
+  const isPromotion = ({ node, kind, time }: NodeLogEvent) =>
+    node === to && kind === "promoted" && time <= announcedAt + TIMESTAMP_TOLERANCE_MS;
+  return nodeEvents.findLast(isPromotion) ?? null;
 }
 
 /** The time of the fault is known to the command that caused it; else the replicas lose their link in the moment in which the master's process ends. */
-function faultOf({ topology, group, fromNodes }: Evidence, at: FailoverTimes): number | null {
-  const known = earliest(group.events.map((each) => each.faultAt));
-  const noticed = earliest([at.detected, at.elected, at.promoted]);
-  if (known !== null || noticed === null) return known;
-  const recent = noticed - topology.sentinel.downAfterMs - SLACK_MS;
-  const lost = topology.redis.nodes.flatMap(({ id }) => {
-    const last = fromNodes.findLast(
-      (each) => each.node === id && each.time <= noticed && (each.what === "lost" || each.what === "linked"),
+function findFaultTime(
+  { topology, group, nodeEvents }: FailoverEvidence,
+  times: FailoverTimes,
+): number | null {
+  const recordedAt = findEarliest(group.events.map((each) => each.faultAt));
+  const noticedAt = findEarliest([times.detected, times.elected, times.promoted]);
+  if (recordedAt !== null || noticedAt === null) return recordedAt;
+  const cutoff = noticedAt - topology.sentinel.downAfterMs - TIMESTAMP_TOLERANCE_MS;
+  const linkLostTimes = topology.redis.nodes.flatMap(({ id }) => {
+    const last = nodeEvents.findLast(
+      (event) =>
+        event.node === id && event.time <= noticedAt && (event.kind === "lost" || event.kind === "linked"),
     );
-    return id !== group.from && last?.what === "lost" && last.time >= recent ? [last.time] : [];
+    return id !== group.from && last?.kind === "lost" && last.time >= cutoff ? [last.time] : [];
   });
-  return lost.length === 0 ? null : Math.max(...lost);
+  return linkLostTimes.length === 0 ? null : Math.max(...linkLostTimes);
 }
 
 /** When a majority of the Sentinels named it. */
-function named({ topology, group }: Evidence): number | null {
-  const times = group.fromSentinels.map((each) => each.namedAt).sort((a, b) => a - b);
-  return times[majority(topology) - 1] ?? null;
+function findMajoritySwitchTime({ topology, group }: FailoverEvidence): number | null {
+  const times = group.sentinelLogs.map((each) => each.announcedAt).sort((a, b) => a - b);
+  return times[getSentinelMajority(topology) - 1] ?? null;
 }
 
-function linked(
-  { group: { to }, fromNodes }: Evidence,
+function findSyncTime(
+  { group: { to }, nodeEvents }: FailoverEvidence,
   node: NodeId | null,
-  promoted: number | null,
+  promotedAt: number | null,
 ): number | null {
-  if (promoted === null) return null;
-  const found = fromNodes.find(
-    (each) => each.node === node && each.what === "linked" && each.time >= promoted && (each.to ?? to) === to,
+  if (promotedAt === null) return null;
+  const syncEvent = nodeEvents.find(
+    (event) =>
+      event.node === node && event.kind === "linked" && event.time >= promotedAt && (event.to ?? to) === to,
   );
-  return found?.time ?? null;
+  return syncEvent?.time ?? null;
 }
 
 /** Null when one of them never was: there is no moment in which all were. */
-function reconfigured(evidence: Evidence, promoted: number | null): number | null {
+function findReconfiguredTime(evidence: FailoverEvidence, promotedAt: number | null): number | null {
   const { from, to } = evidence.group;
   const others = evidence.topology.redis.nodes.filter(({ id }) => id !== from && id !== to);
-  const times = others.map(({ id }) => linked(evidence, id, promoted));
+  const times = others.map(({ id }) => findSyncTime(evidence, id, promotedAt));
   return times.length === 0 || times.includes(null) ? null : Math.max(...times.map(Number));
 }
 
-function ofEvents({ group }: Evidence, name: string): number | null {
+function findMilestoneInHistory({ group }: FailoverEvidence, name: string): number | null {
   for (const { faultAt, askedAt, durationsMs } of group.events) {
     const base = faultAt ?? askedAt;
     const ms = durationsMs?.[name];
@@ -129,7 +139,7 @@ function ofEvents({ group }: Evidence, name: string): number | null {
   return null;
 }
 
-function earliest(times: readonly (number | null | undefined)[]): number | null {
+function findEarliest(times: readonly (number | null | undefined)[]): number | null {
   const known = times.filter((time): time is number => time !== null && time !== undefined);
   return known.length === 0 ? null : Math.min(...known);
 }

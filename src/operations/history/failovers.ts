@@ -1,24 +1,29 @@
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { causeOf, chosenOf, whoAsked, type Chosen } from "./failover-reasons.ts";
-import { gather } from "./failover-sources.ts";
 import {
-  beginningOf,
-  promotion,
-  timesOf,
-  type CountedFrom,
-  type Evidence,
+  describeFailoverCause,
+  explainPromotion,
+  findFailoverInitiator,
+  type PromotionExplanation,
+} from "./failover-reasons.ts";
+import { groupFailoverRecords } from "./failover-sources.ts";
+import {
+  findFailoverStart,
+  findPromotionEvent,
+  computeFailoverTimes,
+  type FailoverTimeOrigin,
+  type FailoverEvidence,
   type FailoverTimes,
 } from "./failover-times.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
-import { nodeLogEvents, sentinelFailovers } from "./failover-logs.ts";
+import { parseNodeLogEvents, parseSentinelFailovers } from "./failover-logs.ts";
 
 /** One failover or switchover, put together from everybody who told of it. What nobody told is null. */
-export interface Failover {
+export interface FailoverRecord {
   kind: "failover" | "switchover";
   /** When it began: wall clock ms. */
   time: number;
-  countedFrom: CountedFrom;
+  countedFrom: FailoverTimeOrigin;
   from: NodeId | null;
   to: NodeId | null;
   epoch: number | null;
@@ -33,36 +38,36 @@ export interface Failover {
   durationsMs: FailoverTimes;
   /** For how long no write was acknowledged; known of tests, drills and switchovers. */
   writeGapMs: number | null;
-  chosen: Chosen;
+  chosen: PromotionExplanation;
   /** The sources that told of it: Sentinels, nodes, `steward`, commands. */
   sources: string[];
 }
 
 /** Everything that is known of every failover, oldest first. */
-export function failovers(
+export function reconstructFailovers(
   topology: Topology,
-  told: { events: readonly HistoryEvent[]; sentinels: readonly LogLine[]; nodes: readonly LogLine[] },
-): Failover[] {
-  const fromNodes = nodeLogEvents(topology, told.nodes);
-  const gathered = gather(told.events, sentinelFailovers(topology, told.sentinels));
-  return gathered
+  sources: { events: readonly HistoryEvent[]; sentinels: readonly LogLine[]; nodes: readonly LogLine[] },
+): FailoverRecord[] {
+  const allNodeEvents = parseNodeLogEvents(topology, sources.nodes);
+  const groups = groupFailoverRecords(sources.events, parseSentinelFailovers(topology, sources.sentinels));
+  return groups
     .map((group, i) => {
-      const [after, before] = [gathered[i - 1]?.at ?? -Infinity, gathered[i + 1]?.beganAt ?? Infinity];
-      const switched = group.events.some((event) => event.kind === "switchover");
-      const own = fromNodes.filter(({ time }) => time > after && time < before);
-      const kind = switched ? "switchover" : "failover";
-      return assemble({ topology, kind, group, fromNodes: own }, told.events);
+      const [after, before] = [groups[i - 1]?.announcedAt ?? -Infinity, groups[i + 1]?.startedAt ?? Infinity];
+      const isSwitchover = group.events.some((event) => event.kind === "switchover");
+      const nodeEvents = allNodeEvents.filter(({ time }) => time > after && time < before);
+      const kind = isSwitchover ? "switchover" : "failover";
+      return buildFailoverRecord({ topology, kind, group, nodeEvents }, sources.events);
     })
     .sort((a, b) => a.time - b.time);
 }
 
-function assemble(evidence: Evidence, history: readonly HistoryEvent[]): Failover {
+function buildFailoverRecord(evidence: FailoverEvidence, history: readonly HistoryEvent[]): FailoverRecord {
   const { kind, group } = evidence;
-  const { from, to, epoch, fromSentinels, events } = group;
-  const leader = fromSentinels.find((each) => each.leads);
-  const at = timesOf(evidence);
-  const { time, countedFrom } = beginningOf(evidence, at);
-  const askedBy = whoAsked(group, at.asked, history);
+  const { from, to, epoch, sentinelLogs, events } = group;
+  const leader = sentinelLogs.find((each) => each.isLeader);
+  const times = computeFailoverTimes(evidence);
+  const { time, countedFrom } = findFailoverStart(evidence, times);
+  const initiator = findFailoverInitiator(group, times.asked, history);
   return {
     kind,
     time: Math.round(time),
@@ -70,63 +75,63 @@ function assemble(evidence: Evidence, history: readonly HistoryEvent[]): Failove
     from,
     to,
     epoch,
-    askedBy,
-    cause: causeOf(group, askedBy),
+    askedBy: initiator,
+    cause: describeFailoverCause(group, initiator),
     leader: leader?.sentinel ?? null,
     attempts: leader?.attempts ?? null,
-    durationsMs: countedSince(time, at),
-    writeGapMs: writeGap(events),
-    chosen: chosenOf(evidence, at.promoted),
+    durationsMs: toRelativeTimes(time, times),
+    writeGapMs: findWriteGapMs(events),
+    chosen: explainPromotion(evidence, times.promoted),
     sources: [
       ...new Set([
         ...events.map((each) => each.by),
-        ...fromSentinels.map((each) => each.sentinel),
-        ...(to !== null && promotion(evidence) !== null ? [to] : []),
+        ...sentinelLogs.map((each) => each.sentinel),
+        ...(to !== null && findPromotionEvent(evidence) !== null ? [to] : []),
       ]),
     ],
   };
 }
 
-function countedSince(time: number, at: FailoverTimes): FailoverTimes {
-  const since = { ...at };
+function toRelativeTimes(startedAt: number, times: FailoverTimes): FailoverTimes {
+  const relative = { ...times };
   let name: keyof FailoverTimes;
-  for (name in at) {
-    const value = at[name];
-    if (value !== null) since[name] = Math.round((value - time) * 10) / 10;
+  for (name in times) {
+    const value = times[name];
+    if (value !== null) relative[name] = Math.round((value - startedAt) * 10) / 10;
   }
-  return since;
+  return relative;
 }
 
-function writeGap(events: readonly HistoryEvent[]): number | null {
-  const known = events.map(({ durationsMs }) => durationsMs?.["writeGap"] ?? durationsMs?.["paused"]);
-  return known.find((ms) => ms !== undefined) ?? null;
+function findWriteGapMs(events: readonly HistoryEvent[]): number | null {
+  const durations = events.map(({ durationsMs }) => durationsMs?.["writeGap"] ?? durationsMs?.["paused"]);
+  return durations.find((ms) => ms !== undefined) ?? null;
 }
 
 /** The facts of a failover beside its name, each with what it tells: only those that somebody knows. */
-export function factsOf(failover: Failover): [string, string][] {
+export function describeFailoverDetails(failover: FailoverRecord): [string, string][] {
   const { chosen, writeGapMs } = failover;
-  const behind = chosen.behindBytes;
-  const facts: [string, string | null][] = [
-    ["why", whyOf(failover)],
+  const lagBytes = chosen.behindBytes;
+  const details: [string, string | null][] = [
+    ["why", describeCauseAndInitiator(failover)],
     ["chosen", chosen.why],
-    ["behind", behind === null ? null : `about ${behind} bytes, by the last look at the old master`],
+    ["behind", lagBytes === null ? null : `about ${lagBytes} bytes, by the last look at the old master`],
     ["no writes", writeGapMs === null ? null : `for ${writeGapMs} ms`],
   ];
-  return facts.flatMap(([what, text]) => (text === null || text === "" ? [] : [[what, text]]));
+  return details.flatMap(([label, text]) => (text === null || text === "" ? [] : [[label, text]]));
 }
 
-function whyOf({ cause, askedBy, attempts, leader }: Failover): string {
-  const asker =
+function describeCauseAndInitiator({ cause, askedBy, attempts, leader }: FailoverRecord): string {
+  const initiatorText =
     askedBy === null || askedBy === "sentinel"
       ? ""
       : askedBy === "unknown"
         ? "; nobody of ours asked for it"
         : `; asked by ${askedBy}`;
-  const led = leader === null ? "" : `; led by ${leader}`;
-  return `${cause}${asker}${led}${attempts !== null && attempts > 1 ? `, at attempt ${attempts}` : ""}`;
+  const leaderText = leader === null ? "" : `; led by ${leader}`;
+  return `${cause}${initiatorText}${leaderText}${attempts !== null && attempts > 1 ? `, at attempt ${attempts}` : ""}`;
 }
 
-const ZERO = {
+const ORIGIN_LABELS = {
   fault: (from: string) => `${from} fails`,
   detected: (from: string) => `a Sentinel holds ${from} for down`,
   asked: () => "a Sentinel is asked for a failover",
@@ -134,10 +139,10 @@ const ZERO = {
 };
 
 /** The steps of a failover, one after the other: ms since it began. */
-export function stepsOf(failover: Failover): { ms: number; text: string }[] {
+export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; text: string }[] {
   const { countedFrom, durationsMs } = failover;
   const [from, to] = [failover.from ?? "the old master", failover.to ?? "the new master"];
-  const words: Record<keyof FailoverTimes, string> = {
+  const labels: Record<keyof FailoverTimes, string> = {
     detected: "it is detected",
     agreed: "a quorum of the Sentinels agrees",
     asked: "a Sentinel is asked for a failover",
@@ -148,14 +153,14 @@ export function stepsOf(failover: Failover): { ms: number; text: string }[] {
     reconfigured: "all other replicas follow it",
     back: `${from} is back as a replica`,
   };
-  const marks = (Object.keys(words) as (keyof FailoverTimes)[])
+  const milestones = (Object.keys(labels) as (keyof FailoverTimes)[])
     .filter((name) => name !== countedFrom)
     // A caller that asks for a failover has detected what it asks for.
     .filter((name) => name !== "detected" || durationsMs.detected !== durationsMs.asked)
     .flatMap((name) => {
       const ms = durationsMs[name];
-      return ms === null ? [] : [{ ms, text: words[name] }];
+      return ms === null ? [] : [{ ms, text: labels[name] }];
     })
     .sort((a, b) => a.ms - b.ms);
-  return [{ ms: 0, text: ZERO[countedFrom](from) }, ...marks];
+  return [{ ms: 0, text: ORIGIN_LABELS[countedFrom](from) }, ...milestones];
 }

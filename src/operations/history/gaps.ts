@@ -1,21 +1,21 @@
 import prettyMs from "pretty-ms";
 import type { NodeId } from "../../topology/model.ts";
-import type { Failover } from "./failovers.ts";
-import { isOperation, type Stretch, type Span } from "./lanes.ts";
+import type { FailoverRecord } from "./failovers.ts";
+import { isCommandCompletion, type StatePeriod, type TimeSpan } from "./lanes.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
-import { isMove } from "./failover-sources.ts";
+import { isMasterChange } from "./failover-sources.ts";
 
 /** A time in which clients could not write, as far as the history tells. Wall clock ms. */
-export interface Gap extends Span {
-  why: string;
+export interface WriteGap extends TimeSpan {
+  reason: string;
 }
 
 /** The steward notes a new master, and that writes work again, once it has seen it: ms. */
-const NOTED_AFTER_MS = 5_000;
+const RECORDING_DELAY_MS = 5_000;
 
 /** Whether they are one and the same, of which two have told. */
-function isNear(one: Span, other: Span): boolean {
-  return one.fromMs <= other.toMs + NOTED_AFTER_MS && other.fromMs <= one.toMs + NOTED_AFTER_MS;
+function isNear(first: TimeSpan, second: TimeSpan): boolean {
+  return first.fromMs <= second.toMs + RECORDING_DELAY_MS && second.fromMs <= first.toMs + RECORDING_DELAY_MS;
 }
 
 /**
@@ -24,27 +24,30 @@ function isNear(one: Span, other: Span): boolean {
  *
  * @param now when somebody watches still: until then one lasts that goes on
  */
-export function outages(history: readonly HistoryEvent[], now: number | null): Gap[] {
-  const found: Gap[] = [];
-  let open: HistoryEvent | null = null;
-  const end = (toMs: number) => {
-    if (open !== null && toMs > open.time) found.push({ fromMs: open.time, toMs, why: open.cause ?? "" });
-    open = null;
+export function findObservedOutages(history: readonly HistoryEvent[], now: number | null): WriteGap[] {
+  const gaps: WriteGap[] = [];
+  let openOutage: HistoryEvent | null = null;
+  const closeOutage = (toMs: number) => {
+    if (openOutage !== null && toMs > openOutage.time)
+      gaps.push({ fromMs: openOutage.time, toMs, reason: openOutage.cause ?? "" });
+    openOutage = null;
   };
   // As they were written down: a clock that was set back must not leave one open.
   for (const event of history) {
-    if (event.kind === "writes-stopped") open = event;
-    else if (event.kind === "writes-again" || isOperation(event, "down")) end(event.time);
+    if (event.kind === "writes-stopped") openOutage = event;
+    else if (event.kind === "writes-again" || isCommandCompletion(event, "down")) closeOutage(event.time);
   }
-  if (now !== null) end(now);
-  return found;
+  if (now !== null) closeOutage(now);
+  return gaps;
 }
 
 /** Without what a failover beside it tells better. */
-export function withoutMoves(history: readonly HistoryEvent[]): HistoryEvent[] {
-  const moves = history.filter(isMove).map(({ time }) => ({ fromMs: time, toMs: time }));
-  const told = outages(history, null).filter((gap) => moves.some((move) => isNear(gap, move)));
-  const times = new Set(told.flatMap(({ fromMs, toMs }) => [fromMs, toMs]));
+export function omitFailoverOutages(history: readonly HistoryEvent[]): HistoryEvent[] {
+  const masterChanges = history.filter(isMasterChange).map(({ time }) => ({ fromMs: time, toMs: time }));
+  const coveredOutages = findObservedOutages(history, null).filter((gap) =>
+    masterChanges.some((change) => isNear(gap, change)),
+  );
+  const times = new Set(coveredOutages.flatMap(({ fromMs, toMs }) => [fromMs, toMs]));
   return history.filter(({ kind, time }) => !(kind.startsWith("writes-") && times.has(time)));
 }
 
@@ -56,96 +59,101 @@ export function withoutMoves(history: readonly HistoryEvent[]): HistoryEvent[] {
  * @param off times in which the cluster was stopped by name, which are no gaps
  * @param seen by the steward
  */
-export function writeGaps(
-  roles: ReadonlyMap<NodeId, readonly Stretch[]>,
-  failovers: readonly Failover[],
-  off: readonly Span[],
-  seen: readonly Gap[],
-): Gap[] {
-  const all = [...roles.values()].flat();
-  const from = Math.min(...all.map(({ fromMs }) => fromMs));
-  const to = Math.max(...all.map(({ toMs }) => toMs));
-  const moves = failovers.flatMap((each) => gapOf(each) ?? []).filter(({ toMs }) => toMs > from);
-  const led = [...all.filter(({ state }) => state === "master"), ...off];
-  const silent = between(led, from, to).flatMap((gap): Gap[] => {
-    const master = masterBefore(roles, gap.fromMs);
-    return master === null ? [] : [{ ...gap, why: `${master} was down` }];
+export function computeWriteGaps(
+  roles: ReadonlyMap<NodeId, readonly StatePeriod[]>,
+  failovers: readonly FailoverRecord[],
+  shutdowns: readonly TimeSpan[],
+  observed: readonly WriteGap[],
+): WriteGap[] {
+  const periods = [...roles.values()].flat();
+  const from = Math.min(...periods.map(({ fromMs }) => fromMs));
+  const to = Math.max(...periods.map(({ toMs }) => toMs));
+  const failoverGaps = failovers.flatMap((each) => toWriteGap(each) ?? []).filter(({ toMs }) => toMs > from);
+  const covered = [...periods.filter(({ state }) => state === "master"), ...shutdowns];
+  const masterDownGaps = findUncoveredSpans(covered, from, to).flatMap((gap): WriteGap[] => {
+    const master = findMasterEndingAt(roles, gap.fromMs);
+    return master === null ? [] : [{ ...gap, reason: `${master} was down` }];
   });
-  const others = united([...silent, ...seen.filter(({ toMs }) => toMs > from)]);
-  const whole = moves.map((move) => {
+  const otherGaps = mergeOverlappingGaps([...masterDownGaps, ...observed.filter(({ toMs }) => toMs > from)]);
+  const extendedGaps = failoverGaps.map((failoverGap) => {
     // A steward that waited for a failover saw all of it, from the end of the old master on; and its successor may have refused writes, too.
-    const near = others.filter((each) => isNear(each, move));
-    const late = seen.filter((each) => isNear(each, move) && !isNear({ ...each, fromMs: each.toMs }, move));
+    const nearby = otherGaps.filter((each) => isNear(each, failoverGap));
+    const endingLater = observed.filter(
+      (each) => isNear(each, failoverGap) && !isNear({ ...each, fromMs: each.toMs }, failoverGap),
+    );
     return {
-      ...move,
-      fromMs: Math.min(move.fromMs, ...near.map((each) => each.fromMs)),
-      toMs: Math.max(move.toMs, ...late.map((each) => each.toMs)),
+      ...failoverGap,
+      fromMs: Math.min(failoverGap.fromMs, ...nearby.map((each) => each.fromMs)),
+      toMs: Math.max(failoverGap.toMs, ...endingLater.map((each) => each.toMs)),
     };
   });
-  return united([...whole, ...others.filter((each) => !moves.some((move) => isNear(each, move)))]);
+  return mergeOverlappingGaps([
+    ...extendedGaps,
+    ...otherGaps.filter((each) => !failoverGaps.some((failoverGap) => isNear(each, failoverGap))),
+  ]);
 }
 
 /** Those that overlap as one, with the reason of the first. */
-function united(gaps: readonly Gap[]): Gap[] {
+function mergeOverlappingGaps(gaps: readonly WriteGap[]): WriteGap[] {
   return gaps
     .toSorted((a, b) => a.fromMs - b.fromMs)
-    .reduce<Gap[]>((all, each) => {
-      const last = all.at(-1);
-      if (last === undefined || each.fromMs > last.toMs) return [...all, each];
-      return [...all.slice(0, -1), { ...last, toMs: Math.max(last.toMs, each.toMs) }];
+    .reduce<WriteGap[]>((merged, gap) => {
+      const last = merged.at(-1);
+      if (last === undefined || gap.fromMs > last.toMs) return [...merged, gap];
+      return [...merged.slice(0, -1), { ...last, toMs: Math.max(last.toMs, gap.toMs) }];
     }, []);
 }
 
 /** How long clients waited; null where nobody can tell. */
-export function gapMs({ writeGapMs, durationsMs }: Failover): number | null {
+export function getFailoverGapMs({ writeGapMs, durationsMs }: FailoverRecord): number | null {
   return writeGapMs ?? durationsMs.firstWrite ?? durationsMs.switched ?? durationsMs.promoted;
 }
 
-function gapOf(failover: Failover): Gap | null {
+function toWriteGap(failover: FailoverRecord): WriteGap | null {
   const { kind, time, from, to } = failover;
-  const ms = gapMs(failover);
+  const ms = getFailoverGapMs(failover);
   return ms === null
     ? null
-    : { fromMs: time, toMs: time + ms, why: `${kind} from ${from ?? "?"} to ${to ?? "?"}` };
+    : { fromMs: time, toMs: time + ms, reason: `${kind} from ${from ?? "?"} to ${to ?? "?"}` };
 }
 
 /** The spans that no stretch covers. */
-function between(stretches: readonly Span[], from: number, to: number): Span[] {
+function findUncoveredSpans(spans: readonly TimeSpan[], from: number, to: number): TimeSpan[] {
   const gaps = [];
-  let at = from;
-  for (const { fromMs, toMs } of stretches.toSorted((a, b) => a.fromMs - b.fromMs)) {
-    if (fromMs > at) gaps.push({ fromMs: at, toMs: fromMs });
-    at = Math.max(at, toMs);
+  let cursor = from;
+  for (const { fromMs, toMs } of spans.toSorted((a, b) => a.fromMs - b.fromMs)) {
+    if (fromMs > cursor) gaps.push({ fromMs: cursor, toMs: fromMs });
+    cursor = Math.max(cursor, toMs);
   }
-  if (at < to) gaps.push({ fromMs: at, toMs: to });
+  if (cursor < to) gaps.push({ fromMs: cursor, toMs: to });
   return gaps;
 }
 
-function masterBefore(roles: ReadonlyMap<NodeId, readonly Stretch[]>, ms: number): NodeId | null {
-  const isIt = ({ state, toMs }: Stretch) => state === "master" && toMs === ms;
-  return [...roles].find(([, own]) => own.some(isIt))?.[0] ?? null;
+function findMasterEndingAt(roles: ReadonlyMap<NodeId, readonly StatePeriod[]>, time: number): NodeId | null {
+  const isMatch = ({ state, toMs }: StatePeriod) => state === "master" && toMs === time;
+  return [...roles].find(([, periods]) => periods.some(isMatch))?.[0] ?? null;
 }
 
 /** All of them in a sentence. */
-export function gapsInWords(gaps: readonly Gap[]): string {
-  const worst = longest(gaps);
+export function describeWriteGaps(gaps: readonly WriteGap[]): string {
+  const worst = findLongestGap(gaps);
   if (worst === null) return "Clients could always write.";
-  const { why } = worst;
-  if (gaps.length === 1) return `Clients could not write for ${lengthInWords(worst)}: ${why}.`;
-  const all = lengthInWords({ fromMs: 0, toMs: totalMs(gaps) });
-  return `Clients could not write for ${all} in all, ${gaps.length} times; for ${lengthInWords(worst)} at most: ${why}.`;
+  const { reason } = worst;
+  if (gaps.length === 1) return `Clients could not write for ${formatSpanDuration(worst)}: ${reason}.`;
+  const total = formatSpanDuration({ fromMs: 0, toMs: sumSpanDurations(gaps) });
+  return `Clients could not write for ${total} in all, ${gaps.length} times; for ${formatSpanDuration(worst)} at most: ${reason}.`;
 }
 
-export function longest(gaps: readonly Gap[]): Gap | null {
+export function findLongestGap(gaps: readonly WriteGap[]): WriteGap | null {
   return gaps.toSorted((a, b) => b.toMs - b.fromMs - (a.toMs - a.fromMs))[0] ?? null;
 }
 
-export function totalMs(spans: readonly Span[]): number {
+export function sumSpanDurations(spans: readonly TimeSpan[]): number {
   return spans.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }
 
 /** As exact as it is worth to be: `256ms`, `1.5s`, `2m 3s`. */
-export function lengthInWords({ fromMs, toMs }: Span): string {
+export function formatSpanDuration({ fromMs, toMs }: TimeSpan): string {
   const ms = toMs - fromMs;
   return prettyMs(ms < 1_000 ? Math.round(ms) : Math.round(ms / 100) * 100);
 }

@@ -1,39 +1,42 @@
-import type { Failover } from "./failovers.ts";
+import type { FailoverRecord } from "./failovers.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
-import { companions } from "../../topology/companions.ts";
+import { listAuxServices } from "../../topology/companions.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { withoutMoves } from "./gaps.ts";
+import { omitFailoverOutages } from "./gaps.ts";
 
 /** An entry that `vedette history` shows: a failover is put together from many sources, the rest is as it was written down. */
-export type Happening = { time: number } & ({ failover: Failover } | { event: HistoryEvent });
+export type HistoryEntry = { time: number } & ({ failover: FailoverRecord } | { event: HistoryEvent });
 
 /** All from `since` on (wall clock ms), oldest first. */
-export function happenings(
-  failovers: readonly Failover[],
+export function mergeHistoryEntries(
+  failovers: readonly FailoverRecord[],
   events: readonly HistoryEvent[],
   since: number,
-): Happening[] {
+): HistoryEntry[] {
   return [
-    ...failovers.map((failover): Happening => ({ time: failover.time, failover })),
-    ...events.map((event): Happening => ({ time: event.time, event })),
+    ...failovers.map((failover): HistoryEntry => ({ time: failover.time, failover })),
+    ...events.map((event): HistoryEntry => ({ time: event.time, event })),
   ]
     .filter(({ time }) => time >= since)
     .sort((a, b) => a.time - b.time);
 }
 
-export function failoversOf(shown: readonly Happening[]): Failover[] {
-  return shown.flatMap((each) => ("failover" in each ? [each.failover] : []));
+export function extractFailovers(entries: readonly HistoryEntry[]): FailoverRecord[] {
+  return entries.flatMap((each) => ("failover" in each ? [each.failover] : []));
 }
 
 /** `vedette history --json`, as docs/json-output.md has it. */
-export function historyJson(cluster: string, shown: readonly Happening[]): string {
-  const failovers = failoversOf(shown).map((each) => ({ ...each, time: new Date(each.time).toISOString() }));
-  const events = shown.flatMap((each) => ("event" in each ? [eventFields(each.event)] : []));
+export function formatHistoryJson(cluster: string, entries: readonly HistoryEntry[]): string {
+  const failovers = extractFailovers(entries).map((each) => ({
+    ...each,
+    time: new Date(each.time).toISOString(),
+  }));
+  const events = entries.flatMap((each) => ("event" in each ? [toHistoryEventJson(each.event)] : []));
   return JSON.stringify({ schema: 2, cluster, failovers, events }, null, 2);
 }
 
 /** One event of history.jsonl, the same keys always there. */
-export function eventFields(event: HistoryEvent): { by: string } & Record<string, unknown> {
+export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record<string, unknown> {
   const { time, kind, node, from, to, epoch, cause, durationsMs, by } = event;
   return {
     time: new Date(time).toISOString(),
@@ -52,53 +55,61 @@ export function eventFields(event: HistoryEvent): { by: string } & Record<string
  * The events that a person reads: without the starts that an operation has a line for, without exporters, unless one does not
  * stay up, and without times without writes that a failover tells of. `--json` has everything.
  */
-export function worthReading(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
-  const beside = new Set<NodeId>(companions(topology).map(({ id }) => id));
-  const ended = new Set<NodeId>();
-  return withoutMoves(events).filter(({ kind, node }) => {
+export function filterNotableEvents(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
+  const auxServiceIds = new Set<NodeId>(listAuxServices(topology).map(({ id }) => id));
+  const downNodes = new Set<NodeId>();
+  return omitFailoverOutages(events).filter(({ kind, node }) => {
     if (node === undefined || (kind !== "node-down" && kind !== "node-up")) return true;
-    if (kind === "node-up") return ended.delete(node) && !beside.has(node);
-    ended.add(node);
-    return !beside.has(node);
+    if (kind === "node-up") return downNodes.delete(node) && !auxServiceIds.has(node);
+    downNodes.add(node);
+    return !auxServiceIds.has(node);
   });
 }
 
 /** A line about what happened: texts are "" where there is nothing to say. */
-export interface InWords {
-  what: string;
-  where: string;
+export interface HistoryRow {
+  kind: string;
+  nodes: string;
   epoch: string;
   /** With what it took, and who wanted it. */
-  why: string;
+  details: string;
 }
 
-export function inWords(happening: Happening): InWords {
-  return "failover" in happening ? ofFailover(happening.failover) : ofEvent(happening.event);
+export function formatHistoryRow(entry: HistoryEntry): HistoryRow {
+  return "failover" in entry ? formatFailoverRow(entry.failover) : formatEventRow(entry.event);
 }
 
-function ofFailover({ kind, from, to, epoch, cause, askedBy, durationsMs }: Failover): InWords {
+function formatFailoverRow({
+  kind,
+  from,
+  to,
+  epoch,
+  cause,
+  askedBy,
+  durationsMs,
+}: FailoverRecord): HistoryRow {
   const { promoted, firstWrite, reconfigured } = durationsMs;
   const times: [string, number | null][] = [
     firstWrite === null ? ["new master after", promoted] : ["writable after", firstWrite],
     ["all linked after", reconfigured],
   ];
-  const known = times.flatMap(([what, ms]) => (ms === null ? [] : [`${what} ${Math.round(ms)} ms`]));
+  const timeTexts = times.flatMap(([label, ms]) => (ms === null ? [] : [`${label} ${Math.round(ms)} ms`]));
   const by = askedBy?.startsWith("vedette") === true ? `by ${askedBy}` : "";
   return {
-    what: kind,
-    where: `${from ?? "?"} → ${to ?? "?"}`,
+    kind,
+    nodes: `${from ?? "?"} → ${to ?? "?"}`,
     epoch: epoch === null ? "" : String(epoch),
-    why: all([known.join(", "), cause, by]),
+    details: joinNonEmpty([timeTexts.join(", "), cause, by]),
   };
 }
 
-function ofEvent({ kind, node, from, to, epoch, cause, durationsMs, by }: HistoryEvent): InWords {
-  const times = Object.entries(durationsMs ?? {}).map(([what, ms]) => `${what} ${Math.round(ms)} ms`);
+function formatEventRow({ kind, node, from, to, epoch, cause, durationsMs, by }: HistoryEvent): HistoryRow {
+  const times = Object.entries(durationsMs ?? {}).map(([label, ms]) => `${label} ${Math.round(ms)} ms`);
   return {
-    what: kind,
-    where: from !== undefined && to !== undefined ? `${from ?? "?"} → ${to ?? "?"}` : (node ?? ""),
+    kind,
+    nodes: from !== undefined && to !== undefined ? `${from ?? "?"} → ${to ?? "?"}` : (node ?? ""),
     epoch: epoch === undefined || epoch === null ? "" : String(epoch),
-    why: all([
+    details: joinNonEmpty([
       kind === "node-up" ? "runs again" : (cause?.split("\n")[0] ?? ""),
       times.join(", "),
       by === "steward" ? "" : `by ${by}`,
@@ -106,6 +117,6 @@ function ofEvent({ kind, node, from, to, epoch, cause, durationsMs, by }: Histor
   };
 }
 
-function all(parts: readonly string[]): string {
+function joinNonEmpty(parts: readonly string[]): string {
   return parts.filter((part) => part !== "").join("; ");
 }

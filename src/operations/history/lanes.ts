@@ -1,18 +1,18 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { isMove } from "./failover-sources.ts";
+import { isMasterChange } from "./failover-sources.ts";
 
-export type Role = "master" | "replica" | "down";
+export type TimelineRole = "master" | "replica" | "down";
 
 /** In the history wall clock ms. */
-export interface Span {
+export interface TimeSpan {
   fromMs: number;
   toMs: number;
 }
 
 /** Something that lasted. */
-export interface Stretch<State = Role> extends Span {
+export interface StatePeriod<State = TimelineRole> extends TimeSpan {
   state: State;
 }
 
@@ -20,93 +20,102 @@ export interface Stretch<State = Role> extends Span {
  * The roles of each node since `wanted`, told backwards from its role now: the history has what changed, and nothing of what stayed. Before
  * it begins nothing is known.
  */
-export function lanes(
+export function buildRoleTimelines(
   { nodes, master, observedAt }: Snapshot,
   history: readonly HistoryEvent[],
-  wanted: number,
-): Map<NodeId, Stretch[]> {
+  since: number,
+): Map<NodeId, StatePeriod[]> {
   // A clock that was set back has written younger events before older ones.
   const events = history.filter(({ time }) => time <= observedAt).toSorted((a, b) => a.time - b.time);
-  const moves = events.filter(isMove);
-  const from = Math.max(wanted, events[0]?.time ?? observedAt);
+  const masterChanges = events.filter(isMasterChange);
+  const from = Math.max(since, events[0]?.time ?? observedAt);
   // A cluster whose master has never been moved began with its first node.
-  const ledAt = (time: number) =>
-    moves.findLast((move) => move.time < time)?.to ?? moves[0]?.from ?? nodes[0]?.node ?? null;
+  const findMasterAt = (time: number) =>
+    masterChanges.findLast((change) => change.time < time)?.to ??
+    masterChanges[0]?.from ??
+    nodes[0]?.node ??
+    null;
   const isDownAt = (time: number, id: NodeId) =>
-    events.findLast((event) => event.node === id && event.time < time && isAboutNode(event))?.kind ===
+    events.findLast((event) => event.node === id && event.time < time && isNodeStateEvent(event))?.kind ===
     "node-down";
   let down = new Set(nodes.filter(({ state }) => state === "down").map(({ node }) => node));
-  let leads = master?.node ?? ledAt(observedAt);
-  const roleOf = (id: NodeId): Role => (down.has(id) ? "down" : id === leads ? "master" : "replica");
-  const stretches = new Map<NodeId, Stretch[]>(nodes.map(({ node }) => [node, []]));
-  const ends = new Map<NodeId, number>(nodes.map(({ node }) => [node, observedAt]));
-  const close = (id: NodeId, at: number) => {
-    const toMs = ends.get(id) ?? at;
+  let masterId = master?.node ?? findMasterAt(observedAt);
+  const getRole = (id: NodeId): TimelineRole =>
+    down.has(id) ? "down" : id === masterId ? "master" : "replica";
+  const timelines = new Map<NodeId, StatePeriod[]>(nodes.map(({ node }) => [node, []]));
+  const periodEnds = new Map<NodeId, number>(nodes.map(({ node }) => [node, observedAt]));
+  const addPeriod = (id: NodeId, at: number) => {
+    const toMs = periodEnds.get(id) ?? at;
     // Two events of one moment leave nothing between them.
-    if (toMs > at) stretches.get(id)?.unshift({ fromMs: at, toMs, state: roleOf(id) });
-    ends.set(id, at);
+    if (toMs > at) timelines.get(id)?.unshift({ fromMs: at, toMs, state: getRole(id) });
+    periodEnds.set(id, at);
   };
   for (const event of events.toReversed()) {
     const { time, kind, node } = event;
     if (time < from) break;
-    if (isMove(event)) {
-      for (const id of [event.from, event.to]) if (id != null && stretches.has(id)) close(id, time);
-      leads = event.from ?? ledAt(time);
-    } else if (isOperation(event, "down")) {
+    if (isMasterChange(event)) {
+      for (const id of [event.from, event.to]) if (id != null && timelines.has(id)) addPeriod(id, time);
+      masterId = event.from ?? findMasterAt(time);
+    } else if (isCommandCompletion(event, "down")) {
       // Nobody notes single nodes then.
-      for (const id of stretches.keys()) close(id, time);
-      down = new Set([...stretches.keys()].filter((id) => isDownAt(time, id)));
-    } else if (node !== undefined && stretches.has(node) && isAboutNode(event)) {
-      close(node, time);
+      for (const id of timelines.keys()) addPeriod(id, time);
+      down = new Set([...timelines.keys()].filter((id) => isDownAt(time, id)));
+    } else if (node !== undefined && timelines.has(node) && isNodeStateEvent(event)) {
+      addPeriod(node, time);
       if (kind === "node-up") down.add(node);
       else down.delete(node);
     }
   }
-  for (const { node } of nodes) close(node, from);
-  const off = stops(events, observedAt);
-  return new Map([...stretches].map(([id, own]) => [id, joined(own.flatMap((each) => cut(each, off)))]));
+  for (const { node } of nodes) addPeriod(node, from);
+  const shutdowns = findShutdownPeriods(events, observedAt);
+  return new Map(
+    [...timelines].map(([id, periods]) => [
+      id,
+      mergeAdjacentPeriods(periods.flatMap((each) => overlayPeriods(each, shutdowns))),
+    ]),
+  );
 }
 
-const isAboutNode = ({ kind }: HistoryEvent) => kind === "node-down" || kind === "node-up";
+const isNodeStateEvent = ({ kind }: HistoryEvent) => kind === "node-down" || kind === "node-up";
 
 /** Whether it is the end of that command, whoever wanted it: `vedette up for Anna`. */
-export function isOperation({ kind, by }: HistoryEvent, command: "up" | "down"): boolean {
+export function isCommandCompletion({ kind, by }: HistoryEvent, command: "up" | "down"): boolean {
   return kind === "operation" && (by === `vedette ${command}` || by.startsWith(`vedette ${command} for `));
 }
 
 /** While somebody had stopped the whole cluster. */
-export function stops(history: readonly HistoryEvent[], now: number): Stretch<"down">[] {
-  const found: Stretch<"down">[] = [];
+export function findShutdownPeriods(history: readonly HistoryEvent[], now: number): StatePeriod<"down">[] {
+  const periods: StatePeriod<"down">[] = [];
   for (const event of history) {
     const { time } = event;
-    const last = found.at(-1);
-    if (isOperation(event, "down") && last?.toMs !== now)
-      found.push({ fromMs: time, toMs: now, state: "down" });
-    if (isOperation(event, "up") && last?.toMs === now) last.toMs = time;
+    const last = periods.at(-1);
+    if (isCommandCompletion(event, "down") && last?.toMs !== now)
+      periods.push({ fromMs: time, toMs: now, state: "down" });
+    if (isCommandCompletion(event, "up") && last?.toMs === now) last.toMs = time;
   }
-  return found;
+  return periods;
 }
 
 /** A stretch with `others` in the place of what they cover. */
-function cut(stretch: Stretch, others: readonly Stretch[]): Stretch[] {
-  const over = others.find(({ fromMs, toMs }) => fromMs < stretch.toMs && toMs > stretch.fromMs);
-  if (over === undefined) return [stretch];
-  const [fromMs, toMs] = [Math.max(over.fromMs, stretch.fromMs), Math.min(over.toMs, stretch.toMs)];
-  const before = { ...stretch, toMs: fromMs };
-  const after = { ...stretch, fromMs: toMs };
+function overlayPeriods(period: StatePeriod, overlays: readonly StatePeriod[]): StatePeriod[] {
+  const overlap = overlays.find(({ fromMs, toMs }) => fromMs < period.toMs && toMs > period.fromMs);
+  if (overlap === undefined) return [period];
+  const [fromMs, toMs] = [Math.max(overlap.fromMs, period.fromMs), Math.min(overlap.toMs, period.toMs)];
+  const before = { ...period, toMs: fromMs };
+  const after = { ...period, fromMs: toMs };
   return [
     ...(before.toMs > before.fromMs ? [before] : []),
-    { ...over, fromMs, toMs },
-    ...(after.toMs > after.fromMs ? cut(after, others) : []),
+    { ...overlap, fromMs, toMs },
+    ...(after.toMs > after.fromMs ? overlayPeriods(after, overlays) : []),
   ];
 }
 
 /** A restart of a replica that nobody noticed leaves two stretches alike. */
-function joined(stretches: readonly Stretch[]): Stretch[] {
-  return stretches.reduce<Stretch[]>((all, each) => {
-    const last = all.at(-1);
-    if (last?.state === each.state && last.toMs === each.fromMs)
-      return [...all.slice(0, -1), { ...last, toMs: each.toMs }];
-    return [...all, each];
+function mergeAdjacentPeriods(periods: readonly StatePeriod[]): StatePeriod[] {
+  return periods.reduce<StatePeriod[]>((merged, period) => {
+    const last = merged.at(-1);
+    if (last?.state === period.state && last.toMs === period.fromMs)
+      return [...merged.slice(0, -1), { ...last, toMs: period.toMs }];
+    return [...merged, period];
   }, []);
 }

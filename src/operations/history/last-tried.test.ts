@@ -1,19 +1,24 @@
 import { expect, it } from "vitest";
-import { memoryStore } from "../../../test/kit/memory-store.ts";
-import { lastTried } from "./last-tried.ts";
+import { createMemoryStore } from "../../../test/kit/memory-store.ts";
+import { findLastSuccessfulDrills } from "./last-tried.ts";
 
 it("counts drills in a sandbox that have passed, and moved the master or restored", async () => {
-  const store = memoryStore();
-  const marks = [
+  const store = createMemoryStore();
+  const outcomes = [
     "kill: passed",
     "restore: passed",
     "replica-loss: passed",
     "hang: FAILED",
     "restore: FAILED",
   ];
-  for (const [time, mark] of marks.entries()) {
-    const by = `vedette drill ${mark.split(":")[0]} --sandbox`;
-    await store.tell({ time, kind: "drill", cause: `${mark}, 0 of 9 acknowledged writes lost`, by });
+  for (const [time, outcome] of outcomes.entries()) {
+    const by = `vedette drill ${outcome.split(":")[0]} --sandbox`;
+    await store.appendEvent({
+      time,
+      kind: "drill",
+      cause: `${outcome}, 0 of 9 acknowledged writes lost`,
+      by,
+    });
   }
-  expect(await lastTried(store)).toEqual({ failover: 0, restore: 1 });
+  expect(await findLastSuccessfulDrills(store)).toEqual({ failover: 0, restore: 1 });
 });

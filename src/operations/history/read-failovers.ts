@@ -1,13 +1,13 @@
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import type { NodeId, ClusterNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
-import { readLines } from "../logs/logs.ts";
-import { failovers, type Failover } from "./failovers.ts";
+import { searchLogs } from "../logs/logs.ts";
+import { reconstructFailovers, type FailoverRecord } from "./failovers.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
-import { NODE_LINE, SENTINEL_LINE } from "./failover-logs.ts";
+import { NODE_FAILOVER_LINE_PATTERN, SENTINEL_EVENT_LINE_PATTERN } from "./failover-logs.ts";
 
 /** No failover takes longer from its first sign to its last: ms. */
-const LONGEST_MS = 3_600_000;
+const MAX_FAILOVER_DURATION_MS = 3_600_000;
 
 const SAMPLE_LINES = 50;
 
@@ -19,26 +19,26 @@ export async function readFailovers(
   ctx: Context,
   events: readonly HistoryEvent[],
   since: number,
-): Promise<Failover[]> {
+): Promise<FailoverRecord[]> {
   const { redis, sentinel } = ctx.topology;
-  const read = (of: readonly ClusterNode[], wanted: RegExp) => {
-    const ids = of.map(({ id }) => id);
-    return readLines(ctx, ids, wanted, since - LONGEST_MS);
+  const readMatchingLines = (members: readonly ClusterNode[], pattern: RegExp) => {
+    const ids = members.map(({ id }) => id);
+    return searchLogs(ctx, ids, pattern, since - MAX_FAILOVER_DURATION_MS);
   };
   const [sentinels, nodes] = await Promise.all([
-    read(sentinel.nodes, SENTINEL_LINE),
-    read(redis.nodes, NODE_LINE),
+    readMatchingLines(sentinel.nodes, SENTINEL_EVENT_LINE_PATTERN),
+    readMatchingLines(redis.nodes, NODE_FAILOVER_LINE_PATTERN),
   ]);
-  return failovers(ctx.topology, { events, sentinels, nodes });
+  return reconstructFailovers(ctx.topology, { events, sentinels, nodes });
 }
 
 /** Sentinels whose logs say something, and nothing in a form that can be read. */
-export async function unreadableLogs({ runtime, topology }: Context): Promise<NodeId[]> {
-  const unread = await Promise.all(
+export async function findUnparsableSentinelLogs({ runtime, topology }: Context): Promise<NodeId[]> {
+  const unparsable = await Promise.all(
     topology.sentinel.nodes.map(async ({ id }) => {
-      const lines = await new LogReader(id, () => runtime.logFiles(id)).tail(SAMPLE_LINES);
+      const lines = await new LogReader(id, () => runtime.listLogFiles(id)).tail(SAMPLE_LINES);
       return lines.some(({ message }) => message !== "") && !lines.some(({ stamped }) => stamped) ? [id] : [];
     }),
   );
-  return unread.flat();
+  return unparsable.flat();
 }

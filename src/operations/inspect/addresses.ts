@@ -1,23 +1,27 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import { explain } from "../../errors.ts";
-import { accessAt } from "../../redis/access.ts";
+import { describeError } from "../../errors.ts";
+import { getCredentialsForAddress } from "../../redis/access.ts";
 import { RedisError } from "../../redis/redis-error.ts";
-import { parseAddress, parsePeers, parseReplicas } from "../../redis/sentinel-replies.ts";
 import {
-  natMapOf,
-  nodeAt,
+  parseMasterAddress,
+  parseSentinelPeers,
+  parseSentinelReplicas,
+} from "../../redis/sentinel-replies.ts";
+import {
+  createNatMap,
+  findNodeByAddress,
   type ClusterNode,
   type NodeId,
   type SentinelNode,
   type Topology,
 } from "../../topology/model.ts";
-import { ASK_DEADLINE_MS, withNode, type Context } from "../context.ts";
+import { QUERY_TIMEOUT_MS, withNode, type Context } from "../context.ts";
 import { withConnection } from "../../redis/client.ts";
 
 export type AddressRole = "master" | "replica" | "sentinel";
 
 /** An address that Sentinels tell to clients, and what was found there from this machine. */
-export interface AddressSeen extends Address {
+export interface AddressStatus extends Address {
   /** Null for an address that is no node's. */
   node: NodeId | null;
   role: AddressRole;
@@ -29,25 +33,27 @@ export interface AddressSeen extends Address {
   instead: Address | null;
 }
 
-export interface AddressBook {
+export interface AddressReport {
   /** Each Sentinel, where this machine asked it, and why it did not answer. */
   sentinels: { node: NodeId; asked: Address; error: string | null }[];
-  addresses: AddressSeen[];
+  addresses: AddressStatus[];
 }
 
-interface Told extends Address {
+interface AdvertisedAddress extends Address {
   role: AddressRole;
-  by: NodeId;
+  sentinel: NodeId;
 }
 
 /** Asks every Sentinel what it tells clients, and tries each of these addresses from this machine. */
-export async function askAddresses(ctx: Context): Promise<AddressBook> {
-  const answers = await Promise.all(ctx.topology.sentinel.nodes.map((node) => askOne(ctx, node)));
-  const told = answers.flatMap((answer) => answer.told);
-  const distinct = new Map(told.map((each) => [`${each.role} ${each.host} ${each.port}`, each]));
+export async function probeAdvertisedAddresses(ctx: Context): Promise<AddressReport> {
+  const replies = await Promise.all(
+    ctx.topology.sentinel.nodes.map((node) => querySentinelAddresses(ctx, node)),
+  );
+  const advertised = replies.flatMap((reply) => reply.advertised);
+  const distinct = new Map(advertised.map((each) => [`${each.role} ${each.host} ${each.port}`, each]));
   return {
-    sentinels: answers.map(({ node, asked, error }) => ({ node, asked, error })),
-    addresses: await Promise.all([...distinct.values()].map((each) => tryAddress(ctx, each, told))),
+    sentinels: replies.map(({ node, address, error }) => ({ node, asked: address, error })),
+    addresses: await Promise.all([...distinct.values()].map((each) => probeAddress(ctx, each, advertised))),
   };
 }
 
@@ -55,74 +61,90 @@ export async function askAddresses(ctx: Context): Promise<AddressBook> {
  * The natMap of ioredis and node-redis for clients on this machine, null when they need none: every node, also one that
  * is down now.
  */
-export function natMapFor(topology: Topology, { addresses }: AddressBook): Record<string, Address> | null {
+export function getRequiredNatMap(
+  topology: Topology,
+  { addresses }: AddressReport,
+): Record<string, Address> | null {
   if (addresses.every(({ instead }) => instead === null)) return null;
-  return natMapOf(topology);
+  return createNatMap(topology);
 }
 
-async function askOne(ctx: Context, node: SentinelNode) {
+async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
   const { name } = ctx.topology;
-  const sentinel = { node: node.id, asked: node.reach };
+  const sentinel = { node: node.id, address: node.reach };
   try {
     const [master, replicas, peers] = await withNode(ctx, node, (redis) =>
-      redis.callAll([
+      redis.callPipelined([
         ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
         ["SENTINEL", "REPLICAS", name],
         ["SENTINEL", "SENTINELS", name],
       ]),
     );
-    const named = parseAddress(master);
-    const told = (role: AddressRole, { host, port }: Address): Told => ({ role, host, port, by: node.id });
+    const masterAddress = parseMasterAddress(master);
+    const toAdvertised = (role: AddressRole, { host, port }: Address): AdvertisedAddress => ({
+      role,
+      host,
+      port,
+      sentinel: node.id,
+    });
     return {
       ...sentinel,
       error: null,
-      told: [
-        ...(named === null ? [] : [told("master", named)]),
-        ...parseReplicas(replicas).map((each) => told("replica", each)),
-        ...parsePeers(peers).map((each) => told("sentinel", each)),
+      advertised: [
+        ...(masterAddress === null ? [] : [toAdvertised("master", masterAddress)]),
+        ...parseSentinelReplicas(replicas).map((each) => toAdvertised("replica", each)),
+        ...parseSentinelPeers(peers).map((each) => toAdvertised("sentinel", each)),
       ],
     };
   } catch (error) {
-    return { ...sentinel, error: explain(error), told: [] };
+    return { ...sentinel, error: describeError(error), advertised: [] };
   }
 }
 
-async function tryAddress(
+async function probeAddress(
   ctx: Context,
-  { host, port, role }: Told,
-  told: readonly Told[],
-): Promise<AddressSeen> {
-  const node = nodeAt(ctx.topology, host, port);
-  const found = await ping(ctx, { host, port });
-  const same = told.filter((each) => each.role === role && each.host === host && each.port === port);
+  { host, port, role }: AdvertisedAddress,
+  advertised: readonly AdvertisedAddress[],
+): Promise<AddressStatus> {
+  const node = findNodeByAddress(ctx.topology, host, port);
+  const probe = await ping(ctx, { host, port });
+  const matching = advertised.filter(
+    (each) => each.role === role && each.host === host && each.port === port,
+  );
   return {
     host,
     port,
     node: node?.id ?? null,
     role,
-    toldBy: same.map(({ by }) => by),
-    ...found,
-    instead: found.error === null || node === null ? null : await otherway(ctx, node),
+    toldBy: matching.map(({ sentinel }) => sentinel),
+    ...probe,
+    instead: probe.error === null || node === null ? null : await findFallbackAddress(ctx, node),
   };
 }
 
-async function otherway(ctx: Context, { host, port, reach }: ClusterNode): Promise<Address | null> {
+async function findFallbackAddress(
+  ctx: Context,
+  { host, port, reach }: ClusterNode,
+): Promise<Address | null> {
   if (reach.host === host && reach.port === port) return null;
   return (await ping(ctx, reach)).error === null ? reach : null;
 }
 
-async function ping(ctx: Context, at: Address): Promise<{ answeredMs: number | null; error: string | null }> {
-  const begun = ctx.clock.monotonic();
+async function ping(
+  ctx: Context,
+  address: Address,
+): Promise<{ answeredMs: number | null; error: string | null }> {
+  const startedAt = ctx.clock.monotonic();
   try {
-    const access = accessAt(ctx.topology, at, ctx.access);
-    await withConnection({ ...at, ...access, deadlineMs: ASK_DEADLINE_MS }, (redis) =>
+    const access = getCredentialsForAddress(ctx.topology, address, ctx.access);
+    await withConnection({ ...address, ...access, timeoutMs: QUERY_TIMEOUT_MS }, (redis) =>
       redis.call("PING").catch((error: unknown) => {
         // That is an answer, too, where we say no password.
         if (access === ctx.access || !(error instanceof RedisError) || error.kind !== "auth") throw error;
       }),
     );
-    return { answeredMs: ctx.clock.monotonic() - begun, error: null };
+    return { answeredMs: ctx.clock.monotonic() - startedAt, error: null };
   } catch (error) {
-    return { answeredMs: null, error: explain(error) };
+    return { answeredMs: null, error: describeError(error) };
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
-import type { AddressBook, AddressSeen } from "./addresses.ts";
-import { standpointIn } from "./connect-info.ts";
+import type { AddressReport, AddressStatus } from "./addresses.ts";
+import { resolveClientAddresses } from "./connect-info.ts";
 
 const { topology } = parseTopology(
   "runtime: docker\nredis: { replicas: 1 }\n",
@@ -16,7 +16,10 @@ const [master, replica] = topology.redis.nodes.map(({ id, host, port, reach }) =
 }));
 if (master === undefined || replica === undefined) throw new Error("two nodes");
 
-const seen = ({ id, host, port }: typeof master, change: Partial<AddressSeen>): AddressSeen => ({
+const createAddressStatus = (
+  { id, host, port }: typeof master,
+  overrides: Partial<AddressStatus>,
+): AddressStatus => ({
   host,
   port,
   node: id,
@@ -25,41 +28,54 @@ const seen = ({ id, host, port }: typeof master, change: Partial<AddressSeen>): 
   answeredMs: 1,
   error: null,
   instead: null,
-  ...change,
+  ...overrides,
 });
-const sentinels = (error: string | null): AddressBook["sentinels"] =>
+const createSentinelResults = (error: string | null): AddressReport["sentinels"] =>
   topology.sentinel.nodes.map(({ id, reach }) => ({ node: id, asked: reach, error }));
 
 describe("where a client stands", () => {
   it("is what the Sentinels tell, as long as it is reached from here", () => {
-    const addresses = [seen(replica, {}), seen(master, { role: "replica" })];
-    const told = standpointIn(topology, { sentinels: sentinels(null), addresses });
-    expect(told).toMatchObject({ master: { host: replica.host, port: replica.port }, nat: [] });
-    expect(told.sentinels).toEqual(topology.sentinel.nodes.map(({ reach }) => reach));
+    const addresses = [createAddressStatus(replica, {}), createAddressStatus(master, { role: "replica" })];
+    const result = resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses });
+    expect(result).toMatchObject({ master: { host: replica.host, port: replica.port }, nat: [] });
+    expect(result.sentinels).toEqual(topology.sentinel.nodes.map(({ reach }) => reach));
   });
 
   it("is translated for every node, once one is reached in another way only", () => {
-    const elsewhere = { answeredMs: null, error: "timed out", instead: replica.reach };
-    const addresses = [seen(replica, elsewhere), seen(master, { role: "replica" })];
-    const told = standpointIn(topology, { sentinels: sentinels(null), addresses });
-    expect(told.master).toEqual(replica.reach);
-    expect(told.nat).toHaveLength(5);
-    expect(told.nat).toContainEqual({ told: { host: master.host, port: master.port }, use: master.reach });
+    const viaFallback = { answeredMs: null, error: "timed out", instead: replica.reach };
+    const addresses = [
+      createAddressStatus(replica, viaFallback),
+      createAddressStatus(master, { role: "replica" }),
+    ];
+    const result = resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses });
+    expect(result.master).toEqual(replica.reach);
+    expect(result.nat).toHaveLength(5);
+    expect(result.nat).toContainEqual({ told: { host: master.host, port: master.port }, use: master.reach });
   });
 
   it("is whom most of them name, should they disagree", () => {
-    const addresses = [seen(master, {}), seen(replica, { toldBy: ["redis-sentinel-2", "redis-sentinel-3"] })];
-    expect(standpointIn(topology, { sentinels: sentinels(null), addresses }).master?.port).toBe(replica.port);
+    const addresses = [
+      createAddressStatus(master, {}),
+      createAddressStatus(replica, { toldBy: ["redis-sentinel-2", "redis-sentinel-3"] }),
+    ];
+    expect(
+      resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses }).master?.port,
+    ).toBe(replica.port);
   });
 
   it("has no master where that is a stranger, to whom no client should say a password", () => {
-    const addresses = [seen({ ...master, host: "10.9.9.9" }, { node: null })];
-    expect(standpointIn(topology, { sentinels: sentinels(null), addresses }).master).toBeNull();
+    const addresses = [createAddressStatus({ ...master, host: "10.9.9.9" }, { node: null })];
+    expect(
+      resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses }).master,
+    ).toBeNull();
   });
 
   it("has no master while no Sentinel answers, and every translation that may be needed", () => {
-    const told = standpointIn(topology, { sentinels: sentinels("refused"), addresses: [] });
-    expect(told.master).toBeNull();
-    expect(told.nat).toHaveLength(5);
+    const result = resolveClientAddresses(topology, {
+      sentinels: createSentinelResults("refused"),
+      addresses: [],
+    });
+    expect(result.master).toBeNull();
+    expect(result.nat).toHaveLength(5);
   });
 });

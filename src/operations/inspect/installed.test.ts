@@ -1,11 +1,13 @@
 import { expect, it } from "vitest";
 import type { Context } from "../context.ts";
-import { installedServer } from "./installed.ts";
+import { detectInstalledServer } from "./installed.ts";
 
 it("calls a server as it calls itself", async () => {
-  const saying = (text: string) =>
-    ({ runtime: { program: async () => ({ path: "/bin/echo", args: [text] }) } }) as unknown as Context;
+  const createContextWithOutput = (text: string) =>
+    ({ runtime: { resolveBinary: async () => ({ path: "/bin/echo", args: [text] }) } }) as unknown as Context;
   expect(
-    await installedServer(saying("Valkey server v=8.0.1 sha=00000000:1 malloc=libc bits=64 build=92de6aed")),
+    await detectInstalledServer(
+      createContextWithOutput("Valkey server v=8.0.1 sha=00000000:1 malloc=libc bits=64 build=92de6aed"),
+    ),
   ).toEqual({ product: "Valkey", version: "8.0.1", build: "92de6aed" });
 });

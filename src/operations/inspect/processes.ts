@@ -1,34 +1,34 @@
-import type { NodeProcess, StewardSeen } from "../../cluster/snapshot.ts";
-import { companions, type CompanionKind } from "../../topology/companions.ts";
-import { allNodes, type Topology } from "../../topology/model.ts";
+import type { NodeProcess, SupervisorStatus } from "../../cluster/snapshot.ts";
+import { listAuxServices, type AuxServiceKind } from "../../topology/companions.ts";
+import { listAllNodes, type Topology } from "../../topology/model.ts";
 
 /** One row of `vedette ps`. */
 export interface ProcessRow extends NodeProcess {
-  kind: "redis" | "sentinel" | "steward" | CompanionKind;
+  kind: "redis" | "sentinel" | "steward" | AuxServiceKind;
   rssBytes: number | null;
   cpuMs: number | null;
 }
 
 /** The processes in the order of the topology, the steward last. */
-export function processRows(
+export function buildProcessRows(
   topology: Topology,
   processes: readonly NodeProcess[],
-  steward: StewardSeen,
-  usageOf: (pid: number) => { rssBytes: number; cpuMs: number } | null,
+  supervisor: SupervisorStatus,
+  getUsage: (pid: number) => { rssBytes: number; cpuMs: number } | null,
 ): ProcessRow[] {
-  const all = [...allNodes(topology), ...companions(topology)];
-  const kinds = new Map<string, ProcessRow["kind"]>(all.map(({ id, kind }) => [id, kind]));
-  const withUsage = (kind: ProcessRow["kind"], each: NodeProcess): ProcessRow => {
-    const usage = each.pid === null ? null : usageOf(each.pid);
-    return { ...each, kind, rssBytes: usage?.rssBytes ?? null, cpuMs: usage?.cpuMs ?? null };
+  const members = [...listAllNodes(topology), ...listAuxServices(topology)];
+  const kinds = new Map<string, ProcessRow["kind"]>(members.map(({ id, kind }) => [id, kind]));
+  const withUsage = (kind: ProcessRow["kind"], nodeProcess: NodeProcess): ProcessRow => {
+    const usage = nodeProcess.pid === null ? null : getUsage(nodeProcess.pid);
+    return { ...nodeProcess, kind, rssBytes: usage?.rssBytes ?? null, cpuMs: usage?.cpuMs ?? null };
   };
   return [
-    ...processes.map((each) => withUsage(kinds.get(each.node) ?? "redis", each)),
+    ...processes.map((nodeProcess) => withUsage(kinds.get(nodeProcess.node) ?? "redis", nodeProcess)),
     withUsage("steward", {
       node: "steward",
-      state: steward.running ? "running" : "stopped",
-      pid: steward.pid,
-      startedAt: steward.startedAt,
+      state: supervisor.running ? "running" : "stopped",
+      pid: supervisor.pid,
+      startedAt: supervisor.startedAt,
       reason: null,
       // It supervises what is meant to be up; with nothing to supervise it is not missed.
       wanted: processes.some(({ wanted }) => wanted),
@@ -37,7 +37,7 @@ export function processRows(
   ];
 }
 
-export function processesJson(cluster: string, rows: readonly ProcessRow[], now: number) {
+export function toProcessListJson(cluster: string, rows: readonly ProcessRow[], now: number) {
   return {
     schema: 1,
     cluster,

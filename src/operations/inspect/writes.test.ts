@@ -1,23 +1,23 @@
 import { expect, it } from "vitest";
-import { cluster } from "../../../test/kit/cluster.ts";
+import { createClusterBuilder } from "../../../test/kit/cluster.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { servingChecks } from "./writes.ts";
+import { evaluateServingChecks } from "./writes.ts";
 
-const WRITES = { ok: true, reason: null, since: null, tookMs: 1 };
+const WRITES_OK = { ok: true, reason: null, since: null, tookMs: 1 };
 
-const withLinks = (one: "up" | "down", other: "up" | "down") =>
-  cluster()
+const createSnapshot = (firstLink: "up" | "down", secondLink: "up" | "down") =>
+  createClusterBuilder()
     .master("redis-master")
-    .replica("redis-slave-1", { link: one })
-    .replica("redis-slave-2", { link: other })
+    .replica("redis-slave-1", { link: firstLink })
+    .replica("redis-slave-2", { link: secondLink })
     .sentinels(3).snapshot;
 
-const failing = (snapshot: Snapshot) =>
-  servingChecks(snapshot, WRITES).flatMap(({ check, ok }) => (ok ? [] : [check]));
+const listFailingChecks = (snapshot: Snapshot) =>
+  evaluateServingChecks(snapshot, WRITES_OK).flatMap(({ check, ok }) => (ok ? [] : [check]));
 
 it("serves as long as one replica is in sync, and a majority of the Sentinels answers", () => {
-  const serving = withLinks("up", "down");
-  expect(failing(serving)).toEqual([]);
-  expect(failing(withLinks("down", "down"))).toEqual(["replicas"]);
-  expect(failing({ ...serving, quorum: { ...serving.quorum, ok: false } })).toEqual(["quorum"]);
+  const serving = createSnapshot("up", "down");
+  expect(listFailingChecks(serving)).toEqual([]);
+  expect(listFailingChecks(createSnapshot("down", "down"))).toEqual(["replicas"]);
+  expect(listFailingChecks({ ...serving, quorum: { ...serving.quorum, ok: false } })).toEqual(["quorum"]);
 });

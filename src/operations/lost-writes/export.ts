@@ -1,6 +1,6 @@
 import { findCommand, isDataWrite, type CommandTable } from "../../redis/command-table.ts";
-import { nameOf } from "../backup/archive/aof-format.ts";
-import { encodeUnit, unitsOf, type KeptCommand } from "./kept-commands.ts";
+import { getCommandName } from "../backup/archive/aof-format.ts";
+import { encodeReplayUnit, groupIntoReplayUnits, type StoredCommand } from "./kept-commands.ts";
 
 /**
  * Encodes lost writes for `redis-cli --pipe`. The operator runs that with admin permissions, so the stored bytes are never copied:
@@ -8,18 +8,18 @@ import { encodeUnit, unitsOf, type KeptCommand } from "./kept-commands.ts";
  *
  * @param omitted receives the names of the commands that are not data writes
  */
-export async function* encodeForExport(
-  commands: AsyncIterable<KeptCommand>,
+export async function* encodeLostWritesForExport(
+  commands: AsyncIterable<StoredCommand>,
   table: CommandTable,
   omitted: Set<string>,
 ): AsyncGenerator<Buffer> {
-  const isForbidden = ({ words }: KeptCommand) => {
+  const isForbidden = ({ words }: StoredCommand) => {
     const info = findCommand(table, words);
     return info === null || !isDataWrite(info);
   };
-  for await (const unit of unitsOf(commands, table)) {
+  for await (const unit of groupIntoReplayUnits(commands, table)) {
     const forbidden = unit.commands.filter(isForbidden);
-    for (const command of forbidden) omitted.add(nameOf(command));
-    if (forbidden.length === 0) yield encodeUnit(unit);
+    for (const command of forbidden) omitted.add(getCommandName(command));
+    if (forbidden.length === 0) yield encodeReplayUnit(unit);
   }
 }

@@ -1,32 +1,39 @@
 import { describe, expect, it } from "vitest";
-import type { Parting } from "../../runtimes/lost-writes.ts";
-import { AofScan } from "../backup/archive/aof-format.ts";
-import { findParting, type Increment } from "./find-parting.ts";
-import { markOf } from "./parting.ts";
+import type { DivergencePoint } from "../../runtimes/lost-writes.ts";
+import { AofScanner } from "../backup/archive/aof-format.ts";
+import { locateDivergence, type AofIncrement } from "./find-parting.ts";
+import { fingerprintCommand } from "./parting.ts";
 
-const resp = (...words: string[]) =>
-  `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
-const set = (key: string) => resp("SET", key, "v");
+const encodeCommand = (...args: string[]) =>
+  `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
+const encodeSet = (key: string) => encodeCommand("SET", key, "v");
 
 /** Of a length that no command has. */
-const BASE = 1_001;
+const BASE_BYTES = 1_001;
 
 /** In pieces, as they come from a disk. */
-function increment(text: string): Increment {
+function createIncrement(text: string): AofIncrement {
   async function* read() {
-    for (let at = 0; at < text.length; at += 7) yield Buffer.from(text.slice(at, at + 7));
+    for (let offset = 0; offset < text.length; offset += 7) yield Buffer.from(text.slice(offset, offset + 7));
   }
   return { bytes: text.length, read: async () => read() };
 }
 
-function marksOf(...commands: string[]): string[] {
-  const marks: string[] = [];
-  const scan = new AofScan({ keep: 256, command: (each) => marks.push(markOf(each)) });
+function getFingerprints(...commands: string[]): string[] {
+  const fingerprints: string[] = [];
+  const scan = new AofScanner({
+    maxArgBytes: 256,
+    onCommand: (each) => fingerprints.push(fingerprintCommand(each)),
+  });
   scan.push(Buffer.from(commands.join("")));
-  return marks;
+  return fingerprints;
 }
 
-function parting(place: Parting["place"], ending: string[], around: Parting["around"] = null): Parting {
+function createDivergence(
+  place: DivergencePoint["place"],
+  ending: string[],
+  around: DivergencePoint["around"] = null,
+): DivergencePoint {
   return {
     epoch: 1,
     from: "a",
@@ -44,90 +51,117 @@ function parting(place: Parting["place"], ending: string[], around: Parting["aro
 }
 
 /** The writes that the old master has beyond the place that was found. */
-async function lost(of: Parting, ...files: string[]): Promise<string | null> {
-  const found = await findParting(of, { base: BASE, increments: files.map(increment) });
-  if (found === null) return null;
-  return [files[found.file]?.slice(found.at), ...files.slice(found.file + 1)].join("");
+async function findLostText(divergence: DivergencePoint, ...files: string[]): Promise<string | null> {
+  const position = await locateDivergence(divergence, {
+    baseBytes: BASE_BYTES,
+    increments: files.map(createIncrement),
+  });
+  if (position === null) return null;
+  return [files[position.file]?.slice(position.at), ...files.slice(position.file + 1)].join("");
 }
 
-const seen = (text: string, commands: number, rewritten = BASE) => ({
-  bytes: (rewritten === 0 ? 0 : BASE) + text.length,
+const createCheckpoint = (text: string, commands: number, rewritten = BASE_BYTES) => ({
+  bytes: (rewritten === 0 ? 0 : BASE_BYTES) + text.length,
   rewritten,
   commands,
-  seenAt: 0,
+  observedAt: 0,
 });
 
 describe("where an old master's writes leave those of its successor", () => {
-  const incr = resp("INCR", "same");
+  const incr = encodeCommand("INCR", "same");
 
   it("is so many commands behind a place that was seen, also where all are alike", async () => {
     const before = incr.repeat(5);
-    const of = parting(seen(before, 3), marksOf(incr, incr, incr));
-    expect(await lost(of, before + incr.repeat(3) + incr.repeat(2))).toBe(incr.repeat(2));
+    const divergence = createDivergence(createCheckpoint(before, 3), getFingerprints(incr, incr, incr));
+    expect(await findLostText(divergence, before + incr.repeat(3) + incr.repeat(2))).toBe(incr.repeat(2));
     // It began without a file, and does not count its base.
-    const fresh = parting(seen(before, 3, 0), marksOf(incr, incr, incr));
-    expect(await lost(fresh, before + incr.repeat(5))).toBe(incr.repeat(2));
+    const fresh = createDivergence(createCheckpoint(before, 3, 0), getFingerprints(incr, incr, incr));
+    expect(await findLostText(fresh, before + incr.repeat(5))).toBe(incr.repeat(2));
   });
 
   it("may be that very place, its end, or in the next file", async () => {
-    const before = set("a");
-    expect(await lost(parting(seen(before, 0), []), before + set("b"))).toBe(set("b"));
-    expect(await lost(parting(seen(before, 0), []), before)).toBe("");
-    const next = parting(seen(before, 2), marksOf(set("b"), set("c")));
-    expect(await lost(next, before + set("b"), resp("SELECT", "0") + set("c") + set("d"))).toBe(set("d"));
+    const before = encodeSet("a");
+    expect(
+      await findLostText(createDivergence(createCheckpoint(before, 0), []), before + encodeSet("b")),
+    ).toBe(encodeSet("b"));
+    expect(await findLostText(createDivergence(createCheckpoint(before, 0), []), before)).toBe("");
+    const next = createDivergence(
+      createCheckpoint(before, 2),
+      getFingerprints(encodeSet("b"), encodeSet("c")),
+    );
+    expect(
+      await findLostText(
+        next,
+        before + encodeSet("b"),
+        encodeCommand("SELECT", "0") + encodeSet("c") + encodeSet("d"),
+      ),
+    ).toBe(encodeSet("d"));
     // Killed before all was written that its replicas had got.
-    expect(await lost(next, before + set("b"))).toBe("");
+    expect(await findLostText(next, before + encodeSet("b"))).toBe("");
   });
 
   it("is found by the last commands of both where the files were written anew since", async () => {
-    const ending = marksOf(set("x"), set("y"), set("z"));
-    const text = set("z") + set("x") + set("y") + set("z") + set("lost") + set("z");
-    expect(await lost(parting(null, ending), text)).toBe(set("lost") + set("z"));
+    const ending = getFingerprints(encodeSet("x"), encodeSet("y"), encodeSet("z"));
+    const text =
+      encodeSet("z") + encodeSet("x") + encodeSet("y") + encodeSet("z") + encodeSet("lost") + encodeSet("z");
+    expect(await findLostText(createDivergence(null, ending), text)).toBe(encodeSet("lost") + encodeSet("z"));
     // A place that is wrong, too.
-    expect(await lost(parting(seen(set("z"), 1), ending), text)).toBe(set("lost") + set("z"));
-    expect(await lost(parting(null, ending), set("other"))).toBeNull();
-    expect(await lost(parting(null, []), set("other"))).toBeNull();
+    expect(await findLostText(createDivergence(createCheckpoint(encodeSet("z"), 1), ending), text)).toBe(
+      encodeSet("lost") + encodeSet("z"),
+    );
+    expect(await findLostText(createDivergence(null, ending), encodeSet("other"))).toBeNull();
+    expect(await findLostText(createDivergence(null, []), encodeSet("other"))).toBeNull();
   });
 
   describe("is weighed where nobody has the common writes any more,", () => {
-    const ping = resp("PING").length;
-    const [before, common, own] = [set("a"), set("b") + set("c"), set("d") + set("e")];
-    const around = (stream: number, after: NonNullable<Parting["around"]>["after"]) => ({
-      bytes: BASE + before.length,
-      rewritten: BASE,
+    const pingBytes = encodeCommand("PING").length;
+    const [before, common, unreplicated] = [
+      encodeSet("a"),
+      encodeSet("b") + encodeSet("c"),
+      encodeSet("d") + encodeSet("e"),
+    ];
+    const createBounds = (stream: number, after: NonNullable<DivergencePoint["around"]>["after"]) => ({
+      bytes: BASE_BYTES + before.length,
+      rewritten: BASE_BYTES,
       seenAt: 0,
       stream,
       after,
     });
-    const until = (text: string, others: number) => ({
-      bytes: BASE + before.length + text.length,
-      stream: text.length + others,
+    const createSecondObservation = (text: string, overheadBytes: number) => ({
+      bytes: BASE_BYTES + before.length + text.length,
+      stream: text.length + overheadBytes,
     });
-    const files = [before + common, resp("SELECT", "0") + own];
-    const found = async (of: Parting["around"]) =>
-      findParting(parting(null, [], of), { base: BASE, increments: files.map(increment) });
+    const files = [before + common, encodeCommand("SELECT", "0") + unreplicated];
+    const locate = async (bounds: DivergencePoint["around"]) =>
+      locateDivergence(createDivergence(null, [], bounds), {
+        baseBytes: BASE_BYTES,
+        increments: files.map(createIncrement),
+      });
 
     it("to the byte when the stream had nothing but writes", async () => {
-      const of = around(common.length, until(common, 0));
-      expect(await lost(parting(null, [], of), ...files)).toBe(files[1]);
-      expect(await found(of)).toMatchObject({ doubtful: 0 });
+      const bounds = createBounds(common.length, createSecondObservation(common, 0));
+      expect(await findLostText(createDivergence(null, [], bounds), ...files)).toBe(files[1]);
+      expect(await locate(bounds)).toMatchObject({ doubtful: 0 });
     });
 
     it("and begins too early rather than too late: nobody knows where in between it was", async () => {
-      const of = around(common.length + ping, until(common, ping));
-      expect(await lost(parting(null, [], of), ...files)).toBe(files[1]);
-      const select = resp("SELECT", "0");
-      const late = around(common.length, until(common + select + set("d"), ping - select.length));
-      expect(await lost(parting(null, [], late), ...files)).toBe(set("c") + files[1]);
-      expect(await found(late)).toMatchObject({ doubtful: 1 });
+      const bounds = createBounds(common.length + pingBytes, createSecondObservation(common, pingBytes));
+      expect(await findLostText(createDivergence(null, [], bounds), ...files)).toBe(files[1]);
+      const select = encodeCommand("SELECT", "0");
+      const late = createBounds(
+        common.length,
+        createSecondObservation(common + select + encodeSet("d"), pingBytes - select.length),
+      );
+      expect(await findLostText(createDivergence(null, [], late), ...files)).toBe(encodeSet("c") + files[1]);
+      expect(await locate(late)).toMatchObject({ doubtful: 1 });
       // Nobody has looked at it again.
-      const blind = around(common.length, null);
-      expect(await lost(parting(null, [], blind), ...files)).toBe(common + files[1]);
-      expect(await found(blind)).toMatchObject({ doubtful: 2 });
+      const unbounded = createBounds(common.length, null);
+      expect(await findLostText(createDivergence(null, [], unbounded), ...files)).toBe(common + files[1]);
+      expect(await locate(unbounded)).toMatchObject({ doubtful: 2 });
     });
 
     it("but not in files that were written anew since", async () => {
-      expect(await found({ ...around(1, null), bytes: BASE - 1 })).toBeNull();
+      expect(await locate({ ...createBounds(1, null), bytes: BASE_BYTES - 1 })).toBeNull();
     });
   });
 });

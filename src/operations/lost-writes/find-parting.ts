@@ -1,22 +1,22 @@
-import type { Around, Parting } from "../../runtimes/lost-writes.ts";
-import { AofScan, type ScannedCommand } from "../backup/archive/aof-format.ts";
-import { isData, markOf, TELLING_BYTES } from "./parting.ts";
+import type { CheckpointRange, DivergencePoint } from "../../runtimes/lost-writes.ts";
+import { AofScanner, type ScannedCommand } from "../backup/archive/aof-format.ts";
+import { isDataCommand, fingerprintCommand, FINGERPRINT_ARG_BYTES } from "./parting.ts";
 
 /** An increment of an old master's append-only files. */
-export interface Increment {
+export interface AofIncrement {
   bytes: number;
   read(): Promise<AsyncIterable<Buffer>>;
 }
 
 /** An old master's append-only files, in the order in which Redis reads them. */
-export interface Layout {
+export interface AofLayout {
   /** Of the file before the first increment: bytes. */
-  base: number;
-  increments: Increment[];
+  baseBytes: number;
+  increments: AofIncrement[];
 }
 
 /** Where the first command lies that the successor never got. */
-export interface PartingPoint {
+export interface DivergencePosition {
   /** Among the increments. */
   file: number;
   at: number;
@@ -27,12 +27,16 @@ export interface PartingPoint {
 }
 
 /** Finds the place where the histories part in the old master's files; null when nothing tells it. */
-export async function findParting(
-  { place, ending, around }: Parting,
-  layout: Layout,
-): Promise<PartingPoint | null> {
-  const found = place && (await counted(place, ending, layout));
-  return found ?? (await searched(ending, layout.increments)) ?? (around && weighed(around, layout));
+export async function locateDivergence(
+  { place, ending: fingerprints, around }: DivergencePoint,
+  layout: AofLayout,
+): Promise<DivergencePosition | null> {
+  const position = place && (await locateByCommandCount(place, fingerprints, layout));
+  return (
+    position ??
+    (await locateByFingerprints(fingerprints, layout.increments)) ??
+    (around && locateByByteCount(around, layout))
+  );
 }
 
 /**
@@ -40,118 +44,121 @@ export async function findParting(
  * other, and between two looks that is what the files lack; where it lies among the commands nobody knows, so that the place
  * may be a little too early.
  */
-async function weighed(
-  { bytes, rewritten, stream, after }: Around,
-  layout: Layout,
-): Promise<PartingPoint | null> {
+async function locateByByteCount(
+  { bytes, rewritten, stream, after }: CheckpointRange,
+  layout: AofLayout,
+): Promise<DivergencePosition | null> {
   const { increments } = layout;
-  const begin = seenPlace({ bytes, rewritten }, layout);
-  if (begin === null) return null;
-  const end = after === null ? null : seenPlace({ bytes: after.bytes, rewritten }, layout);
-  const passed = ({ end: to }: ScannedCommand, file: number, place: typeof begin) =>
-    file > place.file || (file === place.file && to > place.at);
-  const sizeOf = (command: ScannedCommand) => (isData(command) ? command.end - command.start : 0);
-  let written = 0;
+  const start = toFilePosition({ bytes, rewritten }, layout);
+  if (start === null) return null;
+  const end = after === null ? null : toFilePosition({ bytes: after.bytes, rewritten }, layout);
+  const isPast = ({ end: to }: ScannedCommand, file: number, boundary: typeof start) =>
+    file > boundary.file || (file === boundary.file && to > boundary.at);
+  const getDataBytes = (command: ScannedCommand) =>
+    isDataCommand(command) ? command.end - command.start : 0;
+  let dataBytes = 0;
   if (end !== null)
-    await scan(increments, begin.file, (command, file) => {
-      if (passed(command, file, begin) && !passed(command, file, end)) written += sizeOf(command);
+    await scanIncrements(increments, start.file, (command, file) => {
+      if (isPast(command, file, start) && !isPast(command, file, end)) dataBytes += getDataBytes(command);
     });
-  const others = after === null || end === null ? stream : Math.max(0, after.stream - written);
-  let weight = 0;
-  let found: PartingPoint | null = null;
-  let doubtful = 0;
-  await scan(increments, begin.file, (command, file, db) => {
-    if (!passed(command, file, begin)) return;
-    found ??= { file, at: command.start, db };
-    if (!isData(command)) return;
-    weight += sizeOf(command);
-    if (weight <= stream - others) found = { file, at: command.end, db };
-    else if (weight <= stream) doubtful += 1;
+  const overheadBytes = after === null || end === null ? stream : Math.max(0, after.stream - dataBytes);
+  let scannedBytes = 0;
+  let position: DivergencePosition | null = null;
+  let uncertainCommands = 0;
+  await scanIncrements(increments, start.file, (command, file, db) => {
+    if (!isPast(command, file, start)) return;
+    position ??= { file, at: command.start, db };
+    if (!isDataCommand(command)) return;
+    scannedBytes += getDataBytes(command);
+    if (scannedBytes <= stream - overheadBytes) position = { file, at: command.end, db };
+    else if (scannedBytes <= stream) uncertainCommands += 1;
   });
-  return { ...(found ?? endOf(increments)), doubtful };
+  return { ...(position ?? getEndPosition(increments)), doubtful: uncertainCommands };
 }
 
 /** A place that a look has seen; null when the files are others than they were then. */
-function seenPlace(
+function toFilePosition(
   { bytes, rewritten }: { bytes: number; rewritten: number },
-  { base, increments }: Layout,
+  { baseBytes: baseSize, increments }: AofLayout,
 ): { file: number; at: number } | null {
   // A server that began without any file does not count its first base, until it writes another one or starts again.
-  let before = rewritten === 0 ? 0 : base;
-  const file = increments.findIndex((each) => {
-    before += each.bytes;
-    return bytes <= before;
+  let cumulativeBytes = rewritten === 0 ? 0 : baseSize;
+  const file = increments.findIndex((increment) => {
+    cumulativeBytes += increment.bytes;
+    return bytes <= cumulativeBytes;
   });
-  if (file === -1 || (rewritten > 0 && bytes < base)) return null;
-  return { file, at: bytes - (before - (increments[file]?.bytes ?? 0)) };
+  if (file === -1 || (rewritten > 0 && bytes < baseSize)) return null;
+  return { file, at: bytes - (cumulativeBytes - (increments[file]?.bytes ?? 0)) };
 }
 
 /** So many commands after a place that was seen. Null when the files are others than they were then. */
-async function counted(
-  { commands, ...seen }: NonNullable<Parting["place"]>,
-  ending: readonly string[],
-  layout: Layout,
-): Promise<PartingPoint | null> {
+async function locateByCommandCount(
+  { commands, ...checkpoint }: NonNullable<DivergencePoint["place"]>,
+  fingerprints: readonly string[],
+  layout: AofLayout,
+): Promise<DivergencePosition | null> {
   const { increments } = layout;
-  const from = seenPlace(seen, layout);
-  if (from === null) return null;
-  let left = commands;
-  let found: PartingPoint | null = null;
-  await scan(increments, from.file, (command, file, db) => {
-    if (found !== null || (file === from.file && command.end <= from.at)) return;
-    if (left === 0) found = { file, at: command.start, db };
-    else if (isData(command)) {
-      left -= 1;
-      if (left === 0 && markOf(command) === ending.at(-1)) found = { file, at: command.end, db };
-      else if (left === 0) left = -1; // another command than the last one that both have
+  const start = toFilePosition(checkpoint, layout);
+  if (start === null) return null;
+  let remaining = commands;
+  let position: DivergencePosition | null = null;
+  await scanIncrements(increments, start.file, (command, file, db) => {
+    if (position !== null || (file === start.file && command.end <= start.at)) return;
+    if (remaining === 0) position = { file, at: command.start, db };
+    else if (isDataCommand(command)) {
+      remaining -= 1;
+      if (remaining === 0 && fingerprintCommand(command) === fingerprints.at(-1))
+        position = { file, at: command.end, db };
+      else if (remaining === 0) remaining = -1; // another command than the last one that both have
     }
   });
   // A process that was killed may have left less than its replicas had got.
-  return found ?? (left >= 0 ? endOf(increments) : null);
+  return position ?? (remaining >= 0 ? getEndPosition(increments) : null);
 }
 
 /**
  * Behind the command that ends the longest row of those with which the common history ends. Of several as long the last: where
  * all commands are alike, nothing tells them apart.
  */
-async function searched(
-  ending: readonly string[],
-  increments: readonly Increment[],
-): Promise<PartingPoint | null> {
+async function locateByFingerprints(
+  fingerprints: readonly string[],
+  increments: readonly AofIncrement[],
+): Promise<DivergencePosition | null> {
   const recent: string[] = [];
-  let best = 0;
-  let found: PartingPoint | null = null;
-  await scan(increments, 0, (command, file, db) => {
-    if (!isData(command)) return;
-    recent.push(markOf(command));
-    if (recent.length > ending.length) recent.shift();
-    let alike = 0;
-    while (alike < recent.length && recent.at(-1 - alike) === ending.at(-1 - alike)) alike += 1;
-    if (alike === 0 || alike < best) return;
-    best = alike;
-    found = { file, at: command.end, db };
+  let longestMatch = 0;
+  let position: DivergencePosition | null = null;
+  await scanIncrements(increments, 0, (command, file, db) => {
+    if (!isDataCommand(command)) return;
+    recent.push(fingerprintCommand(command));
+    if (recent.length > fingerprints.length) recent.shift();
+    let matchLength = 0;
+    while (matchLength < recent.length && recent.at(-1 - matchLength) === fingerprints.at(-1 - matchLength))
+      matchLength += 1;
+    if (matchLength === 0 || matchLength < longestMatch) return;
+    longestMatch = matchLength;
+    position = { file, at: command.end, db };
   });
-  return found;
+  return position;
 }
 
-function endOf(increments: readonly Increment[]): PartingPoint {
+function getEndPosition(increments: readonly AofIncrement[]): DivergencePosition {
   return { file: increments.length - 1, at: increments.at(-1)?.bytes ?? 0, db: 0 };
 }
 
 /** Tells of each command, and of the database that it is for. */
-async function scan(
-  increments: readonly Increment[],
-  first: number,
-  tell: (command: ScannedCommand, file: number, db: number) => void,
+async function scanIncrements(
+  increments: readonly AofIncrement[],
+  firstFile: number,
+  onCommand: (command: ScannedCommand, file: number, db: number) => void,
 ): Promise<void> {
   let db = 0;
-  for (const [at, increment] of increments.entries()) {
-    if (at < first) continue;
-    const command = (found: ScannedCommand) => {
-      db = found.db ?? db;
-      tell(found, at, db);
+  for (const [index, increment] of increments.entries()) {
+    if (index < firstFile) continue;
+    const command = (parsed: ScannedCommand) => {
+      db = parsed.db ?? db;
+      onCommand(parsed, index, db);
     };
-    const scanned = new AofScan({ keep: TELLING_BYTES, command });
-    for await (const chunk of await increment.read()) scanned.push(chunk);
+    const scanner = new AofScanner({ maxArgBytes: FINGERPRINT_ARG_BYTES, onCommand: command });
+    for await (const chunk of await increment.read()) scanner.push(chunk);
   }
 }

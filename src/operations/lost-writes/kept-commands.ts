@@ -1,14 +1,19 @@
 import { VedetteError } from "../../errors.ts";
 import type { CommandTable } from "../../redis/command-table.ts";
 import type { ClusterStore } from "../../runtimes/cluster-store.ts";
-import { commandsOf, forgetLostWrites, noteLostWrites, type LostWrites } from "../../runtimes/lost-writes.ts";
-import { AofScan, nameOf } from "../backup/archive/aof-format.ts";
-import { isData } from "./parting.ts";
-import { findReplayKeys, isPractice } from "./written-keys.ts";
-import { encoded } from "../../redis/replication-stream.ts";
+import {
+  getLostCommandsBlob,
+  deleteLostWritesEntry,
+  saveLostWrites,
+  type lostWritesSchema,
+} from "../../runtimes/lost-writes.ts";
+import { AofScanner, getCommandName } from "../backup/archive/aof-format.ts";
+import { isDataCommand } from "./parting.ts";
+import { findReplayKeys, isDrillWrite } from "./written-keys.ts";
+import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
 /** A write that is kept. */
-export interface KeptCommand {
+export interface StoredCommand {
   db: number;
   /** Each no longer than was asked for. */
   words: Buffer[];
@@ -16,37 +21,40 @@ export interface KeptCommand {
   time: number | null;
 }
 
-export async function assertKept(store: ClusterStore, { id }: Pick<LostWrites, "id">): Promise<void> {
-  if (await commandsOf(store, { id }).exists()) return;
+export async function assertLostWritesStored(
+  store: ClusterStore,
+  { id }: Pick<lostWritesSchema, "id">,
+): Promise<void> {
+  if (await getLostCommandsBlob(store, { id }).exists()) return;
   throw new VedetteError(`reading the lost writes ${id}: they are not kept any more`, {
     next: `if vedette status still tells of them: vedette lost-writes ${id} --forget`,
   });
 }
 
 /** Without what drills have written. @param keep of each word: bytes */
-export async function* keptCommands(
+export async function* readStoredCommands(
   store: ClusterStore,
-  entry: Pick<LostWrites, "id" | "commands">,
-  keep: number,
-): AsyncGenerator<KeptCommand> {
+  entry: Pick<lostWritesSchema, "id" | "commands">,
+  maxArgBytes: number,
+): AsyncGenerator<StoredCommand> {
   if (entry.commands === null) return;
-  await assertKept(store, entry);
-  let found: KeptCommand[] = [];
-  const scan = new AofScan({
-    keep,
-    command: (command) => {
+  await assertLostWritesStored(store, entry);
+  let parsed: StoredCommand[] = [];
+  const scan = new AofScanner({
+    maxArgBytes,
+    onCommand: (command) => {
       const { db, words, time } = command;
-      if (isData(command) && !isPractice(command))
-        found.push({ db: db ?? 0, words, time: time === null ? null : time * 1000 });
+      if (isDataCommand(command) && !isDrillWrite(command))
+        parsed.push({ db: db ?? 0, words, time: time === null ? null : time * 1000 });
     },
   });
-  for await (const chunk of commandsOf(store, entry).read()) {
+  for await (const chunk of getLostCommandsBlob(store, entry).read()) {
     scan.push(chunk);
-    yield* found;
-    found = [];
-    if (scan.damage !== null)
+    yield* parsed;
+    parsed = [];
+    if (scan.parseError !== null)
       throw new VedetteError(
-        `reading the lost writes ${entry.id}: the file is damaged after byte ${scan.whole}`,
+        `reading the lost writes ${entry.id}: the file is damaged after byte ${scan.completeBytes}`,
         {
           next: `vedette lost-writes ${entry.id} --export FILE saves the writes before the damage; --forget deletes them all`,
         },
@@ -55,22 +63,25 @@ export async function* keptCommands(
 }
 
 /** Has `scan` read `chunks`, and hands them on but for a last command that is half (its process was killed) and for what is damaged. */
-export async function* wholeCommands(chunks: AsyncIterable<Buffer>, scan: AofScan): AsyncGenerator<Buffer> {
-  const begun: Buffer[] = [];
-  let before = 0;
+export async function* filterCompleteCommands(
+  chunks: AsyncIterable<Buffer>,
+  scan: AofScanner,
+): AsyncGenerator<Buffer> {
+  const pending: Buffer[] = [];
+  let consumedBytes = 0;
   for await (const chunk of chunks) {
     scan.push(chunk);
-    const whole = Math.max(0, scan.whole - before);
-    before += chunk.length;
-    if (whole > 0) yield* [...begun.splice(0), chunk.subarray(0, whole)];
-    if (scan.damage !== null) return;
-    begun.push(chunk.subarray(whole));
+    const completeBytes = Math.max(0, scan.completeBytes - consumedBytes);
+    consumedBytes += chunk.length;
+    if (completeBytes > 0) yield* [...pending.splice(0), chunk.subarray(0, completeBytes)];
+    if (scan.parseError !== null) return;
+    pending.push(chunk.subarray(completeBytes));
   }
 }
 
 /** Commands that are run together: one write, or a transaction. */
-export interface Unit {
-  commands: KeptCommand[];
+export interface ReplayUnit {
+  commands: StoredCommand[];
   keys: string[];
   /** The names of its commands that `--apply` must not run. One such command excludes the whole unit. */
   unsupported: string[];
@@ -78,71 +89,77 @@ export interface Unit {
 }
 
 /** A transaction without an end was never done, either (aof.c, loadSingleAppendOnlyFile). */
-export async function* unitsOf(
-  commands: AsyncIterable<KeptCommand>,
+export async function* groupIntoReplayUnits(
+  commands: AsyncIterable<StoredCommand>,
   table: CommandTable,
-): AsyncGenerator<Unit> {
-  let transaction: KeptCommand[] | null = null;
+): AsyncGenerator<ReplayUnit> {
+  let transaction: StoredCommand[] | null = null;
   for await (const command of commands) {
-    const name = nameOf(command);
+    const name = getCommandName(command);
     if (name === "multi") transaction = [];
     else if (name === "exec") {
-      if (transaction !== null && transaction.length > 0) yield unitOf(transaction, table);
+      if (transaction !== null && transaction.length > 0) yield createReplayUnit(transaction, table);
       transaction = null;
-    } else if (transaction === null) yield unitOf([command], table);
+    } else if (transaction === null) yield createReplayUnit([command], table);
     else transaction.push(command);
   }
 }
 
-function unitOf(commands: KeptCommand[], table: CommandTable): Unit {
-  const found = commands.map((command) => findReplayKeys(table, command));
-  const keys = [...new Set(found.flatMap((each) => each ?? []))];
-  const unsupported = commands.filter((_, at) => found[at] === null).map(nameOf);
+function createReplayUnit(commands: StoredCommand[], table: CommandTable): ReplayUnit {
+  const keysByCommand = commands.map((command) => findReplayKeys(table, command));
+  const keys = [...new Set(keysByCommand.flatMap((each) => each ?? []))];
+  const unsupported = commands.filter((_, index) => keysByCommand[index] === null).map(getCommandName);
   const bytes = commands.flatMap(({ words }) => words).reduce((sum, { length }) => sum + length, 0);
   return { commands, keys, unsupported, bytes };
 }
 
 /** Encodes a unit in AOF format, with a `SELECT` before each command. */
-export function encodeUnit({ commands }: Unit): Buffer {
+export function encodeReplayUnit({ commands }: ReplayUnit): Buffer {
   const writes = commands.flatMap(({ db, words }) => [["SELECT", String(db)], words]);
-  return Buffer.concat((commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes).map(encoded));
+  return Buffer.concat(
+    (commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes).map(encodeRespCommand),
+  );
 }
 
 /** Keeps no more than `units` of the writes of `entry`, from when they have ended. */
-export async function keepOnly(
+export async function replaceStoredCommands(
   store: ClusterStore,
-  entry: LostWrites,
-  units: AsyncIterable<Unit>,
+  entry: lostWritesSchema,
+  units: AsyncIterable<ReplayUnit>,
 ): Promise<void> {
-  const rest = { ...entry, commands: 0, bytes: 0 };
+  const remaining = { ...entry, commands: 0, bytes: 0 };
   async function* chunks(): AsyncGenerator<Buffer> {
     for await (const unit of units) {
-      const chunk = encodeUnit(unit);
-      rest.commands += unit.commands.length;
-      rest.bytes += chunk.length;
+      const chunk = encodeReplayUnit(unit);
+      remaining.commands += unit.commands.length;
+      remaining.bytes += chunk.length;
       yield chunk;
     }
   }
-  await commandsOf(store, entry).write(chunks());
-  await (rest.commands === 0 ? forgetLostWrites(store, entry) : noteLostWrites(store, rest));
+  await getLostCommandsBlob(store, entry).write(chunks());
+  await (remaining.commands === 0 ? deleteLostWritesEntry(store, entry) : saveLostWrites(store, remaining));
 }
 
 /** One failover, and its writes as far as they are shown. */
-export interface ShownEntry {
-  entry: LostWrites;
-  commands: { time: number | null; db: number; command: string; keys: string[]; words: string[] }[];
+export interface LostWritesListing {
+  entry: lostWritesSchema;
+  commands: { time: number | null; db: number; command: string; keys: string[]; argv: string[] }[];
 }
 
 /** `vedette lost-writes --json`. */
-export function lostWritesJson(cluster: string, shown: readonly ShownEntry[], values: boolean) {
+export function toLostWritesJson(
+  cluster: string,
+  listings: readonly LostWritesListing[],
+  includeValues: boolean,
+) {
   return {
     schema: 1,
     cluster,
-    lostWrites: shown.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
+    lostWrites: listings.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
       ...entry,
-      writes: commands.map(({ words, ...command }) => ({
+      writes: commands.map(({ argv, ...command }) => ({
         ...command,
-        ...(values && { arguments: words.slice(1) }),
+        ...(includeValues && { arguments: argv.slice(1) }),
       })),
     })),
   };

@@ -1,24 +1,24 @@
 import { VedetteError } from "../../errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/client.ts";
 import type { CommandTable } from "../../redis/command-table.ts";
-import { replicationInfo } from "../../redis/info.ts";
-import { AofScan } from "../backup/archive/aof-format.ts";
-import { DIGEST, parseKeyDigest, sampleCommand } from "../backup/proof/digest.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
+import { AofScanner } from "../backup/archive/aof-format.ts";
+import { KEY_DIGEST_SCRIPT, parseKeyDigest, buildKeyDigestCommand } from "../backup/proof/digest.ts";
 import type { Context } from "../context.ts";
-import { isData, readInto, replicationOf, type Reader } from "./parting.ts";
+import { isDataCommand, scanBacklog, fetchReplicationInfo, type BacklogSource } from "./parting.ts";
 import { findAffectedKeys } from "./written-keys.ts";
 
 /** Reading a value for its digest holds a server up: bytes. */
-const LARGEST = 64 * 1024;
-const AT_ONCE = 200;
-const DEADLINE_MS = 30_000;
+const MAX_DIGEST_VALUE_BYTES = 64 * 1024;
+const BATCH_SIZE = 200;
+const QUERY_TIMEOUT_MS = 30_000;
 const ABSENT = "absent";
 
 /**
  * Returns a digest of the state that `sampleCommand` does not cover: the key's expiry time, the expiry times of hash fields, and the
  * consumer groups of a stream. It omits idle times, which change without a write.
  */
-const METADATA_DIGEST = `
+const METADATA_DIGEST_SCRIPT = `
 local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
 local parts = {cjson.encode(redis.call('PTTL', key) == -1 or redis.call('PEXPIRETIME', key))}
 if kind == 'hash' then
@@ -39,25 +39,25 @@ return redis.sha1hex(table.concat(parts))
 `;
 
 /** The size check and both digests of `statesOf` in one script. */
-const STATE = `
+const KEY_STATE_SCRIPT = `
 local size = redis.call('MEMORY', 'USAGE', KEYS[1])
 if not size then return {{'none'}} end
-if size > ${LARGEST} then return {} end
-return {(function() ${DIGEST} end)(), (function() ${METADATA_DIGEST} end)()}
+if size > ${MAX_DIGEST_VALUE_BYTES} then return {} end
+return {(function() ${KEY_DIGEST_SCRIPT} end)(), (function() ${METADATA_DIGEST_SCRIPT} end)()}
 `;
 
 /** Returns the command that reads the state of one key in the current database, for use inside a transaction. */
-export function buildStateCommand(key: Buffer): [string, ...RedisArgument[]] {
-  return ["EVAL", STATE, 1, key];
+export function buildKeyStateCommand(key: Buffer): [string, ...RedisArgument[]] {
+  return ["EVAL", KEY_STATE_SCRIPT, 1, key];
 }
 
 /** Parses the reply of `buildStateCommand` into a state as `statesOf` returns it. An error reply is unknown (null). */
-export function parseStateReply(reply: unknown): string | null {
+export function parseKeyStateReply(reply: unknown): string | null {
   return Array.isArray(reply) ? parseKeyState(reply[0], reply[1]) : null;
 }
 
 /** Whether two results of `statesOf` prove that a key is unchanged. An unknown state is not equal to any state, including itself. */
-export function isUnchanged(before: string | null | undefined, now: string | null | undefined): boolean {
+export function isKeyUnchanged(before: string | null | undefined, now: string | null | undefined): boolean {
   return typeof before === "string" && before === now;
 }
 
@@ -65,28 +65,28 @@ export function isUnchanged(before: string | null | undefined, now: string | nul
  * Returns the state of each key: a digest of its value and TTLs that is the same on every server, `absent`, or null if the state is
  * unknown (a large value, a type without a digest, an error). The connection is left in another database.
  */
-export async function statesOf(
+export async function fetchKeyStates(
   redis: RedisConnection,
   ids: readonly string[],
 ): Promise<Map<string, string | null>> {
   const states = new Map<string, string | null>();
-  for (let at = 0; at < ids.length; at += AT_ONCE) {
-    const part = ids.slice(at, at + AT_ONCE).map((id) => ({ id, ...partsOf(id) }));
-    const replies = await redis.callAll(
-      part.flatMap(({ db, key }) => [["SELECT", db] as const, ["MEMORY", "USAGE", key] as const]),
-      DEADLINE_MS,
+  for (let start = 0; start < ids.length; start += BATCH_SIZE) {
+    const batch = ids.slice(start, start + BATCH_SIZE).map((id) => ({ id, ...parseKeyId(id) }));
+    const replies = await redis.callPipelined(
+      batch.flatMap(({ db, key }) => [["SELECT", db] as const, ["MEMORY", "USAGE", key] as const]),
+      QUERY_TIMEOUT_MS,
     );
     // After a failed SELECT, the reply is about a key in another database.
-    const sizes = part.map((_, i) => (replies[2 * i] === "OK" ? replies[2 * i + 1] : undefined));
-    const small = part.filter((_, i) => typeof sizes[i] === "number" && sizes[i] <= LARGEST);
-    for (const [i, { id }] of part.entries()) states.set(id, sizes[i] === null ? ABSENT : null);
-    const digests = await redis.callAll(
+    const sizes = batch.map((_, i) => (replies[2 * i] === "OK" ? replies[2 * i + 1] : undefined));
+    const small = batch.filter((_, i) => typeof sizes[i] === "number" && sizes[i] <= MAX_DIGEST_VALUE_BYTES);
+    for (const [i, { id }] of batch.entries()) states.set(id, sizes[i] === null ? ABSENT : null);
+    const digests = await redis.callPipelined(
       small.flatMap(({ db, key }) => [
         ["SELECT", db] as const,
-        sampleCommand(key),
-        ["EVAL", METADATA_DIGEST, 1, key] as const,
+        buildKeyDigestCommand(key),
+        ["EVAL", METADATA_DIGEST_SCRIPT, 1, key] as const,
       ]),
-      DEADLINE_MS,
+      QUERY_TIMEOUT_MS,
     );
     for (const [i, { id }] of small.entries())
       states.set(id, parseKeyState(digests[3 * i + 1], digests[3 * i + 2]));
@@ -101,7 +101,7 @@ function parseKeyState(valueReply: unknown, metadataReply: unknown): string | nu
   return `${value.type} ${value.digest} ${metadataReply}`;
 }
 
-export function partsOf(id: string): { db: number; key: Buffer } {
+export function parseKeyId(id: string): { db: number; key: Buffer } {
   const colon = id.indexOf(":");
   return { db: Number(id.slice(0, colon)), key: Buffer.from(id.slice(colon + 1), "latin1") };
 }
@@ -112,24 +112,25 @@ export function partsOf(id: string): { db: number; key: Buffer } {
  * @param reader who has that history in its backlog
  * @throws when it does not reach back so far
  */
-export async function writtenSince(
+export async function findKeysWrittenSince(
   ctx: Context,
-  reader: Reader,
+  source: BacklogSource,
   offset: number,
   table: CommandTable,
 ): Promise<Set<string> | null> {
-  const { replId, masterOffset } = replicationInfo(await replicationOf(ctx, reader.node));
+  const { replId, masterOffset } = getReplicationInfo(await fetchReplicationInfo(ctx, source.node));
   let written: Set<string> | null = new Set();
-  const scan = new AofScan({
-    keep: LARGEST,
-    command: ({ db, words }) => {
-      const keys = isData({ words }) ? findAffectedKeys(table, { db: db ?? 0, words }) : [];
+  const scan = new AofScanner({
+    maxArgBytes: MAX_DIGEST_VALUE_BYTES,
+    onCommand: ({ db, words }) => {
+      const keys = isDataCommand({ words }) ? findAffectedKeys(table, { db: db ?? 0, words }) : [];
       if (keys === null) written = null;
       else for (const key of keys) written?.add(key);
     },
   });
   const until = (masterOffset ?? 0) + 1;
-  await readInto(scan, ctx, reader, { replId: replId ?? "", from: offset + 1, until });
-  if (scan.damage !== null) throw new VedetteError(`reading the backlog of ${reader.node}: ${scan.damage}`);
+  await scanBacklog(scan, ctx, source, { replId: replId ?? "", from: offset + 1, until });
+  if (scan.parseError !== null)
+    throw new VedetteError(`reading the backlog of ${source.node}: ${scan.parseError}`);
   return written;
 }

@@ -4,28 +4,39 @@ import { VedetteError } from "../../errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/client.ts";
 import { readCommandTable } from "../../redis/command-table.ts";
 import {
-  forgetLostWrites,
-  readKeyStates,
-  type KeyStates,
-  type LostWrites,
+  deleteLostWritesEntry,
+  readKeyDigests,
+  type KeyDigests,
+  type lostWritesSchema,
 } from "../../runtimes/lost-writes.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { underLease, withNode, tellHistory, type Context } from "../context.ts";
+import { withLease, withNode, appendHistory, type Context } from "../context.ts";
 import { requireMaster } from "../look.ts";
-import type { Verb } from "../verb.ts";
-import { buildStateCommand, isUnchanged, parseStateReply, partsOf, statesOf } from "./key-states.ts";
-import { keptCommands, keepOnly, unitsOf, type Unit } from "./kept-commands.ts";
+import type { Operation } from "../verb.ts";
+import {
+  buildKeyStateCommand,
+  isKeyUnchanged,
+  parseKeyStateReply,
+  parseKeyId,
+  fetchKeyStates,
+} from "./key-states.ts";
+import {
+  readStoredCommands,
+  replaceStoredCommands,
+  groupIntoReplayUnits,
+  type ReplayUnit,
+} from "./kept-commands.ts";
 
 /** The server does them without a break: commands, and bytes of their words. */
-const MOST_AT_ONCE = 5_000;
-const MOST_BYTES = 64 * 1024 * 1024;
+const MAX_BATCH_UNITS = 5_000;
+const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 /** The number of keys whose digests one transaction may compute. Each can block the server for a few milliseconds. */
-const MAX_DIGESTS = 100;
-const DEADLINE_MS = 120_000;
+const MAX_DIGESTS_PER_TRANSACTION = 100;
+const REPLAY_TIMEOUT_MS = 120_000;
 
-const DOING = "putting lost writes back";
+const REPLAY_ACTION = "putting lost writes back";
 
-export interface PutBack {
+export interface ReplayResult {
   /** Writes that were, or would be, put back. */
   back: number;
   /** Those that stay where they are. */
@@ -36,78 +47,85 @@ export interface PutBack {
   unsupported: string[];
 }
 
-type PutBackOf = readonly [LostWrites, PutBack];
-interface PutBackPlan {
+type EntryReplayResult = readonly [lostWritesSchema, ReplayResult];
+interface ReplayPlan {
   master: NodeId;
-  found: PutBackOf[];
+  found: EntryReplayResult[];
 }
 
 /** Of what the failovers `entries` have dropped. */
-export const putBackVerb: Verb<
-  { entries: readonly LostWrites[] },
-  PutBackPlan,
-  { done: readonly PutBackOf[] }
+export const replayLostWritesOperation: Operation<
+  { entries: readonly lostWritesSchema[] },
+  ReplayPlan,
+  { results: readonly EntryReplayResult[] }
 > = {
   propose: async (ctx, { entries }) => {
-    const { id: master } = await requireMaster(ctx, DOING);
-    const found = await ofEach(entries, async (entry) => beforePutBack(ctx, master, entry));
-    const text = `Put ${backIn(found)} writes back, through ${master}?`;
-    return { plan: { master, found }, question: backIn(found) === 0 ? null : { text, answer: "yes" } };
+    const { id: master } = await requireMaster(ctx, REPLAY_ACTION);
+    const previews = await processInOrder(entries, async (entry) => previewReplay(ctx, master, entry));
+    const text = `Put ${countReplayedWrites(previews)} writes back, through ${master}?`;
+    return {
+      plan: { master, found: previews },
+      question: countReplayedWrites(previews) === 0 ? null : { text, answer: "yes" },
+    };
   },
   run: async (ctx, { entries }, { master, found }) => {
-    if (backIn(found) === 0) return { done: found };
-    return underLease(ctx, "lost-writes", "change", async () => {
-      const done = await ofEach(entries, async (entry) => putBack(ctx, master, entry));
-      const cause = `${backIn(done)} lost writes were put back`;
-      await tellHistory(ctx, { kind: "lost-writes", node: master, cause, by: "vedette lost-writes" });
-      return { done };
+    if (countReplayedWrites(found) === 0) return { results: found };
+    return withLease(ctx, "lost-writes", "change", async () => {
+      const results = await processInOrder(entries, async (entry) => replayEntry(ctx, master, entry));
+      const cause = `${countReplayedWrites(results)} lost writes were put back`;
+      await appendHistory(ctx, { kind: "lost-writes", node: master, cause, by: "vedette lost-writes" });
+      return { results };
     });
   },
-  answer: ({ done }) => ({
-    applied: done.map(([{ id }, { back, left, changed }]) => ({ id, back, left, changed })),
+  toJson: ({ results }) => ({
+    applied: results.map(([{ id }, { back, left, changed }]) => ({ id, back, left, changed })),
   }),
 };
 
-export function backIn(all: readonly PutBackOf[]): number {
-  return all.reduce((sum, [, { back }]) => sum + back, 0);
+export function countReplayedWrites(results: readonly EntryReplayResult[]): number {
+  return results.reduce((sum, [, { back }]) => sum + back, 0);
 }
 
 /** One after the other: a later failover's writes come after an earlier one's. */
-async function ofEach(
-  entries: readonly LostWrites[],
-  work: (entry: LostWrites) => Promise<PutBack>,
-): Promise<PutBackOf[]> {
-  const results: PutBackOf[] = [];
+async function processInOrder(
+  entries: readonly lostWritesSchema[],
+  work: (entry: lostWritesSchema) => Promise<ReplayResult>,
+): Promise<EntryReplayResult[]> {
+  const results: EntryReplayResult[] = [];
   for (const entry of entries) results.push([entry, await work(entry)]);
   return results;
 }
 
 /** Deletes what is kept of the failovers `entries`. */
-export const forgetVerb: Verb<
-  { entries: readonly Pick<LostWrites, "id" | "commands">[] },
+export const deleteLostWritesOperation: Operation<
+  { entries: readonly Pick<lostWritesSchema, "id" | "commands">[] },
   { count: number },
   { forgotten: string[]; count: number }
 > = {
   propose: async (_, { entries }) => {
     const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
-    const what = count === 0 ? "all that is kept" : `the ${count} kept writes`;
-    const text = `Delete ${what} of ${entries.length} failovers for good?`;
+    const subject = count === 0 ? "all that is kept" : `the ${count} kept writes`;
+    const text = `Delete ${subject} of ${entries.length} failovers for good?`;
     return { plan: { count }, question: entries.length === 0 ? null : { text, answer: "yes" } };
   },
   run: async ({ runtime }, { entries }, { count }) => {
-    for (const entry of entries) await forgetLostWrites(runtime.store, entry);
+    for (const entry of entries) await deleteLostWritesEntry(runtime.store, entry);
     return { forgotten: entries.map(({ id }) => id), count };
   },
 };
 
 /** A preview of what `putBack` would do now. */
-async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): Promise<PutBack> {
+async function previewReplay(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
   return withNode(ctx, master, async (redis) => {
-    const known = await readKeyStates(ctx.runtime.store, entry);
-    const now = await statesOf(redis, Object.keys(known));
-    const isChanged = (key: string) => !isUnchanged(known[key], now.get(key));
-    const leave = async (units: AsyncIterable<Unit>) => finished(Readable.from(units).resume());
-    return sortOut(ctx, entry, redis, { isChanged, todo: async () => [], leave });
+    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
+    const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
+    const isChanged = (key: string) => !isKeyUnchanged(recordedStates[key], currentStates.get(key));
+    const drain = async (units: AsyncIterable<ReplayUnit>) => finished(Readable.from(units).resume());
+    return replayOrSkipUnits(ctx, entry, redis, {
+      isChanged,
+      applyBatch: async () => [],
+      consumeSkipped: drain,
+    });
   });
 }
 
@@ -115,74 +133,83 @@ async function beforePutBack(ctx: Context, master: NodeId, entry: LostWrites): P
  * Does the kept writes whose keys nobody has written to since the failover, in their order. The others stay kept. Should it end
  * half way, the next time finds the keys changed that it has done.
  */
-async function putBack(ctx: Context, master: NodeId, entry: LostWrites): Promise<PutBack> {
+async function replayEntry(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
   const { store } = ctx.runtime;
   return withNode(ctx, master, async (redis) => {
-    const keys = new KeysAsTheyWere(redis, await readKeyStates(store, entry));
-    return sortOut(ctx, entry, redis, {
-      isChanged: (key) => keys.isChanged(key),
-      todo: async (units, isLast) => (isLast ? keys.write(units, []) : keys.writeAndRecordStates(units)),
-      leave: async (units) => keepOnly(store, entry, units),
+    const writer = new GuardedReplayWriter(redis, await readKeyDigests(store, entry));
+    return replayOrSkipUnits(ctx, entry, redis, {
+      isChanged: (key) => writer.isChanged(key),
+      applyBatch: async (units, isLast) =>
+        isLast ? writer.write(units, []) : writer.writeAndRecordStates(units),
+      consumeSkipped: async (units) => replaceStoredCommands(store, entry, units),
     });
   });
 }
 
-interface Handling {
+interface ReplayHandlers {
   isChanged: (key: string) => boolean;
   /** Returns those that could not be done after all. */
-  todo: (units: readonly Unit[], isLast: boolean) => Promise<readonly Unit[]>;
+  applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly ReplayUnit[]>;
   /** Reads those that stay to their end: the others are done meanwhile. */
-  leave: (units: AsyncIterable<Unit>) => Promise<void>;
+  consumeSkipped: (units: AsyncIterable<ReplayUnit>) => Promise<void>;
 }
 
-async function sortOut(
+async function replayOrSkipUnits(
   { runtime, topology }: Context,
-  entry: LostWrites,
+  entry: lostWritesSchema,
   redis: RedisConnection,
-  { isChanged, todo, leave }: Handling,
-): Promise<PutBack> {
-  const left: Unit[] = [];
-  let back = 0;
-  let batch: Unit[] = [];
-  const keep = (unit: Unit) => {
-    left.push({
+  { isChanged, applyBatch, consumeSkipped }: ReplayHandlers,
+): Promise<ReplayResult> {
+  const skipped: ReplayUnit[] = [];
+  let replayed = 0;
+  let batch: ReplayUnit[] = [];
+  const markSkipped = (unit: ReplayUnit) => {
+    skipped.push({
       ...unit,
       commands: unit.commands.map((each) => ({ ...each, words: each.words.slice(0, 1) })),
     });
     return unit;
   };
   const flush = async (isLast: boolean) => {
-    const undone = await todo(batch, isLast);
-    back += commandsIn(batch) - commandsIn(undone);
+    const notApplied = await applyBatch(batch, isLast);
+    replayed += countCommands(batch) - countCommands(notApplied);
     batch = [];
-    return undone.map(keep);
+    return notApplied.map(markSkipped);
   };
   const table = await readCommandTable(redis, topology.redis.nodes[0].directives);
-  async function* staying(): AsyncGenerator<Unit> {
-    for await (const unit of unitsOf(keptCommands(runtime.store, entry, Infinity), table)) {
-      if (batch.length >= MOST_AT_ONCE || bytesIn(batch) >= MOST_BYTES) yield* await flush(false);
-      if (unit.unsupported.length > 0 || unit.keys.some(isChanged)) yield keep(unit);
+  async function* yieldSkippedUnits(): AsyncGenerator<ReplayUnit> {
+    for await (const unit of groupIntoReplayUnits(
+      readStoredCommands(runtime.store, entry, Infinity),
+      table,
+    )) {
+      if (batch.length >= MAX_BATCH_UNITS || countBytes(batch) >= MAX_BATCH_BYTES) yield* await flush(false);
+      if (unit.unsupported.length > 0 || unit.keys.some(isChanged)) yield markSkipped(unit);
       else batch.push(unit);
     }
     if (batch.length > 0) yield* await flush(true);
   }
-  await leave(staying());
-  const unsupported = new Set(left.flatMap((unit) => unit.unsupported));
-  const changed = new Set(left.flatMap(({ keys }) => keys.filter(isChanged)));
-  return { back, left: commandsIn(left), changed: [...changed], unsupported: [...unsupported] };
+  await consumeSkipped(yieldSkippedUnits());
+  const unsupported = new Set(skipped.flatMap((unit) => unit.unsupported));
+  const changed = new Set(skipped.flatMap(({ keys }) => keys.filter(isChanged)));
+  return {
+    back: replayed,
+    left: countCommands(skipped),
+    changed: [...changed],
+    unsupported: [...unsupported],
+  };
 }
 
 /** Writes only to keys that are as they were when the lost writes were set aside, or as it has left them itself. */
-class KeysAsTheyWere {
+class GuardedReplayWriter {
   private readonly states: Map<string, string | null>;
   private readonly changed: Set<string>;
 
   constructor(
     private readonly redis: RedisConnection,
-    known: KeyStates,
+    recordedStates: KeyDigests,
   ) {
-    this.states = new Map(Object.entries(known));
-    this.changed = new Set(Object.keys(known).filter((key) => known[key] === null));
+    this.states = new Map(Object.entries(recordedStates));
+    this.changed = new Set(Object.keys(recordedStates).filter((key) => recordedStates[key] === null));
   }
 
   isChanged(key: string): boolean {
@@ -190,13 +217,13 @@ class KeysAsTheyWere {
   }
 
   /** As `write`, for a batch that is followed by another one. Uses several transactions to limit how long each blocks the server. */
-  async writeAndRecordStates(units: readonly Unit[]): Promise<readonly Unit[]> {
+  async writeAndRecordStates(units: readonly ReplayUnit[]): Promise<readonly ReplayUnit[]> {
     // A denied or renamed EVAL would abort the transaction.
-    const [reply] = await this.redis.callAll([["EVAL", "return 1", 0]], DEADLINE_MS);
+    const [reply] = await this.redis.callPipelined([["EVAL", "return 1", 0]], REPLAY_TIMEOUT_MS);
     if (reply !== 1) return this.write(units, []);
-    const skipped: Unit[] = [];
-    for (const group of groupByKeyCount(units, MAX_DIGESTS))
-      skipped.push(...(await this.write(group.units, [...group.keys].slice(0, MAX_DIGESTS))));
+    const skipped: ReplayUnit[] = [];
+    for (const group of groupByKeyCount(units, MAX_DIGESTS_PER_TRANSACTION))
+      skipped.push(...(await this.write(group.units, [...group.keys].slice(0, MAX_DIGESTS_PER_TRANSACTION))));
     return skipped;
   }
 
@@ -206,44 +233,53 @@ class KeysAsTheyWere {
    * @param recorded the keys whose new state is read inside the transaction; the state of the other written keys becomes unknown.
    *   A read after `EXEC` could include a client's write, and a later batch would then overwrite that write.
    */
-  async write(units: readonly Unit[], recorded: readonly string[]): Promise<readonly Unit[]> {
+  async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<readonly ReplayUnit[]> {
     const { redis } = this;
     const keys = [...new Set(units.flatMap((unit) => unit.keys))];
-    const watch = keys.map(partsOf).flatMap(({ db, key }): [string, ...RedisArgument[]][] => [
+    const watchCommands = keys.map(parseKeyId).flatMap(({ db, key }): [string, ...RedisArgument[]][] => [
       ["SELECT", db],
       ["WATCH", key],
     ]);
-    await redis.callAll(watch, DEADLINE_MS);
-    const now = await statesOf(redis, keys);
-    for (const key of keys) if (!isUnchanged(this.states.get(key), now.get(key))) this.changed.add(key);
-    const isLost = (unit: Unit) => unit.keys.some((key) => this.changed.has(key));
-    const todo = units.filter((unit) => !isLost(unit));
-    const commands = todo
+    await redis.callPipelined(watchCommands, REPLAY_TIMEOUT_MS);
+    const currentStates = await fetchKeyStates(redis, keys);
+    for (const key of keys)
+      if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.changed.add(key);
+    const hasChangedKey = (unit: ReplayUnit) => unit.keys.some((key) => this.changed.has(key));
+    const applicable = units.filter((unit) => !hasChangedKey(unit));
+    const commands = applicable
       .flatMap((unit) => unit.commands)
       .flatMap(({ db, words: [name, ...args] }): [string, ...RedisArgument[]][] => [
         ["SELECT", db],
         [name?.toString("latin1") ?? "", ...args],
       ]);
-    const written = new Set(todo.flatMap((unit) => unit.keys));
-    const read = recorded.filter((key) => written.has(key));
-    const reads = read
-      .map(partsOf)
-      .flatMap(({ db, key }) => [["SELECT", db] as const, buildStateCommand(key)]);
-    const replies = await redis.callAll([["MULTI"], ...commands, ...reads, ["EXEC"]], DEADLINE_MS);
-    const answer = replies.at(-1);
-    if (answer === null) return this.write(units, recorded); // a client wrote to a watched key; compare again
-    const stateReplies: unknown[] = Array.isArray(answer) ? answer.splice(commands.length) : [];
-    const failed = Array.isArray(answer) ? answer.find((each) => each instanceof Error) : answer;
-    if (failed !== undefined) throw new VedetteError(DOING, { cause: failed, next: "vedette lost-writes" });
+    const written = new Set(applicable.flatMap((unit) => unit.keys));
+    const keysToRead = keysToRecord.filter((key) => written.has(key));
+    const readCommands = keysToRead
+      .map(parseKeyId)
+      .flatMap(({ db, key }) => [["SELECT", db] as const, buildKeyStateCommand(key)]);
+    const replies = await redis.callPipelined(
+      [["MULTI"], ...commands, ...readCommands, ["EXEC"]],
+      REPLAY_TIMEOUT_MS,
+    );
+    const execReply = replies.at(-1);
+    if (execReply === null) return this.write(units, keysToRecord); // a client wrote to a watched key; compare again
+    const stateReplies: unknown[] = Array.isArray(execReply) ? execReply.splice(commands.length) : [];
+    const failed = Array.isArray(execReply) ? execReply.find((each) => each instanceof Error) : execReply;
+    if (failed !== undefined)
+      throw new VedetteError(REPLAY_ACTION, { cause: failed, next: "vedette lost-writes" });
     for (const key of written) this.states.set(key, null);
-    for (const [i, key] of read.entries()) this.states.set(key, parseStateReply(stateReplies[2 * i + 1]));
-    return units.filter(isLost);
+    for (const [i, key] of keysToRead.entries())
+      this.states.set(key, parseKeyStateReply(stateReplies[2 * i + 1]));
+    return units.filter(hasChangedKey);
   }
 }
 
 /** Splits units, in order, into groups with at most `maxKeys` distinct keys. A unit with more keys forms its own group. */
-function groupByKeyCount(units: readonly Unit[], maxKeys: number): { units: Unit[]; keys: Set<string> }[] {
-  const groups: { units: Unit[]; keys: Set<string> }[] = [];
+function groupByKeyCount(
+  units: readonly ReplayUnit[],
+  maxKeys: number,
+): { units: ReplayUnit[]; keys: Set<string> }[] {
+  const groups: { units: ReplayUnit[]; keys: Set<string> }[] = [];
   for (const unit of units) {
     const last = groups.at(-1);
     if (
@@ -259,10 +295,10 @@ function groupByKeyCount(units: readonly Unit[], maxKeys: number): { units: Unit
   return groups;
 }
 
-function commandsIn(units: readonly Unit[]): number {
+function countCommands(units: readonly ReplayUnit[]): number {
   return units.reduce((sum, { commands }) => sum + commands.length, 0);
 }
 
-function bytesIn(units: readonly Unit[]): number {
+function countBytes(units: readonly ReplayUnit[]): number {
   return units.reduce((sum, { bytes }) => sum + bytes, 0);
 }

@@ -1,20 +1,26 @@
-import type { RedisSeen, Snapshot } from "../../cluster/snapshot.ts";
-import { isSought, isTold, readPartings, streamOf, type Parting } from "../../runtimes/lost-writes.ts";
-import { heldDir, type DataFile } from "../../runtimes/node-data.ts";
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import {
+  isDivergenceSearchPending,
+  isDivergenceHandled,
+  readDivergencePoints,
+  getSavedStreamBlob,
+  type DivergencePoint,
+} from "../../runtimes/lost-writes.ts";
+import { getPinnedFilesDir, type DataFile } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 
 /** The remains of a node's last writes as master. */
-export interface Remains {
+export interface UnreplicatedTail {
   node: RedisNode;
-  parting: Parting;
+  divergence: DivergencePoint;
   /** Its append-only files as they were, under their own names; `held` are the names of all that is to be released with them. */
   files: readonly DataFile[];
-  held: readonly string[];
+  preservedNames: readonly string[];
   /** `EPOCH.` before the names of `files`, as they are held. */
   prefix: string;
   /** False: it went on where it was, in the history of its successor, and had nothing of its own. */
-  copied: boolean;
+  didFullResync: boolean;
 }
 
 /**
@@ -22,69 +28,97 @@ export interface Remains {
  * the name of its history as the second one (replicationCacheMasterUsingMyself), one that copies forgets it
  * (replicationAttachToNewMaster).
  */
-export function hasCopied(parting: Parting, seen: RedisSeen | undefined): boolean | null {
-  if (parting.copied !== null) return parting.copied;
-  if (seen?.role !== "replica" || seen.link !== "up" || !seen.replId2) return null;
-  return parting.replId === null ? /^0+$/.test(seen.replId2) : seen.replId2 !== parting.replId;
+export function hasFullyResynced(
+  divergence: DivergencePoint,
+  status: RedisStatus | undefined,
+): boolean | null {
+  if (divergence.copied !== null) return divergence.copied;
+  if (status?.role !== "replica" || status.link !== "up" || !status.replId2) return null;
+  return divergence.replId === null ? /^0+$/.test(status.replId2) : status.replId2 !== divergence.replId;
 }
 
 /** Of all nodes that can be asked and have come so far that nothing more is added to it. */
-export async function findRemains(ctx: Context, snapshot: Snapshot): Promise<Remains[]> {
-  const partings = await readPartings(ctx.runtime.store);
-  const found: Remains[] = [];
+export async function findUnreplicatedTails(ctx: Context, snapshot: Snapshot): Promise<UnreplicatedTail[]> {
+  const divergences = await readDivergencePoints(ctx.runtime.store);
+  const tails: UnreplicatedTail[] = [];
   for (const node of ctx.topology.redis.nodes) {
-    const seen = snapshot.nodes.find((each) => each.node === node.id);
-    if (seen?.state !== "up") continue;
-    const own = partings.filter(({ from, to }) => from === node.id || to === node.id);
-    const groups = byEpoch(await ctx.runtime.data.list(node.id, heldDir("lost-writes")));
-    const takenBy = new Map<Parting, number[]>();
-    for (const epoch of groups.keys()) {
+    const status = snapshot.nodes.find((each) => each.node === node.id);
+    if (status?.state !== "up") continue;
+    const nodeDivergences = divergences.filter(({ from, to }) => from === node.id || to === node.id);
+    const filesByEpoch = groupFilesByEpoch(
+      await ctx.runtime.data.list(node.id, getPinnedFilesDir("lost-writes")),
+    );
+    const epochsByDivergence = new Map<DivergencePoint, number[]>();
+    for (const epoch of filesByEpoch.keys()) {
       // The one that was held while its failover was under way has the epoch before it.
-      const left = own.findLast((each) => each.from === node.id && each.epoch <= epoch + 1);
-      const parting = left ?? unknownParting(ctx, snapshot, node);
-      takenBy.set(parting, [...(takenBy.get(parting) ?? []), epoch]);
+      const matching = nodeDivergences.findLast((each) => each.from === node.id && each.epoch <= epoch + 1);
+      const divergence = matching ?? createUnknownDivergence(ctx, snapshot, node);
+      epochsByDivergence.set(divergence, [...(epochsByDivergence.get(divergence) ?? []), epoch]);
     }
-    for (const parting of own)
-      if (parting.from === node.id && !takenBy.has(parting) && (await leavesMemory(ctx, node, parting)))
-        takenBy.set(parting, []);
-    for (const [parting, epochs] of takenBy) {
-      if (own.includes(parting) && isSought(parting, ctx.clock.now())) continue;
-      const isLast = parting === own.at(-1) || !own.includes(parting);
+    for (const divergence of nodeDivergences)
+      if (
+        divergence.from === node.id &&
+        !epochsByDivergence.has(divergence) &&
+        (await hasUnreportedMemoryWrites(ctx, node, divergence))
+      )
+        epochsByDivergence.set(divergence, []);
+    for (const [divergence, epochs] of epochsByDivergence) {
+      if (nodeDivergences.includes(divergence) && isDivergenceSearchPending(divergence, ctx.clock.now()))
+        continue;
+      const isLast = divergence === nodeDivergences.at(-1) || !nodeDivergences.includes(divergence);
       // A node that was promoted again has followed in between, though nobody may have looked then.
-      const copied = hasCopied(parting, isLast ? seen : undefined) ?? (isLast ? null : true);
-      if (copied === null) continue;
+      const didFullResync =
+        hasFullyResynced(divergence, isLast ? status : undefined) ?? (isLast ? null : true);
+      if (didFullResync === null) continue;
       // A node that was ended before it followed was held twice: with the same files. The manifest is set aside last.
-      const isWhole = (epoch: number) => groups.get(epoch)?.some(({ name }) => name.endsWith(".manifest"));
-      const first = epochs.toSorted((a, b) => a - b).find(isWhole);
+      const isComplete = (epoch: number) =>
+        filesByEpoch.get(epoch)?.some(({ name }) => name.endsWith(".manifest"));
+      const first = epochs.toSorted((a, b) => a - b).find(isComplete);
       if (first === undefined && epochs.length > 0) continue;
-      const held = epochs.flatMap((epoch) => (groups.get(epoch) ?? []).map(({ held: name }) => name));
-      found.push({ node, parting, files: groups.get(first ?? -1) ?? [], held, prefix: `${first}.`, copied });
+      const preservedNames = epochs.flatMap((epoch) =>
+        (filesByEpoch.get(epoch) ?? []).map(({ storedName: name }) => name),
+      );
+      tails.push({
+        node,
+        divergence,
+        files: filesByEpoch.get(first ?? -1) ?? [],
+        preservedNames,
+        prefix: `${first}.`,
+        didFullResync,
+      });
     }
   }
-  return found;
+  return tails;
 }
 
-async function leavesMemory(
+async function hasUnreportedMemoryWrites(
   { runtime: { store } }: Context,
   node: RedisNode,
-  parting: Parting,
+  divergence: DivergencePoint,
 ): Promise<boolean> {
-  if (await isTold(store, parting)) return false;
-  return (await streamOf(store, parting).exists()) || (!node.appendOnly && parting.gone > 0);
+  if (await isDivergenceHandled(store, divergence)) return false;
+  return (await getSavedStreamBlob(store, divergence).exists()) || (!node.appendOnly && divergence.gone > 0);
 }
 
-function byEpoch(files: readonly DataFile[]): Map<number, (DataFile & { held: string })[]> {
-  const groups = new Map<number, (DataFile & { held: string })[]>();
+function groupFilesByEpoch(files: readonly DataFile[]): Map<number, (DataFile & { storedName: string })[]> {
+  const groups = new Map<number, (DataFile & { storedName: string })[]>();
   for (const file of files) {
     const [, epoch, name] = /^(\d+)\.(.+)$/.exec(file.name) ?? [];
     if (epoch === undefined || name === undefined) continue;
-    groups.set(Number(epoch), [...(groups.get(Number(epoch)) ?? []), { ...file, name, held: file.name }]);
+    groups.set(Number(epoch), [
+      ...(groups.get(Number(epoch)) ?? []),
+      { ...file, name, storedName: file.name },
+    ]);
   }
   return groups;
 }
 
 /** Nobody was there to note where the histories parted. */
-function unknownParting({ clock }: Context, { epoch, master }: Snapshot, { id }: RedisNode): Parting {
+function createUnknownDivergence(
+  { clock }: Context,
+  { epoch, master }: Snapshot,
+  { id }: RedisNode,
+): DivergencePoint {
   const unknown = { offset: -1, place: null, around: null, ending: [], db: null };
   return {
     epoch: epoch ?? 0,

@@ -1,14 +1,14 @@
-import { until } from "../../clock.ts";
+import { pollUntil } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
-import { replicationInfo } from "../../redis/info.ts";
-import { encoded, type HistoryPart } from "../../redis/replication-stream.ts";
-import { readPartings, streamOf } from "../../runtimes/lost-writes.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
+import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
+import { readDivergencePoints, getSavedStreamBlob } from "../../runtimes/lost-writes.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
-import { number, readBacklog, replicationOf } from "./parting.ts";
+import { getReplicationNumber, readBacklog, fetchReplicationInfo } from "./parting.ts";
 
 /** The node takes no writes meanwhile, and whoever reads there reads what is old: ms. */
-const DEADLINE_MS = 2_000;
+const BACKLOG_SAVE_TIMEOUT_MS = 2_000;
 
 /**
  * Sets aside what a master without an append-only file has taken and its successor never got: its backlog has it until it follows.
@@ -16,40 +16,55 @@ const DEADLINE_MS = 2_000;
  *
  * @throws when nobody can tell where the histories part, or the backlog does not reach back so far
  */
-export async function takeFromMemory(ctx: Context, node: RedisNode): Promise<void> {
+export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Promise<void> {
   const { clock, runtime } = ctx;
-  const noted = async () => (await readPartings(runtime.store)).findLast(({ from }) => from === node.id);
-  const parting = await until(noted, { deadlineMs: DEADLINE_MS, clock });
-  if (parting === null)
+  const findDivergence = async () =>
+    (await readDivergencePoints(runtime.store)).findLast(({ from }) => from === node.id);
+  const divergence = await pollUntil(findDivergence, { timeoutMs: BACKLOG_SAVE_TIMEOUT_MS, clock });
+  if (divergence === null)
     throw new VedetteError(`reading the last writes of ${node.id}: nobody noted where its successor left it`);
-  const info = await replicationOf(ctx, node.id);
-  const replId = replicationInfo(info).replId ?? "";
-  const part = { replId, from: parting.offset + 1, until: number(info, "master_repl_offset") + 1 };
-  if (part.until <= part.from) return;
-  const missing = number(info, "repl_backlog_first_byte_offset") - part.from;
-  if (missing > 0)
+  const info = await fetchReplicationInfo(ctx, node.id);
+  const replId = getReplicationInfo(info).replId ?? "";
+  const range = {
+    replId,
+    from: divergence.offset + 1,
+    until: getReplicationNumber(info, "master_repl_offset") + 1,
+  };
+  if (range.until <= range.from) return;
+  const missingBytes = getReplicationNumber(info, "repl_backlog_first_byte_offset") - range.from;
+  if (missingBytes > 0)
     throw new VedetteError(
-      `reading the last writes of ${node.id}: its backlog begins ${missing} bytes after the first of them`,
+      `reading the last writes of ${node.id}: its backlog begins ${missingBytes} bytes after the first of them`,
       { next: "a larger repl-backlog-size keeps more" },
     );
-  const commands = taken(ctx, node, part, parting.db ?? (await onlyDatabase(ctx, node)));
-  await streamOf(runtime.store, parting).write(commands, { synced: false }); // its clients wait
+  const commands = readBacklogWithinLimits(
+    ctx,
+    node,
+    range,
+    divergence.db ?? (await findFirstUsedDatabase(ctx, node)),
+  );
+  await getSavedStreamBlob(runtime.store, divergence).write(commands, { synced: false }); // its clients wait
 }
 
-async function* taken(ctx: Context, node: RedisNode, part: HistoryPart, db: number): AsyncGenerator<Buffer> {
+async function* readBacklogWithinLimits(
+  ctx: Context,
+  node: RedisNode,
+  range: ReplicationRange,
+  db: number,
+): AsyncGenerator<Buffer> {
   const { clock, topology } = ctx;
-  const end = clock.monotonic() + DEADLINE_MS;
+  const deadline = clock.monotonic() + BACKLOG_SAVE_TIMEOUT_MS;
   let bytes = 0;
-  yield encoded(["SELECT", String(db)]);
-  for await (const chunk of readBacklog(ctx, node.id, part, DEADLINE_MS)) {
+  yield encodeRespCommand(["SELECT", String(db)]);
+  for await (const chunk of readBacklog(ctx, node.id, range, BACKLOG_SAVE_TIMEOUT_MS)) {
     yield chunk;
     bytes += chunk.length;
-    if (bytes > topology.lostWrites.maxBytes || clock.monotonic() > end) return;
+    if (bytes > topology.lostWrites.maxBytes || clock.monotonic() > deadline) return;
   }
 }
 
 /** A history names a database when another one is written to: where there is one alone, that was long ago. */
-async function onlyDatabase(ctx: Context, node: RedisNode): Promise<number> {
+async function findFirstUsedDatabase(ctx: Context, node: RedisNode): Promise<number> {
   const text = String(await withNode(ctx, node, (redis) => redis.call("INFO", "keyspace")));
   return Number(/^db(\d+):/m.exec(text)?.[1] ?? 0);
 }

@@ -1,9 +1,9 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { Around } from "../../runtimes/lost-writes.ts";
+import type { CheckpointRange } from "../../runtimes/lost-writes.ts";
 import type { NodeId } from "../../topology/model.ts";
 
 /** How far a master was at one moment: the same place in its replication stream and in its append-only files. */
-export interface Mark {
+export interface OffsetCheckpoint {
   /** Wall clock ms. */
   at: number;
   /** The last byte of the stream. */
@@ -15,59 +15,74 @@ export interface Mark {
 }
 
 /** Marks of one master, oldest first: among them is one that every replica has passed. */
-export interface Trail {
+export interface CheckpointLog {
   master: NodeId;
   replId: string;
-  marks: Mark[];
+  checkpoints: OffsetCheckpoint[];
 }
 
 /** Replicas may be away for hours; then older marks lie further and further apart. */
-const MOST_MARKS = 400;
+const MAX_CHECKPOINTS = 400;
 
 /** The trail with what a look adds: a new one when another node is master, or the same with another history. */
-export function withLook(trail: Trail | null, { master, nodes, observedAt }: Snapshot): Trail | null {
-  const seen = nodes.find(({ node }) => node === master?.node);
-  if (seen?.state !== "up" || seen.role !== "master" || seen.offset === null || seen.replId === null)
-    return trail;
-  const { appended = null, changed = null } = seen.persistence ?? {};
-  const mark = { at: observedAt, offset: seen.offset, appended, changed };
-  const isSame = trail !== null && trail.master === seen.node && trail.replId === seen.replId;
-  const marks = [...(isSame ? trail.marks : []), mark];
-  const replicas = nodes.filter(({ node }) => node !== seen.node);
+export function appendCheckpoint(
+  log: CheckpointLog | null,
+  { master, nodes, observedAt }: Snapshot,
+): CheckpointLog | null {
+  const status = nodes.find(({ node }) => node === master?.node);
+  if (status?.state !== "up" || status.role !== "master" || status.offset === null || status.replId === null)
+    return log;
+  const { appended = null, changed = null } = status.persistence ?? {};
+  const checkpoint = { at: observedAt, offset: status.offset, appended, changed };
+  const isSameHistory = log !== null && log.master === status.node && log.replId === status.replId;
+  const checkpoints = [...(isSameHistory ? log.checkpoints : []), checkpoint];
+  const replicas = nodes.filter(({ node }) => node !== status.node);
   // A replica that has no link now may be promoted with what it had when that broke.
-  const linked = replicas.every(({ link, offset }) => link === "up" && offset !== null);
-  const passed = linked ? Math.min(seen.offset, ...replicas.map(({ offset }) => offset ?? 0)) : -1;
-  const first = Math.max(
+  const areAllLinked = replicas.every(({ link, offset }) => link === "up" && offset !== null);
+  const minReplicaOffset = areAllLinked
+    ? Math.min(status.offset, ...replicas.map(({ offset }) => offset ?? 0))
+    : -1;
+  const firstIndex = Math.max(
     0,
-    marks.findLastIndex(({ offset }) => offset <= passed),
+    checkpoints.findLastIndex(({ offset }) => offset <= minReplicaOffset),
   );
-  return { master: seen.node, replId: seen.replId, marks: thinned(marks.slice(first)) };
+  return {
+    master: status.node,
+    replId: status.replId,
+    checkpoints: thinCheckpoints(checkpoints.slice(firstIndex)),
+  };
 }
 
 /** No more than this is read to find the last commands that two histories have in common: bytes. */
-const ENDING_BYTES = 4 * 1024 * 1024;
+const MAX_ENDING_SCAN_BYTES = 4 * 1024 * 1024;
 
 /**
  * The part to read of a backlog that begins at `first` to know the last commands until `offset`, and the last mark in it. Without one it is
  * read from its beginning: a node that has copied all data since has the stream from then on, and that begins with a whole command.
  */
-export function commonPart(
-  marks: readonly Mark[],
-  first: number,
+export function selectBacklogRange(
+  checkpoints: readonly OffsetCheckpoint[],
+  firstOffset: number,
   offset: number,
-): { last: Mark | null; from: number } {
-  const passed = marks.filter((mark) => mark.offset <= offset && mark.offset >= first - 1);
-  const last = passed.at(-1) ?? null;
-  const start = passed.find((mark) => mark.offset >= offset - ENDING_BYTES) ?? last;
-  return { last, from: start === null ? first : start.offset + 1 };
+): { lastCheckpoint: OffsetCheckpoint | null; from: number } {
+  const inRange = checkpoints.filter(
+    (checkpoint) => checkpoint.offset <= offset && checkpoint.offset >= firstOffset - 1,
+  );
+  const lastCheckpoint = inRange.at(-1) ?? null;
+  const start =
+    inRange.find((checkpoint) => checkpoint.offset >= offset - MAX_ENDING_SCAN_BYTES) ?? lastCheckpoint;
+  return { lastCheckpoint, from: start === null ? firstOffset : start.offset + 1 };
 }
 
 /** The looks before and after a place in the stream, for when nobody has what came right before it; null where the files tell nothing. */
-export function looksAround(marks: readonly Mark[], offset: number): Around | null {
-  const before = marks.findLast((mark) => mark.offset <= offset);
-  const rewritten = marks.at(-1)?.appended?.rewritten;
+export function findSurroundingCheckpoints(
+  checkpoints: readonly OffsetCheckpoint[],
+  offset: number,
+): CheckpointRange | null {
+  const before = checkpoints.findLast((checkpoint) => checkpoint.offset <= offset);
+  const rewritten = checkpoints.at(-1)?.appended?.rewritten;
   if (before?.appended == null || before.appended.rewritten !== rewritten) return null;
-  const after = marks.find((mark) => mark.offset >= offset);
+  const after = checkpoints.find((checkpoint) => checkpoint.offset >= offset);
   return {
     ...before.appended,
     seenAt: before.at,
@@ -78,14 +93,14 @@ export function looksAround(marks: readonly Mark[], offset: number): Around | nu
 }
 
 /** How many changes it surely made after this place in its stream; those since it was last seen are not among them. */
-export function changesAfter(marks: readonly Mark[], offset: number): number {
-  const first = marks.find((mark) => mark.offset > offset)?.changed;
-  const last = marks.at(-1)?.changed;
+export function countChangesAfter(checkpoints: readonly OffsetCheckpoint[], offset: number): number {
+  const first = checkpoints.find((checkpoint) => checkpoint.offset > offset)?.changed;
+  const last = checkpoints.at(-1)?.changed;
   if (!first || !last || first.savedAt !== last.savedAt) return 0;
   return Math.max(0, last.changes - first.changes);
 }
 
-function thinned(marks: Mark[]): Mark[] {
-  if (marks.length <= MOST_MARKS) return marks;
-  return marks.filter((_, at) => at === 0 || at >= MOST_MARKS / 2 || at % 2 === 0);
+function thinCheckpoints(checkpoints: OffsetCheckpoint[]): OffsetCheckpoint[] {
+  if (checkpoints.length <= MAX_CHECKPOINTS) return checkpoints;
+  return checkpoints.filter((_, index) => index === 0 || index >= MAX_CHECKPOINTS / 2 || index % 2 === 0);
 }

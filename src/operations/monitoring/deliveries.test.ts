@@ -1,64 +1,101 @@
 import { describe, expect, it } from "vitest";
-import type { Way, WayKind } from "../../topology/monitoring.ts";
-import { attemptsIn, type Attempts } from "./alertmanager.ts";
-import { closedKinds, deliveriesOf } from "./deliveries.ts";
+import type { AlertChannel, AlertChannelKind } from "../../topology/monitoring.ts";
+import { parseNotificationCounters, type NotificationCounters } from "./alertmanager.ts";
+import { findFailingChannelKinds, computeChannelDeliveries } from "./deliveries.ts";
 
-const hook = (at: number): Way => ({ id: `webhook[${at}]`, kind: "webhook", name: `hook ${at}` });
-const mail: Way = { id: "email[0]", kind: "email", name: "ops@example.com" };
-const tried = (made: number, failed: number, givenUp: number): Attempts => ({ made, failed, givenUp });
-const why = "no such host";
+const createWebhook = (index: number): AlertChannel => ({
+  id: `webhook[${index}]`,
+  kind: "webhook",
+  name: `hook ${index}`,
+});
+const mail: AlertChannel = { id: "email[0]", kind: "email", name: "ops@example.com" };
+const createCounters = (attempted: number, failed: number, abandoned: number): NotificationCounters => ({
+  made: attempted,
+  failed,
+  givenUp: abandoned,
+});
+const reason = "no such host";
 
 describe("a kind of ways to people", () => {
-  const closed = (before: Attempts, now: Attempts, was: WayKind[] = [], ways = [hook(0)]) => [
-    ...closedKinds(new Set(was), ways, { webhook: before }, { webhook: now }),
+  const findFailing = (
+    before: NotificationCounters,
+    current: NotificationCounters,
+    previouslyFailing: AlertChannelKind[] = [],
+    channels = [createWebhook(0)],
+  ) => [
+    ...findFailingChannelKinds(
+      new Set(previouslyFailing),
+      channels,
+      { webhook: before },
+      { webhook: current },
+    ),
   ];
-  const none = tried(0, 0, 0);
+  const none = createCounters(0, 0, 0);
 
   it("is closed once a message was given up, and not while it is still tried", () => {
-    expect(closed(none, tried(3, 3, 0))).toEqual([]);
-    expect(closed(none, tried(9, 9, 1))).toEqual(["webhook"]);
+    expect(findFailing(none, createCounters(3, 3, 0))).toEqual([]);
+    expect(findFailing(none, createCounters(9, 9, 1))).toEqual(["webhook"]);
   });
 
   it("stays so until one gets through, and while nothing is sent", () => {
-    expect(closed(tried(9, 9, 1), tried(9, 9, 1), ["webhook"])).toEqual(["webhook"]);
-    expect(closed(tried(9, 9, 1), tried(11, 10, 1), ["webhook"])).toEqual([]);
+    expect(findFailing(createCounters(9, 9, 1), createCounters(9, 9, 1), ["webhook"])).toEqual(["webhook"]);
+    expect(findFailing(createCounters(9, 9, 1), createCounters(11, 10, 1), ["webhook"])).toEqual([]);
   });
 
   it("is closed also when only one of two fails, and when Alertmanager was started anew", () => {
-    expect(closed(none, tried(9, 8, 1), [], [hook(0), hook(1)])).toEqual(["webhook"]);
-    expect(closed(tried(90, 0, 0), tried(9, 9, 1))).toEqual(["webhook"]);
+    expect(findFailing(none, createCounters(9, 8, 1), [], [createWebhook(0), createWebhook(1)])).toEqual([
+      "webhook",
+    ]);
+    expect(findFailing(createCounters(90, 0, 0), createCounters(9, 9, 1))).toEqual(["webhook"]);
   });
 });
 
 describe("a message to everybody", () => {
-  const states = (now: Attempts, failures: [string, boolean][], ways = [hook(0), hook(1)]) =>
-    deliveriesOf(
-      ways,
-      { webhook: tried(5, 1, 1) },
-      { webhook: now },
-      new Map(failures.map(([id, final]) => [id, { why, final }])),
-    ).map(({ state, why: told }) => (told === null ? state : `${state}: ${told}`));
+  const getStates = (
+    current: NotificationCounters,
+    failures: [string, boolean][],
+    channels = [createWebhook(0), createWebhook(1)],
+  ) =>
+    computeChannelDeliveries(
+      channels,
+      { webhook: createCounters(5, 1, 1) },
+      { webhook: current },
+      new Map(failures.map(([id, final]) => [id, { reason, final }])),
+    ).map(({ state, reason: failureReason }) =>
+      failureReason === null ? state : `${state}: ${failureReason}`,
+    );
 
   it("is open until it was handed over or given up, on each way", () => {
-    expect(states(tried(5, 1, 1), [])).toEqual(["open", "open"]);
-    expect(states(tried(7, 1, 1), [])).toEqual(["delivered", "delivered"]);
-    expect(states(tried(7, 2, 1), [["webhook[1]", false]])).toEqual(["delivered", `open: ${why}`]);
-    expect(states(tried(9, 4, 2), [["webhook[1]", true]])).toEqual(["delivered", `failed: ${why}`]);
-    expect(states(tried(9, 5, 2), [["webhook[1]", true]])).toEqual(["open", `failed: ${why}`]);
+    expect(getStates(createCounters(5, 1, 1), [])).toEqual(["open", "open"]);
+    expect(getStates(createCounters(7, 1, 1), [])).toEqual(["delivered", "delivered"]);
+    expect(getStates(createCounters(7, 2, 1), [["webhook[1]", false]])).toEqual([
+      "delivered",
+      `open: ${reason}`,
+    ]);
+    expect(getStates(createCounters(9, 4, 2), [["webhook[1]", true]])).toEqual([
+      "delivered",
+      `failed: ${reason}`,
+    ]);
+    expect(getStates(createCounters(9, 5, 2), [["webhook[1]", true]])).toEqual(["open", `failed: ${reason}`]);
   });
 
   it("is there when a later attempt got through", () => {
-    expect(states(tried(8, 2, 1), [["webhook[1]", false]])).toEqual(["delivered", "delivered"]);
+    expect(getStates(createCounters(8, 2, 1), [["webhook[1]", false]])).toEqual(["delivered", "delivered"]);
   });
 
   it("is judged by each kind for itself", () => {
-    const found = deliveriesOf([hook(0), mail], {}, { webhook: tried(1, 0, 0) }, new Map());
-    expect(found.map(({ state }) => state)).toEqual(["delivered", "open"]);
+    const deliveries = computeChannelDeliveries(
+      [createWebhook(0), mail],
+      {},
+      { webhook: createCounters(1, 0, 0) },
+      new Map(),
+    );
+    expect(deliveries.map(({ state }) => state)).toEqual(["delivered", "open"]);
   });
 });
 
 it("Alertmanager's figures are those of old and new ones, over all reasons", () => {
-  const figures = [
+  const metrics = [
     "# HELP alertmanager_notifications_total x",
     'alertmanager_notifications_total{integration="webhook"} 3',
     'alertmanager_notification_requests_total{integration="webhook"} 7',
@@ -67,5 +104,5 @@ it("Alertmanager's figures are those of old and new ones, over all reasons", () 
     'alertmanager_notifications_failed_total{integration="webhook",reason="serverError"} 2',
     'alertmanager_notifications_failed_total{integration="pagerduty",reason="other"} 4',
   ];
-  expect(attemptsIn(figures.join("\n"))).toEqual({ webhook: tried(7, 6, 3) });
+  expect(parseNotificationCounters(metrics.join("\n"))).toEqual({ webhook: createCounters(7, 6, 3) });
 });

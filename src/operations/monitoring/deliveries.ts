@@ -1,17 +1,21 @@
-import type { Failure } from "../../runtimes/logs/deliveries.ts";
-import type { Way, WayKind } from "../../topology/monitoring.ts";
-import type { Attempts, AttemptsByKind } from "./alertmanager.ts";
+import type { NotificationFailure } from "../../runtimes/logs/deliveries.ts";
+import type { AlertChannel, AlertChannelKind } from "../../topology/monitoring.ts";
+import type { NotificationCounters, NotificationCountersByKind } from "./alertmanager.ts";
 
-const NONE: Attempts = { made: 0, failed: 0, givenUp: 0 };
+const ZERO_COUNTERS: NotificationCounters = { made: 0, failed: 0, givenUp: 0 };
 
 /** The attempts made on ways of a kind between two looks. Alertmanager counts anew when it is started. */
-function since(before: AttemptsByKind, now: AttemptsByKind, kind: WayKind) {
-  const last = now[kind] ?? NONE;
-  const known = before[kind] ?? NONE;
-  const first = last.made < known.made ? NONE : known;
+function diffCounters(
+  before: NotificationCountersByKind,
+  current: NotificationCountersByKind,
+  kind: AlertChannelKind,
+) {
+  const latest = current[kind] ?? ZERO_COUNTERS;
+  const previous = before[kind] ?? ZERO_COUNTERS;
+  const baseline = latest.made < previous.made ? ZERO_COUNTERS : previous;
   return {
-    handedOver: last.made - last.failed - (first.made - first.failed),
-    givenUp: last.givenUp - first.givenUp,
+    delivered: latest.made - latest.failed - (baseline.made - baseline.failed),
+    abandoned: latest.givenUp - baseline.givenUp,
   };
 }
 
@@ -21,47 +25,59 @@ function since(before: AttemptsByKind, now: AttemptsByKind, kind: WayKind) {
  *
  * @param closed the same at the last look
  */
-export function closedKinds(
-  closed: ReadonlySet<WayKind>,
-  ways: readonly Way[],
-  before: AttemptsByKind,
-  now: AttemptsByKind,
-): Set<WayKind> {
-  const kinds = new Set(ways.map(({ kind }) => kind));
+export function findFailingChannelKinds(
+  previouslyFailing: ReadonlySet<AlertChannelKind>,
+  channels: readonly AlertChannel[],
+  before: NotificationCountersByKind,
+  current: NotificationCountersByKind,
+): Set<AlertChannelKind> {
+  const kinds = new Set(channels.map(({ kind }) => kind));
   return new Set(
     [...kinds].filter((kind) => {
-      const { handedOver, givenUp } = since(before, now, kind);
-      if (handedOver >= ways.filter((each) => each.kind === kind).length) return false;
-      return givenUp > 0 || closed.has(kind);
+      const { delivered, abandoned } = diffCounters(before, current, kind);
+      if (delivered >= channels.filter((each) => each.kind === kind).length) return false;
+      return abandoned > 0 || previouslyFailing.has(kind);
     }),
   );
 }
 
 /** The outcome of one message to everybody, on one way. */
-export type Delivery = Way & { state: "delivered" | "failed" | "open"; why: string | null };
+export type ChannelDelivery = AlertChannel & {
+  state: "delivered" | "failed" | "open";
+  reason: string | null;
+};
 
 /** Alertmanager counts by kind what it hands over, and its log has by way what it does not. */
-export function deliveriesOf(
-  ways: readonly Way[],
-  before: AttemptsByKind,
-  now: AttemptsByKind,
-  failures: ReadonlyMap<string, Failure>,
-): Delivery[] {
-  return ways.map((way) => {
-    const same = ways.filter(({ kind }) => kind === way.kind);
-    const failing = same.filter(({ id }) => failures.has(id)).length;
-    const { handedOver } = since(before, now, way.kind);
-    const failure = failures.get(way.id);
-    const isThere = handedOver >= same.length - (failure === undefined ? failing : 0);
-    if (isThere) return { ...way, state: "delivered", why: null };
-    return { ...way, state: failure?.final === true ? "failed" : "open", why: failure?.why ?? null };
+export function computeChannelDeliveries(
+  channels: readonly AlertChannel[],
+  before: NotificationCountersByKind,
+  current: NotificationCountersByKind,
+  failures: ReadonlyMap<string, NotificationFailure>,
+): ChannelDelivery[] {
+  return channels.map((channel) => {
+    const sameKind = channels.filter(({ kind }) => kind === channel.kind);
+    const failingCount = sameKind.filter(({ id }) => failures.has(id)).length;
+    const { delivered } = diffCounters(before, current, channel.kind);
+    const failure = failures.get(channel.id);
+    const isDelivered = delivered >= sameKind.length - (failure === undefined ? failingCount : 0);
+    if (isDelivered) return { ...channel, state: "delivered", reason: null };
+    return {
+      ...channel,
+      state: failure?.final === true ? "failed" : "open",
+      reason: failure?.reason ?? null,
+    };
   });
 }
 
-export function deliveriesJson(cluster: string, deliveries: readonly Delivery[]) {
+export function toDeliveriesJson(cluster: string, deliveries: readonly ChannelDelivery[]) {
   return {
     schema: 1,
     cluster,
-    ways: deliveries.map(({ id, name, state, why }) => ({ id, name, delivered: state === "delivered", why })),
+    ways: deliveries.map(({ id, name, state, reason }) => ({
+      id,
+      name,
+      delivered: state === "delivered",
+      why: reason,
+    })),
   };
 }

@@ -1,12 +1,12 @@
-import { explain } from "../../errors.ts";
-import { promDuration, windowMs } from "../../render/rule-spans.ts";
-import { measureRates, type Rates } from "./rates.ts";
+import { describeError } from "../../errors.ts";
+import { formatPromDuration, getRuleWindowMs } from "../../render/rule-spans.ts";
+import { measureRates, type RateMeasurement } from "./rates.ts";
 import type { Context } from "../context.ts";
-import { prometheusOf, type PrometheusApi, type Sample } from "./prometheus.ts";
-import { companions } from "../../topology/companions.ts";
+import { requirePrometheus, type PrometheusApi, type PrometheusSample } from "./prometheus.ts";
+import { listAuxServices } from "../../topology/companions.ts";
 
 /** The figures that one looks at first. Null: not known. */
-export interface KeyFigures {
+export interface KeyMetrics {
   source: "prometheus" | "nodes";
   /** The span over which rates are taken: seconds. */
   overSeconds: number;
@@ -20,10 +20,10 @@ export interface KeyFigures {
     /** Whether a failover could be agreed on. */
     quorum: boolean;
   };
-  nodes: NodeFigures[];
+  nodes: NodeKeyMetrics[];
 }
 
-export interface NodeFigures {
+export interface NodeKeyMetrics {
   node: string;
   role: "master" | "replica" | null;
   /** Without what came over the replication link; of the nodes alone that cannot be told, and it is left in. */
@@ -39,65 +39,78 @@ export interface NodeFigures {
 }
 
 /** From Prometheus when it answers and has figures of this cluster, else straight from the nodes. */
-export async function keyFigures(ctx: Context): Promise<KeyFigures> {
-  if (companions(ctx.topology).some(({ kind }) => kind === "prometheus")) {
+export async function collectKeyMetrics(ctx: Context): Promise<KeyMetrics> {
+  if (listAuxServices(ctx.topology).some(({ kind }) => kind === "prometheus")) {
     try {
-      const figures = await fromPrometheus(ctx, await prometheusOf(ctx));
+      const metrics = await queryPrometheusMetrics(ctx, await requirePrometheus(ctx));
       // Between its first two scrapes it knows who is who, and no rate.
-      if (figures.whole.commandsPerSecond !== null) return figures;
+      if (metrics.whole.commandsPerSecond !== null) return metrics;
       ctx.report("Prometheus has no rates of this cluster yet: these figures are from the nodes");
     } catch (error) {
-      ctx.report(`${explain(error)}; these figures are from the nodes`);
+      ctx.report(`${describeError(error)}; these figures are from the nodes`);
     }
   }
-  return fromNodes(await measureRates(ctx));
+  return buildMetricsFromNodes(await measureRates(ctx));
 }
 
-async function fromPrometheus({ topology }: Context, api: PrometheusApi): Promise<KeyFigures> {
+async function queryPrometheusMetrics({ topology }: Context, api: PrometheusApi): Promise<KeyMetrics> {
   // As the recording rules take it: with slow scrapes a minute would hold a single sample.
-  const overMs = topology.monitoring === null ? 60_000 : windowMs(topology.monitoring, 60);
-  const over = promDuration(overMs);
-  const of = `cluster=${JSON.stringify(topology.name)}`;
-  const data = `{job="redis", ${of}}`;
-  const ask = (expr: string) => api.query(expr);
-  const [role, commands, hit, input, output, memory, limit, lag, clients, all, hits, replicas, quorum] =
-    await Promise.all([
-      ask(`redis:is_master{${of}}`),
-      ask(`redis:client_commands:rate1m{${of}}`),
-      ask(`redis:keyspace_hits:ratio_rate5m{${of}}`),
-      ask(`rate(redis_net_input_bytes_total${data}[${over}])`),
-      ask(`rate(redis_net_output_bytes_total${data}[${over}])`),
-      ask(`redis_memory_used_bytes${data}`),
-      ask(`redis_memory_max_bytes${data}`),
-      ask(`redis:replication_lag_bytes{${of}}`),
-      ask(`redis_connected_clients${data}`),
-      ask(`cluster:redis_client_commands:rate1m{${of}}`),
-      ask(`cluster:redis_keyspace_hits:ratio_rate5m{${of}}`),
-      ask(`redis_connected_slaves${data} and on (instance) redis:is_master{${of}} == 1`),
-      ask(`max(redis_sentinel_master_ckquorum_status{job="redis-sentinel", ${of}})`),
-    ]);
-  const nodes = topology.redis.nodes.map(({ id }): NodeFigures => {
-    const value = (samples: readonly Sample[]) => valueOf(samples, "instance", id);
-    const isMaster = value(role);
+  const rateWindowMs = topology.monitoring === null ? 60_000 : getRuleWindowMs(topology.monitoring, 60);
+  const rateWindow = formatPromDuration(rateWindowMs);
+  const clusterMatcher = `cluster=${JSON.stringify(topology.name)}`;
+  const redisSelector = `{job="redis", ${clusterMatcher}}`;
+  const query = (expr: string) => api.query(expr);
+  const [
+    role,
+    commands,
+    hitRatios,
+    input,
+    output,
+    memory,
+    limit,
+    lag,
+    clients,
+    clusterCommands,
+    clusterHitRatio,
+    replicas,
+    quorum,
+  ] = await Promise.all([
+    query(`redis:is_master{${clusterMatcher}}`),
+    query(`redis:client_commands:rate1m{${clusterMatcher}}`),
+    query(`redis:keyspace_hits:ratio_rate5m{${clusterMatcher}}`),
+    query(`rate(redis_net_input_bytes_total${redisSelector}[${rateWindow}])`),
+    query(`rate(redis_net_output_bytes_total${redisSelector}[${rateWindow}])`),
+    query(`redis_memory_used_bytes${redisSelector}`),
+    query(`redis_memory_max_bytes${redisSelector}`),
+    query(`redis:replication_lag_bytes{${clusterMatcher}}`),
+    query(`redis_connected_clients${redisSelector}`),
+    query(`cluster:redis_client_commands:rate1m{${clusterMatcher}}`),
+    query(`cluster:redis_keyspace_hits:ratio_rate5m{${clusterMatcher}}`),
+    query(`redis_connected_slaves${redisSelector} and on (instance) redis:is_master{${clusterMatcher}} == 1`),
+    query(`max(redis_sentinel_master_ckquorum_status{job="redis-sentinel", ${clusterMatcher}})`),
+  ]);
+  const nodes = topology.redis.nodes.map(({ id }): NodeKeyMetrics => {
+    const getValue = (samples: readonly PrometheusSample[]) => findSampleValue(samples, "instance", id);
+    const isMaster = getValue(role);
     return {
       node: id,
       role: isMaster === null ? null : isMaster === 1 ? "master" : "replica",
-      commandsPerSecond: value(commands),
-      hitRatio: value(hit),
-      inBytesPerSecond: value(input),
-      outBytesPerSecond: value(output),
-      memoryBytes: value(memory),
-      maxMemoryBytes: value(limit),
-      lagBytes: valueOf(lag, "replica", id),
-      clients: value(clients),
+      commandsPerSecond: getValue(commands),
+      hitRatio: getValue(hitRatios),
+      inBytesPerSecond: getValue(input),
+      outBytesPerSecond: getValue(output),
+      memoryBytes: getValue(memory),
+      maxMemoryBytes: getValue(limit),
+      lagBytes: findSampleValue(lag, "replica", id),
+      clients: getValue(clients),
     };
   });
   return {
     source: "prometheus",
-    overSeconds: overMs / 1000,
+    overSeconds: rateWindowMs / 1000,
     whole: {
-      commandsPerSecond: all[0]?.value ?? null,
-      hitRatio: hits[0]?.value ?? null,
+      commandsPerSecond: clusterCommands[0]?.value ?? null,
+      hitRatio: clusterHitRatio[0]?.value ?? null,
       masters: nodes.filter((each) => each.role === "master").length,
       replicas: replicas[0]?.value ?? null,
       quorum: quorum[0]?.value === 1,
@@ -106,29 +119,29 @@ async function fromPrometheus({ topology }: Context, api: PrometheusApi): Promis
   };
 }
 
-function valueOf(samples: readonly Sample[], label: string, id: string): number | null {
+function findSampleValue(samples: readonly PrometheusSample[], label: string, id: string): number | null {
   const value = samples.find(({ labels }) => labels[label] === id)?.value;
   return value === undefined || Number.isNaN(value) ? null : value;
 }
 
-function fromNodes({ snapshot, seconds, rates }: Rates): KeyFigures {
-  const nodes = snapshot.nodes.map((seen): NodeFigures => {
-    const rate = rates.get(seen.node);
+function buildMetricsFromNodes({ snapshot, seconds, rates }: RateMeasurement): KeyMetrics {
+  const nodes = snapshot.nodes.map((status): NodeKeyMetrics => {
+    const rate = rates.get(status.node);
     return {
-      node: seen.node,
-      role: seen.role,
+      node: status.node,
+      role: status.role,
       commandsPerSecond: rate?.commands ?? null,
-      hitRatio: ratio(rate?.hits, rate?.misses),
+      hitRatio: computeHitRatio(rate?.hits, rate?.misses),
       inBytesPerSecond: rate?.input ?? null,
       outBytesPerSecond: rate?.output ?? null,
-      memoryBytes: seen.memoryBytes,
-      maxMemoryBytes: seen.maxMemoryBytes,
-      lagBytes: seen.lagBytes,
-      clients: seen.clients,
+      memoryBytes: status.memoryBytes,
+      maxMemoryBytes: status.maxMemoryBytes,
+      lagBytes: status.lagBytes,
+      clients: status.clients,
     };
   });
-  const all = [...rates.values()];
-  const sum = (of: "hits" | "misses") => all.reduce((total, rate) => total + rate[of], 0);
+  const allRates = [...rates.values()];
+  const sum = (field: "hits" | "misses") => allRates.reduce((total, rate) => total + rate[field], 0);
   const master = nodes.find((each) => each.role === "master");
   return {
     source: "nodes",
@@ -136,7 +149,7 @@ function fromNodes({ snapshot, seconds, rates }: Rates): KeyFigures {
     whole: {
       // Of a replica one cannot tell what its clients sent from what its master did: the master's alone are certain.
       commandsPerSecond: master?.commandsPerSecond ?? null,
-      hitRatio: ratio(sum("hits"), sum("misses")),
+      hitRatio: computeHitRatio(sum("hits"), sum("misses")),
       masters: nodes.filter((each) => each.role === "master").length,
       replicas: snapshot.nodes.find((each) => each.node === master?.node)?.connectedReplicas ?? null,
       quorum: snapshot.quorum.ok,
@@ -145,7 +158,7 @@ function fromNodes({ snapshot, seconds, rates }: Rates): KeyFigures {
   };
 }
 
-function ratio(hits: number | undefined, misses: number | undefined): number | null {
-  const all = (hits ?? 0) + (misses ?? 0);
-  return all === 0 ? null : (hits ?? 0) / all;
+function computeHitRatio(hits: number | undefined, misses: number | undefined): number | null {
+  const lookups = (hits ?? 0) + (misses ?? 0);
+  return lookups === 0 ? null : (hits ?? 0) / lookups;
 }

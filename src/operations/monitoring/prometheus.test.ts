@@ -9,7 +9,7 @@ let server: Server | null = null;
 afterEach(() => server?.close());
 
 /** A Prometheus, or what has its port, with one answer to everything. */
-async function answering(status: number, body: string): Promise<PrometheusApi> {
+async function startFakePrometheus(status: number, body: string): Promise<PrometheusApi> {
   server = createServer((_, response) => response.writeHead(status).end(body)).listen(0, "127.0.0.1");
   await once(server, "listening");
   return new PrometheusApi(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
@@ -20,7 +20,7 @@ it("gives the value of each series, infinities too", async () => {
     { metric: { instance: "a" }, value: [12.5, "0.5"] },
     { metric: { instance: "b" }, value: [12.5, "+Inf"] },
   ];
-  const api = await answering(
+  const api = await startFakePrometheus(
     200,
     JSON.stringify({ status: "success", data: { resultType: "vector", result } }),
   );
@@ -41,11 +41,11 @@ it("gives the values over a span, with holes where there were none", async () =>
       ],
     },
   ];
-  const api = await answering(
+  const api = await startFakePrometheus(
     200,
     JSON.stringify({ status: "success", data: { resultType: "matrix", result } }),
   );
-  expect(await api.range("x", { fromMs: 10_000, toMs: 10_090, stepMs: 30 })).toEqual([
+  expect(await api.queryRange("x", { fromMs: 10_000, toMs: 10_090, stepMs: 30 })).toEqual([
     {
       labels: { instance: "a" },
       points: [
@@ -68,9 +68,9 @@ it.each<[string, number, string, string]>([
   ],
   ["is starting", 503, "Service Unavailable", "it is still starting"],
   ["refuses the question", 400, '{"status":"error","error":"parse error","data":null}', "parse error"],
-])("says what is wrong when what answers %s", async (_, status, body, said) => {
-  const api = await answering(status, body);
+])("says what is wrong when what answers %s", async (_, status, body, expectedMessage) => {
+  const api = await startFakePrometheus(status, body);
   const error = await api.query("x").catch((cause: unknown) => cause);
   expect(error).toBeInstanceOf(VedetteError);
-  expect(String(error)).toContain(`asking Prometheus at ${api.url}: ${said}`);
+  expect(String(error)).toContain(`asking Prometheus at ${api.url}: ${expectedMessage}`);
 });

@@ -2,24 +2,24 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import * as z from "zod";
 import { VedetteError } from "../../errors.ts";
-import { textWithin } from "../../runtimes/text-within.ts";
-import { SEVERITIES } from "../../topology/alerts.ts";
-import { companions, companionUrl } from "../../topology/companions.ts";
+import { readBoundedText } from "../../runtimes/text-within.ts";
+import { ALERT_SEVERITIES } from "../../topology/alerts.ts";
+import { listAuxServices, getMonitoringUrl } from "../../topology/companions.ts";
 import type { Context } from "../context.ts";
-import { jsonOrNull } from "../../runtimes/file-reads.ts";
+import { tryParseJson } from "../../runtimes/file-reads.ts";
 
 /** How long Prometheus may take to answer: ms. */
-const ASK_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 /** At its port somebody else may listen: bytes. */
-const MOST_ANSWERED = 32 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
-export interface Sample {
+export interface PrometheusSample {
   labels: Record<string, string>;
   /** NaN and infinities come as they are. */
   value: number;
 }
 
-export interface FiringAlert {
+export interface ActiveAlert {
   name: string;
   state: "pending" | "firing";
   labels: Record<string, string>;
@@ -28,22 +28,22 @@ export interface FiringAlert {
   activeAt: number;
 }
 
-const Labels = z.record(z.string(), z.string());
-const Point = z.tuple([z.number(), z.string()]);
-const Answer = z.object({ status: z.string(), error: z.string().optional(), data: z.unknown() });
-const Vector = z.object({
+const labelsSchema = z.record(z.string(), z.string());
+const pointSchema = z.tuple([z.number(), z.string()]);
+const responseSchema = z.object({ status: z.string(), error: z.string().optional(), data: z.unknown() });
+const vectorSchema = z.object({
   resultType: z.literal("vector"),
-  result: z.array(z.object({ metric: Labels, value: Point })),
+  result: z.array(z.object({ metric: labelsSchema, value: pointSchema })),
 });
-const Matrix = z.object({
+const matrixSchema = z.object({
   resultType: z.literal("matrix"),
-  result: z.array(z.object({ metric: Labels, values: z.array(Point) })),
+  result: z.array(z.object({ metric: labelsSchema, values: z.array(pointSchema) })),
 });
-const Alerts = z.object({
+const alertsSchema = z.object({
   alerts: z.array(
     z.object({
-      labels: Labels,
-      annotations: Labels,
+      labels: labelsSchema,
+      annotations: labelsSchema,
       state: z.enum(["pending", "firing"]),
       activeAt: z.string(),
     }),
@@ -55,32 +55,37 @@ export class PrometheusApi {
   constructor(readonly url: string) {}
 
   /** The value of each series of an expression, at a moment (s) or now. */
-  async query(expr: string, time?: number): Promise<Sample[]> {
-    const at = time === undefined ? "" : `&time=${time}`;
-    const { result } = await this.ask(`/api/v1/query?query=${encodeURIComponent(expr)}${at}`, Vector);
-    return result.map(({ metric, value: [, text] }) => ({ labels: metric, value: numberOf(text) }));
+  async query(expr: string, time?: number): Promise<PrometheusSample[]> {
+    const timeParam = time === undefined ? "" : `&time=${time}`;
+    const { result } = await this.request(
+      `/api/v1/query?query=${encodeURIComponent(expr)}${timeParam}`,
+      vectorSchema,
+    );
+    return result.map(({ metric, value: [, text] }) => ({ labels: metric, value: parseSampleValue(text) }));
   }
 
   /** The values of each series of an expression over a span: wall clock ms and value, NaN where it has none for a while. */
-  async range(
+  async queryRange(
     expr: string,
     { fromMs, toMs, stepMs }: { fromMs: number; toMs: number; stepMs: number },
   ): Promise<{ labels: Record<string, string>; points: [number, number][] }[]> {
-    const span = `start=${fromMs / 1000}&end=${toMs / 1000}&step=${stepMs / 1000}`;
-    const { result } = await this.ask(
-      `/api/v1/query_range?query=${encodeURIComponent(expr)}&${span}`,
-      Matrix,
+    const rangeParams = `start=${fromMs / 1000}&end=${toMs / 1000}&step=${stepMs / 1000}`;
+    const { result } = await this.request(
+      `/api/v1/query_range?query=${encodeURIComponent(expr)}&${rangeParams}`,
+      matrixSchema,
     );
     return result.map(({ metric, values }) => {
-      const known = new Map(values.map(([seconds, text]) => [Math.round(seconds * 1000), numberOf(text)]));
+      const valueByTime = new Map(
+        values.map(([seconds, text]) => [Math.round(seconds * 1000), parseSampleValue(text)]),
+      );
       const count = Math.floor((toMs - fromMs) / stepMs) + 1;
       const times = Array.from({ length: count }, (_, i) => Math.round(fromMs + i * stepMs));
-      return { labels: metric, points: times.map((time) => [time, known.get(time) ?? NaN]) };
+      return { labels: metric, points: times.map((time) => [time, valueByTime.get(time) ?? NaN]) };
     });
   }
 
-  async alerts(): Promise<FiringAlert[]> {
-    const { alerts } = await this.ask("/api/v1/alerts", Alerts);
+  async fetchAlerts(): Promise<ActiveAlert[]> {
+    const { alerts } = await this.request("/api/v1/alerts", alertsSchema);
     return alerts.map(({ labels: { alertname = "", ...labels }, annotations, state, activeAt }) => ({
       name: alertname,
       state,
@@ -90,86 +95,86 @@ export class PrometheusApi {
     }));
   }
 
-  private async ask<T>(path: string, shape: z.ZodType<T>): Promise<T> {
-    const doing = `asking Prometheus at ${this.url}`;
+  private async request<T>(path: string, schema: z.ZodType<T>): Promise<T> {
+    const action = `asking Prometheus at ${this.url}`;
     let page: { status: number; body: string };
     try {
       // Not by fetch: the console asks all the time, and that would take it 6 MB.
-      const request = get(`${this.url}${path}`, { signal: AbortSignal.timeout(ASK_MS) });
+      const request = get(`${this.url}${path}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
       request.on("error", () => {}); // one that comes after the answer has begun ends the reading
-      const [answer] = (await once(request, "response")) as [IncomingMessage];
-      page = { status: answer.statusCode ?? 0, body: await textWithin(answer, MOST_ANSWERED) };
+      const [response] = (await once(request, "response")) as [IncomingMessage];
+      page = { status: response.statusCode ?? 0, body: await readBoundedText(response, MAX_RESPONSE_BYTES) };
     } catch (cause) {
-      throw new VedetteError(doing, {
+      throw new VedetteError(action, {
         cause,
         next: "vedette ps tells whether it runs, vedette up starts it",
       });
     }
     if (page.status === 503)
-      throw new VedetteError(`${doing}: it is still starting`, { next: "try again in a moment" });
-    const answer = Answer.safeParse(jsonOrNull(page.body));
-    const stranger = () =>
-      new VedetteError(`${doing}: the server that answers there is not Prometheus`, {
+      throw new VedetteError(`${action}: it is still starting`, { next: "try again in a moment" });
+    const envelope = responseSchema.safeParse(tryParseJson(page.body));
+    const createNotPrometheusError = () =>
+      new VedetteError(`${action}: the server that answers there is not Prometheus`, {
         next: "vedette logs redis-prometheus tells whether it could listen there",
       });
-    if (!answer.success) throw stranger();
-    if (answer.data.status !== "success")
-      throw new VedetteError(`${doing}: ${answer.data.error ?? "it refused"}`);
-    const data = shape.safeParse(answer.data.data);
-    if (!data.success) throw stranger();
+    if (!envelope.success) throw createNotPrometheusError();
+    if (envelope.data.status !== "success")
+      throw new VedetteError(`${action}: ${envelope.data.error ?? "it refused"}`);
+    const data = schema.safeParse(envelope.data.data);
+    if (!data.success) throw createNotPrometheusError();
     return data.data;
   }
 }
 
-function numberOf(text: string): number {
+function parseSampleValue(text: string): number {
   if (text === "+Inf") return Infinity;
   return text === "-Inf" ? -Infinity : Number(text);
 }
 
 /** The Prometheus of this cluster, or a refusal that says how to have one. */
-export async function prometheusOf(ctx: Context): Promise<PrometheusApi> {
-  return new PrometheusApi(await urlOfRunning(ctx, "prometheus"));
+export async function requirePrometheus(ctx: Context): Promise<PrometheusApi> {
+  return new PrometheusApi(await requireMonitoringServiceUrl(ctx, "prometheus"));
 }
 
 /**
  * Where a companion answers. What does so while ours does not run is somebody else's, and knows nothing of this cluster, or of
  * another one of the same name.
  */
-export async function urlOfRunning(
+export async function requireMonitoringServiceUrl(
   { topology, runtime }: Context,
   kind: "prometheus" | "alertmanager",
 ): Promise<string> {
   const name = kind === "prometheus" ? "Prometheus" : "Alertmanager";
-  const doing = `asking the ${name} of ${topology.name}`;
-  const found = companions(topology).find((each) => each.kind === kind);
-  if (found === undefined) {
-    const off = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
-    throw new VedetteError(`${doing}: it has none`, {
-      next: `${off} is off in vedette.yaml: switch it on and type vedette up`,
+  const action = `asking the ${name} of ${topology.name}`;
+  const service = listAuxServices(topology).find((each) => each.kind === kind);
+  if (service === undefined) {
+    const settingKey = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
+    throw new VedetteError(`${action}: it has none`, {
+      next: `${settingKey} is off in vedette.yaml: switch it on and type vedette up`,
     });
   }
-  const seen = (await runtime.companions.inspect()).find(({ node }) => node === found.id);
-  if (seen?.pid != null) return companionUrl(found);
-  const why = seen?.missing ?? seen?.blocked ?? seen?.reason ?? null;
-  throw new VedetteError(`${doing}: it does not run${why === null ? "" : `: ${why}`}`, {
-    next: seen?.blocked == null ? "vedette up" : "vedette status has the keys that give it another port",
+  const status = (await runtime.companions.inspect()).find(({ node }) => node === service.id);
+  if (status?.pid != null) return getMonitoringUrl(service);
+  const reason = status?.missing ?? status?.blocked ?? status?.reason ?? null;
+  throw new VedetteError(`${action}: it does not run${reason === null ? "" : `: ${reason}`}`, {
+    next: status?.blocked == null ? "vedette up" : "vedette status has the keys that give it another port",
   });
 }
 
 /** The alerts of this cluster, the gravest first and then the oldest. */
-export async function clusterAlerts(ctx: Context): Promise<FiringAlert[]> {
-  const all = await (await prometheusOf(ctx)).alerts();
-  return all
+export async function fetchClusterAlerts(ctx: Context): Promise<ActiveAlert[]> {
+  const alerts = await (await requirePrometheus(ctx)).fetchAlerts();
+  return alerts
     .filter(({ labels }) => labels["cluster"] === ctx.topology.name)
-    .toSorted((a, b) => weight(a) - weight(b) || a.activeAt - b.activeAt);
+    .toSorted((a, b) => getSeverityRank(a) - getSeverityRank(b) || a.activeAt - b.activeAt);
 }
 
-function weight({ labels }: FiringAlert): number {
-  const at = SEVERITIES.findIndex((each) => each === labels["severity"]);
-  return at === -1 ? SEVERITIES.length : at;
+function getSeverityRank({ labels }: ActiveAlert): number {
+  const index = ALERT_SEVERITIES.findIndex((each) => each === labels["severity"]);
+  return index === -1 ? ALERT_SEVERITIES.length : index;
 }
 
-export function alertsJson(cluster: string, alerts: readonly FiringAlert[], now: number) {
+export function toAlertsJson(cluster: string, alerts: readonly ActiveAlert[], now: number) {
   return {
     schema: 1,
     cluster,

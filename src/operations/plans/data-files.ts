@@ -1,4 +1,4 @@
-import type { InstalledFile } from "../../runtimes/node-data.ts";
+import type { FileToInstall } from "../../runtimes/node-data.ts";
 import type { ConfLine } from "../../topology/conf-lines.ts";
 import type { RedisNode } from "../../topology/model.ts";
 
@@ -11,8 +11,8 @@ import type { RedisNode } from "../../topology/model.ts";
  *
  * @param version of the server, such as `7.0.15`; null is taken for a new one
  */
-export function dataFiles(node: RedisNode, version: string | null, rdb: string): InstalledFile[] {
-  const { file, dir } = dataPlace(node.directives);
+export function planRdbInstallFiles(node: RedisNode, version: string | null, rdb: string): FileToInstall[] {
+  const { file, dir } = getDataLocation(node.directives);
   if (dir === null || Number.parseInt(version ?? "7", 10) < 7)
     return [{ path: file, content: { from: rdb } }];
   const base = `${file}.1.base.rdb`;
@@ -23,16 +23,19 @@ export function dataFiles(node: RedisNode, version: string | null, rdb: string):
 }
 
 /** The data that a node with these settings reads at its start, as a path below its data directory: its RDB, or the stem of its append-only files. */
-export function readBy(settings: readonly ConfLine[]): string {
-  const { file, dir } = dataPlace(settings);
+export function getStartupDataPath(settings: readonly ConfLine[]): string {
+  const { file, dir } = getDataLocation(settings);
   return dir === null ? file : `${dir}/${file}`;
 }
 
 /** `dir`: null for an RDB. */
-function dataPlace(settings: readonly ConfLine[]): { file: string; dir: string | null } {
-  const value = (name: string, fallback: string) =>
+function getDataLocation(settings: readonly ConfLine[]): { file: string; dir: string | null } {
+  const getSetting = (name: string, fallback: string) =>
     settings.findLast((each) => each.name === name)?.args[0] ?? fallback;
-  if (value("appendonly", "no").toLowerCase() !== "yes")
-    return { file: value("dbfilename", "dump.rdb"), dir: null };
-  return { file: value("appendfilename", "appendonly.aof"), dir: value("appenddirname", "appendonlydir") };
+  if (getSetting("appendonly", "no").toLowerCase() !== "yes")
+    return { file: getSetting("dbfilename", "dump.rdb"), dir: null };
+  return {
+    file: getSetting("appendfilename", "appendonly.aof"),
+    dir: getSetting("appenddirname", "appendonlydir"),
+  };
 }

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import type { Records, RedisRecord, SentinelRecord } from "../../runtimes/records.ts";
-import { firstMaster, isRefused } from "./first-master.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import type { NodeRecords, RedisRecord, SentinelRecord } from "../../runtimes/records.ts";
+import { chooseInitialMaster, isInitialMasterRefusal } from "./first-master.ts";
 
-const { topology } = seedCluster();
+const { topology } = buildDefaultCluster();
 const [MASTER, SLAVE_1, SLAVE_2, SLAVE_3] = topology.redis.nodes.map(({ host, port }) => ({ host, port }));
 
-function redis(id: string, seen: Partial<RedisRecord> = {}): RedisRecord {
+function createRedisRecord(id: string, overrides: Partial<RedisRecord> = {}): RedisRecord {
   const follows = id === "redis-master" ? null : (MASTER ?? null);
   return {
     node: id,
@@ -17,138 +17,169 @@ function redis(id: string, seen: Partial<RedisRecord> = {}): RedisRecord {
     format: null,
     dataId: "d",
     epoch: 0,
-    ...seen,
+    ...overrides,
   };
 }
 
-function sentinel(n: number, seen: Partial<SentinelRecord> = {}): SentinelRecord {
-  return { node: `redis-sentinel-${n}`, known: true, master: MASTER ?? null, epoch: 0, ...seen };
+function createSentinelRecord(n: number, overrides: Partial<SentinelRecord> = {}): SentinelRecord {
+  return { node: `redis-sentinel-${n}`, known: true, master: MASTER ?? null, epoch: 0, ...overrides };
 }
 
-const LOST = { known: false, master: null };
+const NO_STATE = { known: false, master: null };
 
 /** As after an ordinary life without a failover; `nodes` and `sentinels` are merged over it in their order. */
-function records(
+function createRecords(
   nodes: Partial<RedisRecord>[] = [],
   sentinels: Partial<SentinelRecord>[] = [],
-  positions: Records["positions"] = null,
-): Records {
+  positions: NodeRecords["positions"] = null,
+): NodeRecords {
   return {
-    redis: topology.redis.nodes.map(({ id }, at) => redis(id, nodes[at])),
-    sentinels: [1, 2, 3].map((n, at) => sentinel(n, sentinels[at])),
+    redis: topology.redis.nodes.map(({ id }, index) => createRedisRecord(id, nodes[index])),
+    sentinels: [1, 2, 3].map((n, index) => createSentinelRecord(n, sentinels[index])),
     positions,
   };
 }
 
-const blank = (): Records =>
-  records(
+const createEmptyRecords = (): NodeRecords =>
+  createRecords(
     Array.from({ length: 4 }, () => ({ known: false, follows: null, hasData: false, dataId: null })),
-    [LOST, LOST, LOST],
+    [NO_STATE, NO_STATE, NO_STATE],
   );
 
 /** After a failover to redis-slave-1 at epoch 1, which everybody has heard of. */
-const moved: Partial<RedisRecord>[] = [
+const afterFailover: Partial<RedisRecord>[] = [
   { follows: SLAVE_1 ?? null, epoch: 1 },
   { follows: null, epoch: 1 },
   { follows: SLAVE_1 ?? null, epoch: 1 },
   { follows: SLAVE_1 ?? null, epoch: 1 },
 ];
 
-function reason(given: Records): string | null {
-  const result = firstMaster(topology, given, null);
-  return isRefused(result) ? result.reason : null;
+function getRefusalReason(input: NodeRecords): string | null {
+  const result = chooseInitialMaster(topology, input, null);
+  return isInitialMasterRefusal(result) ? result.reason : null;
 }
 
 describe("the first master", () => {
   it("of a new cluster is the topology's first node", () => {
-    expect(firstMaster(topology, blank(), null)).toEqual({ master: MASTER, epoch: 0, newborn: true });
+    expect(chooseInitialMaster(topology, createEmptyRecords(), null)).toEqual({
+      master: MASTER,
+      epoch: 0,
+      newborn: true,
+    });
   });
 
   it("that is forced is itself where the Sentinels name a server that is no node, under an epoch that nobody has seen", () => {
-    const named = (master: { host: string; port: number } | undefined) =>
-      records(
+    const createRecordsWithMaster = (master: { host: string; port: number } | undefined) =>
+      createRecords(
         [],
         [1, 2, 3].map(() => ({ master: master ?? null, epoch: 4 })),
       );
-    expect(firstMaster(topology, named({ host: "10.0.0.9", port: 6379 }), "redis-slave-2")).toEqual({
+    expect(
+      chooseInitialMaster(
+        topology,
+        createRecordsWithMaster({ host: "10.0.0.9", port: 6379 }),
+        "redis-slave-2",
+      ),
+    ).toEqual({
       master: SLAVE_2,
       epoch: 5,
     });
-    expect(firstMaster(topology, named(SLAVE_1), "redis-slave-2")).toEqual({ master: SLAVE_1, epoch: 4 });
+    expect(chooseInitialMaster(topology, createRecordsWithMaster(SLAVE_1), "redis-slave-2")).toEqual({
+      master: SLAVE_1,
+      epoch: 4,
+    });
   });
 
   it("is not assumed where a node has data that nobody knows of", () => {
-    const given = blank();
-    given.redis[2] = { ...given.redis[2]!, hasData: true };
-    expect(reason(given)).toMatch(/do not agree on a master/);
+    const input = createEmptyRecords();
+    input.redis[2] = { ...input.redis[2]!, hasData: true };
+    expect(getRefusalReason(input)).toMatch(/do not agree on a master/);
   });
 
   it("is what the Sentinels' files say at their highest epoch", () => {
-    const given = records(moved, [{ epoch: 0 }, { master: SLAVE_1 ?? null, epoch: 1 }, { epoch: 0 }]);
-    expect(firstMaster(topology, given, null)).toEqual({ master: SLAVE_1, epoch: 1 });
+    const input = createRecords(afterFailover, [
+      { epoch: 0 },
+      { master: SLAVE_1 ?? null, epoch: 1 },
+      { epoch: 0 },
+    ]);
+    expect(chooseInitialMaster(topology, input, null)).toEqual({ master: SLAVE_1, epoch: 1 });
   });
 
   it("is what one Sentinel says that is left, if that node says so too", () => {
-    const left = { master: SLAVE_1 ?? null, epoch: 1 };
-    expect(firstMaster(topology, records(moved, [LOST, left, LOST]), null)).toEqual({
+    const survivor = { master: SLAVE_1 ?? null, epoch: 1 };
+    expect(
+      chooseInitialMaster(topology, createRecords(afterFailover, [NO_STATE, survivor, NO_STATE]), null),
+    ).toEqual({
       master: SLAVE_1,
       epoch: 1,
     });
     // A Sentinel that was cut off before the failover: the nodes know more.
-    expect(firstMaster(topology, records(moved, [LOST, {}, LOST]), null)).toEqual({
+    expect(
+      chooseInitialMaster(topology, createRecords(afterFailover, [NO_STATE, {}, NO_STATE]), null),
+    ).toEqual({
       master: SLAVE_1,
       epoch: 1,
     });
     // So was the node that it names: dead before the failover, it still takes itself for the master.
-    const both = records([{ follows: null, epoch: 0 }, ...moved.slice(1)], [LOST, {}, LOST]);
-    expect(firstMaster(topology, both, null)).toEqual({ master: SLAVE_1, epoch: 1 });
-    const contradicted = records(
-      moved.map((each) => ({ ...each, epoch: 0 })),
-      [LOST, {}, LOST],
+    const bothOutdated = createRecords(
+      [{ follows: null, epoch: 0 }, ...afterFailover.slice(1)],
+      [NO_STATE, {}, NO_STATE],
     );
-    expect(firstMaster(topology, contradicted, null)).toEqual({ master: SLAVE_1, epoch: 0 });
+    expect(chooseInitialMaster(topology, bothOutdated, null)).toEqual({ master: SLAVE_1, epoch: 1 });
+    const contradicted = createRecords(
+      afterFailover.map((each) => ({ ...each, epoch: 0 })),
+      [NO_STATE, {}, NO_STATE],
+    );
+    expect(chooseInitialMaster(topology, contradicted, null)).toEqual({ master: SLAVE_1, epoch: 0 });
   });
 });
 
 describe("without any Sentinel's state", () => {
-  const lost = [LOST, LOST, LOST];
+  const lost = [NO_STATE, NO_STATE, NO_STATE];
 
   it("a majority of the nodes decides, at the highest epoch of any record", () => {
-    const given = records([...moved.slice(0, 3), { follows: SLAVE_1 ?? null, epoch: 2 }], lost);
-    expect(firstMaster(topology, given, null)).toEqual({ master: SLAVE_1, epoch: 2 });
+    const input = createRecords([...afterFailover.slice(0, 3), { follows: SLAVE_1 ?? null, epoch: 2 }], lost);
+    expect(chooseInitialMaster(topology, input, null)).toEqual({ master: SLAVE_1, epoch: 2 });
   });
 
   it("half of the nodes does not", () => {
-    const given = records(
-      [...moved.slice(0, 2), { follows: MASTER ?? null }, { known: false, follows: null }],
+    const input = createRecords(
+      [...afterFailover.slice(0, 2), { follows: MASTER ?? null }, { known: false, follows: null }],
       lost,
     );
-    expect(reason(given)).toMatch(/do not agree/);
+    expect(getRefusalReason(input)).toMatch(/do not agree/);
   });
 
   it("a node that followed somebody itself is not chosen", () => {
-    const given = records([{ follows: SLAVE_2 ?? null }, {}, {}, {}], lost);
-    expect(reason(given)).toBe("most nodes followed redis-master, but by its own record it is no master");
+    const input = createRecords([{ follows: SLAVE_2 ?? null }, {}, {}, {}], lost);
+    expect(getRefusalReason(input)).toBe(
+      "most nodes followed redis-master, but by its own record it is no master",
+    );
   });
 
   it("an empty node is not chosen while another has data", () => {
-    expect(reason(records([{ hasData: false }], lost))).toMatch(
+    expect(getRefusalReason(createRecords([{ hasData: false }], lost))).toMatch(
       /its data directory is empty while others hold data/,
     );
     const all = Array.from({ length: 4 }, () => ({ hasData: false }));
-    expect(reason(records(all, lost))).toBeNull();
+    expect(getRefusalReason(createRecords(all, lost))).toBeNull();
   });
 
   it("a node that was promoted later than the chosen one speaks against it, though it is alone", () => {
     // Everything ended before the other replicas had heard of the failover.
-    const given = records([{ epoch: 1 }, { epoch: 1 }, { epoch: 1 }, { follows: null, epoch: 2 }], lost);
-    expect(reason(given)).toMatch(/redis-slave-3 has lived through a later failover/);
+    const input = createRecords(
+      [{ epoch: 1 }, { epoch: 1 }, { epoch: 1 }, { follows: null, epoch: 2 }],
+      lost,
+    );
+    expect(getRefusalReason(input)).toMatch(/redis-slave-3 has lived through a later failover/);
   });
 
   it("the steward's note speaks against it unless it is older", () => {
-    const note = (epoch: number) => ({ at: 1, epoch, master: "redis-slave-3", nodes: {} });
-    expect(reason(records(moved, lost, note(1)))).toMatch(/last note says that redis-slave-3 was master/);
-    expect(reason(records(moved, lost, note(0)))).toBeNull();
+    const createPositions = (epoch: number) => ({ at: 1, epoch, master: "redis-slave-3", nodes: {} });
+    expect(getRefusalReason(createRecords(afterFailover, lost, createPositions(1)))).toMatch(
+      /last note says that redis-slave-3 was master/,
+    );
+    expect(getRefusalReason(createRecords(afterFailover, lost, createPositions(0)))).toBeNull();
   });
 
   it("a refusal names every record", () => {
@@ -160,13 +191,18 @@ describe("without any Sentinel's state", () => {
         "redis-slave-1": { at: 1, role: "master" as const, replId: "r", offset: 77, keys: 5, dataId: "d" },
       },
     };
-    const given = records(
-      [moved[0]!, moved[1]!, { known: false, hasData: false }, { follows: { host: "h", port: 1 } }],
+    const input = createRecords(
+      [
+        afterFailover[0]!,
+        afterFailover[1]!,
+        { known: false, hasData: false },
+        { follows: { host: "h", port: 1 } },
+      ],
       lost,
       positions,
     );
-    const result = firstMaster(topology, given, null);
-    expect(isRefused(result) && result.evidence).toEqual([
+    const result = chooseInitialMaster(topology, input, null);
+    expect(isInitialMasterRefusal(result) && result.evidence).toEqual([
       "redis-sentinel-1: has no state",
       "redis-sentinel-2: has no state",
       "redis-sentinel-3: has no state",
@@ -180,13 +216,13 @@ describe("without any Sentinel's state", () => {
 
 describe("a forced master", () => {
   it("is what new Sentinels name when none is left, above every epoch on record", () => {
-    const given = records([...moved.slice(0, 3), { epoch: 4 }], [LOST, LOST, LOST]);
-    expect(firstMaster(topology, given, "redis-slave-3")).toEqual({ master: SLAVE_3, epoch: 4 });
+    const input = createRecords([...afterFailover.slice(0, 3), { epoch: 4 }], [NO_STATE, NO_STATE, NO_STATE]);
+    expect(chooseInitialMaster(topology, input, "redis-slave-3")).toEqual({ master: SLAVE_3, epoch: 4 });
   });
 
   it("does not make new Sentinels contradict one that is left: it will be asked to move the master", () => {
-    const given = records(moved, [LOST, { master: SLAVE_1 ?? null, epoch: 1 }, LOST]);
-    expect(firstMaster(topology, given, "redis-slave-3")).toEqual({ master: SLAVE_1, epoch: 1 });
+    const input = createRecords(afterFailover, [NO_STATE, { master: SLAVE_1 ?? null, epoch: 1 }, NO_STATE]);
+    expect(chooseInitialMaster(topology, input, "redis-slave-3")).toEqual({ master: SLAVE_1, epoch: 1 });
   });
 });
 
@@ -194,14 +230,14 @@ describe("with a damaged start record", () => {
   const damaged = [{}, { epoch: null }];
 
   it("uses the master that a majority of the Sentinels recorded", () => {
-    expect(firstMaster(topology, records(damaged), null)).toEqual({ master: MASTER, epoch: 0 });
+    expect(chooseInitialMaster(topology, createRecords(damaged), null)).toEqual({ master: MASTER, epoch: 0 });
   });
 
   it.each([
-    ["all", [LOST, LOST, LOST]],
-    ["most", [LOST, LOST]],
+    ["all", [NO_STATE, NO_STATE, NO_STATE]],
+    ["most", [NO_STATE, NO_STATE]],
   ])("refuses when %s Sentinels have lost their state", (_, sentinels) => {
-    expect(firstMaster(topology, records(damaged, sentinels), null)).toMatchObject({
+    expect(chooseInitialMaster(topology, createRecords(damaged, sentinels), null)).toMatchObject({
       reason: expect.stringContaining("the start record of redis-slave-1 is damaged"),
     });
   });

@@ -1,11 +1,17 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import type { Records, RedisRecord } from "../../runtimes/records.ts";
+import type { NodeRecords, RedisRecord } from "../../runtimes/records.ts";
 import type { InitialMaster } from "../../runtimes/node-host.ts";
-import { majority, nodeAt, type NodeId, type RedisNode, type Topology } from "../../topology/model.ts";
-import { nameAt } from "../../cluster/view.ts";
+import {
+  getSentinelMajority,
+  findNodeByAddress,
+  type NodeId,
+  type RedisNode,
+  type Topology,
+} from "../../topology/model.ts";
+import { formatNodeOrAddress } from "../../cluster/view.ts";
 
 /** Why no master can be chosen without a person, with every node's record as evidence. */
-export interface NoFirstMaster {
+export interface InitialMasterRefusal {
   reason: string;
   evidence: string[];
 }
@@ -17,16 +23,16 @@ export interface NoFirstMaster {
  * decide; if too few of them are left, the nodes' records do, and only if they leave one answer. `force` is the
  * user's explicit choice.
  */
-export function firstMaster(
+export function chooseInitialMaster(
   topology: Topology,
-  records: Records,
+  records: NodeRecords,
   force: NodeId | null,
-): InitialMaster | NoFirstMaster {
-  const epoch = highestEpoch(records);
-  if (force !== null) return forcedMaster(topology, records, force, epoch);
-  if (isNew(records))
-    return { master: addressOf(topology, topology.redis.nodes[0].id), epoch: 0, newborn: true };
-  return bySentinels(topology, records, epoch) ?? byNodes(topology, records, epoch);
+): InitialMaster | InitialMasterRefusal {
+  const epoch = findHighestEpoch(records);
+  if (force !== null) return chooseForcedMaster(topology, records, force, epoch);
+  if (isNewCluster(records))
+    return { master: getNodeAddress(topology, topology.redis.nodes[0].id), epoch: 0, newborn: true };
+  return chooseFromSentinelState(topology, records, epoch) ?? chooseFromNodeRecords(topology, records, epoch);
 }
 
 /**
@@ -34,54 +40,73 @@ export function firstMaster(
  * over to the chosen node then. Only a master that is none of ours has no say: our nodes would copy it, and lose the very data
  * that is to be kept.
  */
-function forcedMaster(topology: Topology, records: Records, force: NodeId, epoch: number): InitialMaster {
-  const named = lastNamed(records)?.master ?? null;
-  if (named !== null && nodeAt(topology, named.host, named.port) !== null) return { master: named, epoch };
-  return { master: addressOf(topology, force), epoch: named === null ? epoch : epoch + 1 };
+function chooseForcedMaster(
+  topology: Topology,
+  records: NodeRecords,
+  force: NodeId,
+  epoch: number,
+): InitialMaster {
+  const recordedMaster = findLastRecordedMaster(records)?.master ?? null;
+  if (
+    recordedMaster !== null &&
+    findNodeByAddress(topology, recordedMaster.host, recordedMaster.port) !== null
+  )
+    return { master: recordedMaster, epoch };
+  return { master: getNodeAddress(topology, force), epoch: recordedMaster === null ? epoch : epoch + 1 };
 }
 
-export function isRefused(result: InitialMaster | NoFirstMaster): result is NoFirstMaster {
+export function isInitialMasterRefusal(
+  result: InitialMaster | InitialMasterRefusal,
+): result is InitialMasterRefusal {
   return "reason" in result;
 }
 
 /** Nothing was ever prepared and no data is there. */
-function isNew(records: Records): boolean {
+function isNewCluster(records: NodeRecords): boolean {
   return (
     !records.sentinels.some((each) => each.known) && !records.redis.some((each) => each.known || each.hasData)
   );
 }
 
 /** The master that the Sentinels' files name at their highest epoch, if enough of them are left or the nodes confirm it. */
-function bySentinels(topology: Topology, records: Records, epoch: number): InitialMaster | null {
-  const last = lastNamed(records);
+function chooseFromSentinelState(
+  topology: Topology,
+  records: NodeRecords,
+  epoch: number,
+): InitialMaster | null {
+  const last = findLastRecordedMaster(records);
   if (last === null) return null;
-  if (last.of >= majority(topology)) return { master: last.master, epoch: last.epoch };
+  if (last.sentinelCount >= getSentinelMajority(topology)) return { master: last.master, epoch: last.epoch };
   if (last.epoch < epoch || records.redis.some((each) => each.epoch === null)) return null;
-  const saysMaster = recordAt(topology, records, last.master)?.follows === null;
-  return saysMaster ? { master: last.master, epoch: last.epoch } : null;
+  const isConfirmedByNode = findRecordByAddress(topology, records, last.master)?.follows === null;
+  return isConfirmedByNode ? { master: last.master, epoch: last.epoch } : null;
 }
 
 /** The master at the highest epoch in the files of the Sentinels that are left, and how many those are. */
-function lastNamed(records: Records): (InitialMaster & { of: number }) | null {
+function findLastRecordedMaster(records: NodeRecords): (InitialMaster & { sentinelCount: number }) | null {
   const known = records.sentinels.filter((each) => each.known && each.master !== null);
   const highest = Math.max(-1, ...known.map((each) => each.epoch));
   const master = known.find((each) => each.epoch === highest)?.master;
-  return master ? { master, epoch: highest, of: known.length } : null;
+  return master ? { master, epoch: highest, sentinelCount: known.length } : null;
 }
 
 /**
  * A majority of the nodes must agree, the chosen one included, and neither the steward's last note nor a node
  * that has lived through a later epoch may speak against it.
  */
-function byNodes(topology: Topology, records: Records, epoch: number): InitialMaster | NoFirstMaster {
+function chooseFromNodeRecords(
+  topology: Topology,
+  records: NodeRecords,
+  epoch: number,
+): InitialMaster | InitialMasterRefusal {
   const votes = new Map<NodeId, number>();
   for (const record of records.redis) {
-    const choice = choiceOf(topology, record);
+    const choice = getRecordedMaster(topology, record);
     if (choice !== null) votes.set(choice, (votes.get(choice) ?? 0) + 1);
   }
   const [best] = [...votes].sort((a, b) => b[1] - a[1]);
   const needed = Math.floor(topology.redis.nodes.length / 2) + 1;
-  const refuse = (reason: string) => ({ reason, evidence: evidence(topology, records) });
+  const refuse = (reason: string) => ({ reason, evidence: describeRecords(topology, records) });
   const damaged = records.redis.find((each) => each.epoch === null);
   if (damaged !== undefined) {
     return refuse(`the Sentinels have lost their state, and the start record of ${damaged.node} is damaged`);
@@ -97,29 +122,35 @@ function byNodes(topology: Topology, records: Records, epoch: number): InitialMa
     return refuse(`most nodes followed ${chosen}, but its data directory is empty while others hold data`);
   }
   const chosenEpoch = record.epoch ?? 0;
-  const later = records.redis.find(
-    (each) => (each.epoch ?? 0) > chosenEpoch && choiceOf(topology, each) !== chosen,
+  const newerRecord = records.redis.find(
+    (each) => (each.epoch ?? 0) > chosenEpoch && getRecordedMaster(topology, each) !== chosen,
   );
-  if (later !== undefined) {
+  if (newerRecord !== undefined) {
     return refuse(
-      `most nodes followed ${chosen}, but ${later.node} has lived through a later failover and did not`,
+      `most nodes followed ${chosen}, but ${newerRecord.node} has lived through a later failover and did not`,
     );
   }
-  const noted = records.positions?.master ?? null;
-  if (noted !== null && noted !== chosen && (records.positions?.epoch ?? 0) >= chosenEpoch) {
-    return refuse(`most nodes followed ${chosen}, but the steward's last note says that ${noted} was master`);
+  const supervisorMaster = records.positions?.master ?? null;
+  if (
+    supervisorMaster !== null &&
+    supervisorMaster !== chosen &&
+    (records.positions?.epoch ?? 0) >= chosenEpoch
+  ) {
+    return refuse(
+      `most nodes followed ${chosen}, but the steward's last note says that ${supervisorMaster} was master`,
+    );
   }
-  return { master: addressOf(topology, chosen), epoch };
+  return { master: getNodeAddress(topology, chosen), epoch };
 }
 
-function choiceOf(topology: Topology, record: RedisRecord): NodeId | null {
+function getRecordedMaster(topology: Topology, record: RedisRecord): NodeId | null {
   if (!record.known) return null;
   if (record.follows === null) return record.node;
-  return nodeAt(topology, record.follows.host, record.follows.port)?.id ?? null;
+  return findNodeByAddress(topology, record.follows.host, record.follows.port)?.id ?? null;
 }
 
 /** No record may be ahead of the Sentinels that are seeded now: safe start refuses Sentinels that know less. */
-export function highestEpoch(records: Records): number {
+export function findHighestEpoch(records: NodeRecords): number {
   return Math.max(
     0,
     records.positions?.epoch ?? 0,
@@ -128,31 +159,38 @@ export function highestEpoch(records: Records): number {
   );
 }
 
-function evidence(topology: Topology, records: Records): string[] {
-  const sentinels = records.sentinels.map((each) =>
-    each.known && each.master !== null
-      ? `${each.node}: names ${nameAt(topology, each.master)} at config epoch ${each.epoch}`
-      : `${each.node}: has no state`,
+function describeRecords(topology: Topology, records: NodeRecords): string[] {
+  const sentinels = records.sentinels.map((sentinel) =>
+    sentinel.known && sentinel.master !== null
+      ? `${sentinel.node}: names ${formatNodeOrAddress(topology, sentinel.master)} at config epoch ${sentinel.epoch}`
+      : `${sentinel.node}: has no state`,
   );
-  const nodes = records.redis.map((each) => {
-    const role = each.follows === null ? "was master" : `followed ${nameAt(topology, each.follows)}`;
-    const data = each.hasData ? "has data" : "has no data";
-    const at = records.positions?.nodes[each.node];
+  const nodes = records.redis.map((record) => {
+    const role =
+      record.follows === null ? "was master" : `followed ${formatNodeOrAddress(topology, record.follows)}`;
+    const data = record.hasData ? "has data" : "has no data";
+    const lastPosition = records.positions?.nodes[record.node];
     const position =
-      at === undefined ? "" : `, last seen as ${at.role} at offset ${at.offset} with ${at.keys} keys`;
-    return each.known
-      ? `${each.node}: ${role} (config epoch ${each.epoch === null ? "unknown" : `${each.epoch} or later`}), ${data}${position}`
-      : `${each.node}: has no record, ${data}${position}`;
+      lastPosition === undefined
+        ? ""
+        : `, last seen as ${lastPosition.role} at offset ${lastPosition.offset} with ${lastPosition.keys} keys`;
+    return record.known
+      ? `${record.node}: ${role} (config epoch ${record.epoch === null ? "unknown" : `${record.epoch} or later`}), ${data}${position}`
+      : `${record.node}: has no record, ${data}${position}`;
   });
   return [...sentinels, ...nodes];
 }
 
-function recordAt(topology: Topology, records: Records, address: Address): RedisRecord | undefined {
-  const node = nodeAt(topology, address.host, address.port);
+function findRecordByAddress(
+  topology: Topology,
+  records: NodeRecords,
+  address: Address,
+): RedisRecord | undefined {
+  const node = findNodeByAddress(topology, address.host, address.port);
   return records.redis.find((each) => each.node === node?.id);
 }
 
-function addressOf(topology: Topology, id: NodeId): Address {
+function getNodeAddress(topology: Topology, id: NodeId): Address {
   const node: RedisNode = topology.redis.nodes.find((each) => each.id === id) ?? topology.redis.nodes[0];
   return { host: node.host, port: node.port };
 }

@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
-import { cluster } from "../../../test/kit/cluster.ts";
-import { formatLine } from "../../render/conf-syntax.ts";
-import { parseConf } from "../../topology/conf-lines.ts";
+import { createClusterBuilder } from "../../../test/kit/cluster.ts";
+import { formatConfLine } from "../../render/conf-syntax.ts";
+import { parseRedisConf } from "../../topology/conf-lines.ts";
 import {
-  databasesFor,
-  databasesOf,
-  loadSettings,
-  sharedLoadSettings,
-  writtenNames,
+  getRequiredDatabaseCount,
+  getDatabaseCount,
+  selectLoadSettings,
+  selectSharedLoadSettings,
+  selectAofCommandRenames,
 } from "./load-settings.ts";
 
 const CONF = `port 6379
@@ -23,35 +23,45 @@ rename-command KEYS ""
 requirepass secret`;
 
 it("what decides whether data loads is taken from a configuration, and nothing else", () => {
-  expect(loadSettings(parseConf(CONF)).map(formatLine)).toEqual(
+  expect(selectLoadSettings(parseRedisConf(CONF)).map(formatConfLine)).toEqual(
     CONF.split("\n").filter((line) => !/^(?:port|maxmemory|rename|requirepass)/.test(line)),
   );
 });
 
 it("a trial for all nodes has the modules that each of them loads", () => {
-  const node = (...lines: string[]) => ({
-    directives: parseConf(lines.join("\n")).map((line) => ({
+  const createNode = (...lines: string[]) => ({
+    directives: parseRedisConf(lines.join("\n")).map((line) => ({
       ...line,
       origin: { from: "default" as const },
     })),
   });
-  const both = node("databases 32", "loadmodule /a.so", "loadmodule /b.so x", "b.size 3");
-  expect(sharedLoadSettings([both, both]).map(formatLine)).toHaveLength(4);
-  const one = node("databases 21", "loadmodule /a.so y");
-  expect(sharedLoadSettings([both, one]).map(formatLine)).toEqual(["databases 32", "loadmodule /a.so"]);
-  expect(sharedLoadSettings([one, both]).map(formatLine)).toEqual(["databases 21", "loadmodule /a.so y"]);
+  const twoModules = createNode("databases 32", "loadmodule /a.so", "loadmodule /b.so x", "b.size 3");
+  expect(selectSharedLoadSettings([twoModules, twoModules]).map(formatConfLine)).toHaveLength(4);
+  const oneModule = createNode("databases 21", "loadmodule /a.so y");
+  expect(selectSharedLoadSettings([twoModules, oneModule]).map(formatConfLine)).toEqual([
+    "databases 32",
+    "loadmodule /a.so",
+  ]);
+  expect(selectSharedLoadSettings([oneModule, twoModules]).map(formatConfLine)).toEqual([
+    "databases 21",
+    "loadmodule /a.so y",
+  ]);
 });
 
 it("an append-only file has commands under their new names, but for those that only read", () => {
-  const conf = parseConf(
+  const conf = parseRedisConf(
     'rename-command FLUSHALL wipe\nrename-command KEYS ""\nrename-command info i\nhz 10',
   );
-  expect(writtenNames(conf, ["INFO", "SAVE"]).map(formatLine)).toEqual(["rename-command FLUSHALL wipe"]);
+  expect(selectAofCommandRenames(conf, ["INFO", "SAVE"]).map(formatConfLine)).toEqual([
+    "rename-command FLUSHALL wipe",
+  ]);
 });
 
 it("databases are counted up to the last one that has a key", () => {
-  const [plain] = cluster().master("m").sentinels(1).topology.redis.nodes;
-  expect([databasesOf(plain), databasesFor({ db0: 3, db20: 1, db31: 0 }), databasesFor({})]).toEqual([
-    16, 21, 0,
-  ]);
+  const [plain] = createClusterBuilder().master("m").sentinels(1).topology.redis.nodes;
+  expect([
+    getDatabaseCount(plain),
+    getRequiredDatabaseCount({ db0: 3, db20: 1, db31: 0 }),
+    getRequiredDatabaseCount({}),
+  ]).toEqual([16, 21, 0]);
 });

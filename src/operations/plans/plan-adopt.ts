@@ -16,8 +16,8 @@ export interface AdoptPlan {
 }
 
 /** Nothing copies for so long without moving: ms. */
-const SYNC_PATIENCE_MS = 120_000;
-const STOP_DEADLINE_MS = 5_000;
+const SYNC_STALL_TIMEOUT_MS = 120_000;
+const STOP_TIMEOUT_MS = 5_000;
 
 /**
  * Has all Sentinels name another master, and all nodes copy it. The Sentinels are started anew with it, and above every epoch that anybody
@@ -25,23 +25,23 @@ const STOP_DEADLINE_MS = 5_000;
  *
  * @param to a server that is none of ours, or the node that goes on alone
  */
-export function planFollow(topology: Topology, to: Address | NodeId, epoch: number): Step[] {
+export function planMasterReassignment(topology: Topology, to: Address | NodeId, epoch: number): Step[] {
   const { redis, sentinel } = topology;
-  const own = redis.nodes.find(({ id }) => id === to) ?? null;
-  const master = typeof to === "string" ? (own ?? redis.nodes[0]) : to;
+  const managedMaster = redis.nodes.find(({ id }) => id === to) ?? null;
+  const master = typeof to === "string" ? (managedMaster ?? redis.nodes[0]) : to;
   const address = { host: master.host, port: master.port };
-  const others = redis.nodes.filter((node) => node !== own);
+  const replicas = redis.nodes.filter((node) => node !== managedMaster);
   const sentinels = sentinel.nodes.map(({ id }) => id);
   return [
     // Those that name the old one would send the nodes back to it.
-    ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", deadlineMs: STOP_DEADLINE_MS })),
-    ...(own === null ? [] : [{ do: "follow", node: own.id, master: null } as const]),
-    ...others.map(({ id }): Step => ({ do: "follow", node: id, master: address })),
+    ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", deadlineMs: STOP_TIMEOUT_MS })),
+    ...(managedMaster === null ? [] : [{ do: "follow", node: managedMaster.id, master: null } as const]),
+    ...replicas.map(({ id }): Step => ({ do: "follow", node: id, master: address })),
     ...sentinels.map((node): Step => ({ do: "appoint", node, first: { master: address, epoch } })),
     ...sentinels.map((node): Step => ({ do: "start", node, force: false })),
-    { do: "await", condition: "sentinels-answer", patienceMs: STOP_DEADLINE_MS },
+    { do: "await", condition: "sentinels-answer", patienceMs: STOP_TIMEOUT_MS },
     { do: "hurry-sentinels" },
-    { do: "await", condition: "settled", patienceMs: SYNC_PATIENCE_MS },
+    { do: "await", condition: "settled", patienceMs: SYNC_STALL_TIMEOUT_MS },
     { do: "set-periods" },
   ];
 }

@@ -1,20 +1,24 @@
 import { describe, expect, it } from "vitest";
-import { cluster, companionSeen, seedCluster } from "../../../test/kit/cluster.ts";
-import { keptBy, planDown } from "./plan-down.ts";
-import type { RedisSeen } from "../../cluster/snapshot.ts";
+import {
+  createClusterBuilder,
+  createAuxServiceStatus,
+  buildDefaultCluster,
+} from "../../../test/kit/cluster.ts";
+import { describeRetainedData, planDown } from "./plan-down.ts";
+import type { RedisStatus } from "../../cluster/snapshot.ts";
 import type { Step } from "../steps.ts";
 
-function stops(steps: Step[]): string[] {
+function listStopSteps(steps: Step[]): string[] {
   return steps.flatMap((step) => (step.do === "stop" ? [`${step.do} ${step.node}`] : []));
 }
 
 describe("down", () => {
   it("keeps the steward from bringing anything back, then stops Sentinels, the master, and its replicas", () => {
-    const { topology, snapshot } = seedCluster();
+    const { topology, snapshot } = buildDefaultCluster();
     const steps = planDown(topology, snapshot, [], false);
     expect(steps.slice(0, 2)).toMatchObject([{ do: "want", up: false }, { do: "stop-steward" }]);
     expect(steps[0]).toMatchObject({ nodes: expect.arrayContaining(["redis-sentinel-3", "redis-slave-3"]) });
-    expect(stops(steps)).toEqual([
+    expect(listStopSteps(steps)).toEqual([
       "stop redis-sentinel-1",
       "stop redis-sentinel-2",
       "stop redis-sentinel-3",
@@ -26,39 +30,42 @@ describe("down", () => {
   });
 
   it("sees that each node that answers has its data on disk, unless it is killed anyway", () => {
-    const { topology, snapshot } = seedCluster();
+    const { topology, snapshot } = buildDefaultCluster();
     const [first, ...others] = snapshot.nodes;
-    const hung = { ...snapshot, nodes: [{ ...first, state: "unreachable" } as RedisSeen, ...others] };
-    const kept = (force: boolean) =>
+    const hung = { ...snapshot, nodes: [{ ...first, state: "unreachable" } as RedisStatus, ...others] };
+    const listPersistSteps = (force: boolean) =>
       planDown(topology, hung, [], force).flatMap((step, i, all) =>
         step.do === "keep-data" ? [[step.node, all[i + 1]]] : [],
       );
-    expect(kept(false)).toEqual(
+    expect(listPersistSteps(false)).toEqual(
       others.map(({ node }) => [node, expect.objectContaining({ do: "stop", node })]),
     );
-    expect(kept(true)).toEqual([]);
+    expect(listPersistSteps(true)).toEqual([]);
   });
 
   it("stops what watches it before it, so that nobody is told of a failure", () => {
-    const { topology, snapshot } = seedCluster();
+    const { topology, snapshot } = buildDefaultCluster();
     const pids = snapshot.nodes.map(({ pid }) => pid);
-    const watched = {
+    const monitored = {
       ...snapshot,
-      companions: [companionSeen({ pid: pids[0] ?? 1 }), companionSeen({ node: "off", pid: null })],
+      companions: [
+        createAuxServiceStatus({ pid: pids[0] ?? 1 }),
+        createAuxServiceStatus({ node: "off", pid: null }),
+      ],
     };
-    expect(stops(planDown(topology, watched, [], false)).slice(0, 2)).toEqual([
+    expect(listStopSteps(planDown(topology, monitored, [], false)).slice(0, 2)).toEqual([
       "stop redis-prometheus",
       "stop redis-sentinel-1",
     ]);
   });
 
   it("stops the node that is master now first, whatever its name", () => {
-    const { topology, snapshot } = cluster()
+    const { topology, snapshot } = createClusterBuilder()
       .replica("redis-master")
       .replica("redis-slave-1")
       .master("redis-slave-2")
       .sentinels(1);
-    expect(stops(planDown(topology, snapshot, [], false)).slice(1)).toEqual([
+    expect(listStopSteps(planDown(topology, snapshot, [], false)).slice(1)).toEqual([
       "stop redis-slave-2",
       "stop redis-master",
       "stop redis-slave-1",
@@ -66,12 +73,12 @@ describe("down", () => {
   });
 
   it("passes over what has no process, and takes what the topology has dropped", () => {
-    const { topology, snapshot } = cluster()
+    const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .down("redis-slave-1")
       .sentinel("redis-sentinel-1")
       .sentinelDown("redis-sentinel-2");
-    expect(stops(planDown(topology, snapshot, ["redis-slave-9"], false)).toSorted()).toEqual([
+    expect(listStopSteps(planDown(topology, snapshot, ["redis-slave-9"], false)).toSorted()).toEqual([
       "stop redis-master",
       "stop redis-sentinel-1",
       "stop redis-slave-9",
@@ -79,18 +86,18 @@ describe("down", () => {
   });
 
   it("kills all when it is forced to", () => {
-    const { topology, snapshot } = seedCluster();
+    const { topology, snapshot } = buildDefaultCluster();
     const killed = planDown(topology, snapshot, [], true);
     expect(killed.filter((step) => step.do === "stop").every((step) => step.mode === "kill")).toBe(true);
   });
 });
 
 describe("what `down` says of the data", () => {
-  const said = (force: boolean, appendOnly: boolean, save: string[]) => {
-    const { topology, snapshot } = cluster()
+  const describeResult = (force: boolean, appendOnly: boolean, save: string[]) => {
+    const { topology, snapshot } = createClusterBuilder()
       .master("redis-master", {}, { appendOnly, directives: { save } })
       .sentinels(1);
-    return keptBy(topology, planDown(topology, snapshot, [], force));
+    return describeRetainedData(topology, planDown(topology, snapshot, [], force));
   };
 
   it.each([
@@ -105,11 +112,11 @@ describe("what `down` says of the data", () => {
     ],
     ["killed, with neither", true, false, [""], "nothing was on disk, and all keys are gone"],
   ])("%s", (_, force, appendOnly, save, expected) => {
-    expect(said(force, appendOnly, save)).toBe(expected);
+    expect(describeResult(force, appendOnly, save)).toBe(expected);
   });
 
   it("is no loss where nothing ran", () => {
-    const { topology, snapshot } = cluster().down("redis-master").sentinels(1);
-    expect(keptBy(topology, planDown(topology, snapshot, [], true))).toBe("all data is kept");
+    const { topology, snapshot } = createClusterBuilder().down("redis-master").sentinels(1);
+    expect(describeRetainedData(topology, planDown(topology, snapshot, [], true))).toBe("all data is kept");
   });
 });

@@ -1,18 +1,18 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { keepsNothing, type NodeId, type Topology } from "../../topology/model.ts";
-import type { CompanionChange } from "../../runtimes/companion-host.ts";
-import { companions } from "../../topology/companions.ts";
-import { PROXY } from "../../topology/proxy.ts";
+import { isPersistenceDisabled, type NodeId, type Topology } from "../../topology/model.ts";
+import type { AuxServiceChange } from "../../runtimes/companion-host.ts";
+import { listAuxServices } from "../../topology/companions.ts";
+import { PROXY_ID } from "../../topology/proxy.ts";
 import type { Step } from "../steps.ts";
-import type { Records } from "../../runtimes/records.ts";
+import type { NodeRecords } from "../../runtimes/records.ts";
 import type { StopMode } from "../../runtimes/node-host.ts";
-import { untouched } from "../../errors.ts";
+import { createRefusalError } from "../../errors.ts";
 
 /** A node may take this long to save and end before it is killed: ms. */
-export const STOP_DEADLINE_MS = 60_000;
+export const NODE_STOP_TIMEOUT_MS = 60_000;
 
-export function stopStep(node: NodeId, mode: StopMode = "graceful"): Step {
-  return { do: "stop", node, mode, deadlineMs: STOP_DEADLINE_MS };
+export function createStopStep(node: NodeId, mode: StopMode = "graceful"): Step {
+  return { do: "stop", node, mode, deadlineMs: NODE_STOP_TIMEOUT_MS };
 }
 
 /**
@@ -29,24 +29,24 @@ export function planDown(
   droppedNodes: NodeId[],
   force: boolean,
 ): Step[] {
-  const stop = (node: NodeId) => stopStep(node, force ? "kill" : "graceful");
-  const alive = new Set(
+  const stop = (node: NodeId) => createStopStep(node, force ? "kill" : "graceful");
+  const running = new Set(
     [...snapshot.nodes, ...snapshot.sentinels].filter((each) => each.pid !== null).map((each) => each.node),
   );
   const masters = snapshot.nodes.filter((each) => each.role === "master").map((each) => each.node);
   const redis = [...topology.redis.nodes]
     .sort((a, b) => Number(masters.includes(b.id)) - Number(masters.includes(a.id)))
-    .filter((node) => alive.has(node.id));
-  const sentinels = topology.sentinel.nodes.filter((node) => alive.has(node.id));
-  const everything = [...topology.sentinel.nodes, ...topology.redis.nodes, ...companions(topology)];
+    .filter((node) => running.has(node.id));
+  const sentinels = topology.sentinel.nodes.filter((node) => running.has(node.id));
+  const allMembers = [...topology.sentinel.nodes, ...topology.redis.nodes, ...listAuxServices(topology)];
   return [
-    { do: "want", nodes: everything.map(({ id }) => id), up: false },
+    { do: "want", nodes: allMembers.map(({ id }) => id), up: false },
     { do: "stop-steward", deadlineMs: 10_000 },
     // First, so that nobody is told of a failure.
     ...snapshot.companions.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
     ...sentinels.map((node) => stop(node.id)),
     ...droppedNodes.map(stop),
-    ...redis.flatMap(({ id }) => [...(force ? [] : beforeStop(snapshot, id)), stop(id)]),
+    ...redis.flatMap(({ id }) => [...(force ? [] : planBeforeStop(snapshot, id)), stop(id)]),
   ];
 }
 
@@ -54,33 +54,33 @@ export function planDown(
  * The steps that a node takes before it is told to end, so that it loses nothing and is not down for longer than it must. A node that cannot
  * be asked does nothing: `assertKept` has made sure that nothing depends on it.
  */
-export function beforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
-  const answers = nodes.some(({ node, state }) => node === id && state === "up");
-  return answers ? [{ do: "keep-data", node: id }] : [];
+export function planBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
+  const isUp = nodes.some(({ node, state }) => node === id && state === "up");
+  return isUp ? [{ do: "keep-data", node: id }] : [];
 }
 
 /** The steps that make a running companion take what the topology has changed of it. */
-export function afterChange({ id, how }: CompanionChange): Step[] {
-  return how === "reload" ? [{ do: "reload-companion", node: id }] : startAnew(id);
+export function planAuxServiceUpdate({ id, how }: AuxServiceChange): Step[] {
+  return how === "reload" ? [{ do: "reload-companion", node: id }] : planAuxServiceRestart(id);
 }
 
 /** The steps that restart a companion of the cluster. Whoever is connected through the proxy stays where he is until the next one leads there. */
-export function startAnew(node: NodeId): Step[] {
+export function planAuxServiceRestart(node: NodeId): Step[] {
   return [
-    ...(node === PROXY ? [{ do: "retire-proxy" } as const] : []),
-    stopStep(node),
+    ...(node === PROXY_ID ? [{ do: "retire-proxy" } as const] : []),
+    createStopStep(node),
     { do: "start-companion", node },
   ];
 }
 
 /** The data left on disk of all that was in memory, as the end of a sentence. */
-export function keptBy(topology: Topology, steps: readonly Step[]): string {
+export function describeRetainedData(topology: Topology, steps: readonly Step[]): string {
   const killed = topology.redis.nodes.filter(({ id }) =>
     steps.some((step) => step.do === "stop" && step.node === id && step.mode === "kill"),
   );
   // Data written to the append-only file stays with the kernel when the process is killed.
   if (killed.length === 0 || killed.some(({ appendOnly }) => appendOnly)) return "all data is kept";
-  return killed.every(keepsNothing)
+  return killed.every(isPersistenceDisabled)
     ? "nothing was on disk, and all keys are gone"
     : "kept is what the last save has, and later writes are gone";
 }
@@ -91,11 +91,15 @@ export function keptBy(topology: Topology, steps: readonly Step[]): string {
  *
  * @throws VedetteError with the way to have files again
  */
-export function refuseLoss({ name, redis }: Topology, { nodes }: Snapshot, records: Records): void {
-  const holds = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
-  const written = records.redis.some(({ hasData }) => hasData);
-  if (!holds || written || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
-  throw untouched(
+export function assertDataFilesExist(
+  { name, redis }: Topology,
+  { nodes }: Snapshot,
+  records: NodeRecords,
+): void {
+  const hasKeys = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
+  const hasFiles = records.redis.some(({ hasData }) => hasData);
+  if (!hasKeys || hasFiles || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
+  throw createRefusalError(
     `stopping cluster ${name}: the files of every node are gone, and its data is in memory alone`,
     "vedette doctor says how each node gets its files again; vedette down --force stops it without its data",
   );

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { cluster, seedCluster } from "../../../test/kit/cluster.ts";
-import { planReset, RESET_SPACING_MS, staleOf } from "./plan-reset.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { planSentinelReset, RESET_SPACING_MS, findStaleSentinelEntries } from "./plan-reset.ts";
 
 const ADDRESS = "127.0.0.1";
 const peers = [26380, 26381].map((port) => ({ host: ADDRESS, port, up: true, silentMs: 0 }));
 
 describe("what the Sentinels remember too much", () => {
   it("is nothing in a cluster as it should be", () => {
-    const { topology, snapshot } = seedCluster();
-    expect(staleOf(topology, snapshot).map((each) => each.entries)).toEqual([[], [], []]);
+    const { topology, snapshot } = buildDefaultCluster();
+    expect(findStaleSentinelEntries(topology, snapshot).map((each) => each.entries)).toEqual([[], [], []]);
   });
 
   it("is named by address, per Sentinel, and the rest is counted", () => {
@@ -21,7 +21,7 @@ describe("what the Sentinels remember too much", () => {
       offset: 1,
       runId: null,
     };
-    const built = cluster()
+    const fixture = createClusterBuilder()
       .master("redis-master")
       .sentinel("redis-sentinel-1", {
         replicas: [replica],
@@ -30,7 +30,7 @@ describe("what the Sentinels remember too much", () => {
       })
       .sentinel("redis-sentinel-2", { peers: [], otherSentinels: 1 })
       .sentinelDown("redis-sentinel-3");
-    expect(staleOf(built.topology, built.snapshot)).toEqual([
+    expect(findStaleSentinelEntries(fixture.topology, fixture.snapshot)).toEqual([
       {
         node: "redis-sentinel-1",
         entries: ["the replica 127.0.0.1:6390", "the Sentinel 10.0.0.9:26379", "1 Sentinel too many"],
@@ -42,7 +42,7 @@ describe("what the Sentinels remember too much", () => {
 
 describe("a reset", () => {
   it("waits for each Sentinel to find everything again, and half a minute, before the next one", () => {
-    const steps = planReset(["s1", "s2"], RESET_SPACING_MS);
+    const steps = planSentinelReset(["s1", "s2"], RESET_SPACING_MS);
     expect(steps).toMatchObject([
       { do: "reset-sentinel", node: "s1" },
       { do: "await", condition: "rediscovered" },
@@ -50,6 +50,6 @@ describe("a reset", () => {
       { do: "reset-sentinel", node: "s2" },
       { do: "await", condition: "settled" },
     ]);
-    expect(planReset([], 1)).toEqual([]);
+    expect(planSentinelReset([], 1)).toEqual([]);
   });
 });

@@ -1,5 +1,9 @@
-import type { SentinelSeen, Snapshot } from "../../cluster/snapshot.ts";
-import { copiers, staleEntries, strangerSentinels } from "../../cluster/stale.ts";
+import type { SentinelStatus, Snapshot } from "../../cluster/snapshot.ts";
+import {
+  listReplicationToolHosts,
+  listStaleSentinelEntries,
+  listForeignSentinels,
+} from "../../cluster/stale.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { Step } from "../steps.ts";
 
@@ -10,38 +14,38 @@ import type { Step } from "../steps.ts";
 export const RESET_SPACING_MS = 30_000;
 
 /** INFO every 10 s finds the replicas, and the next one their state: ms. */
-const REDISCOVERY_DEADLINE_MS = 60_000;
+const REDISCOVERY_TIMEOUT_MS = 60_000;
 
 /** The stale entries that one Sentinel remembers. */
-export interface Stale {
+export interface StaleSentinelEntries {
   node: NodeId;
   entries: string[];
 }
 
-export function staleOf(topology: Topology, snapshot: Snapshot): Stale[] {
-  const count = topology.sentinel.nodes.length;
-  const entriesOf = (each: SentinelSeen) => [
-    ...staleEntries(topology, count, each),
+export function findStaleSentinelEntries(topology: Topology, snapshot: Snapshot): StaleSentinelEntries[] {
+  const sentinelCount = topology.sentinel.nodes.length;
+  const listEntries = (status: SentinelStatus) => [
+    ...listStaleSentinelEntries(topology, sentinelCount, status),
     // A Sentinel that was told to forget this master lives on, and would be remembered for as long.
-    ...strangerSentinels(topology, each).map(
+    ...listForeignSentinels(topology, status).map(
       ({ host, port }) => `the Sentinel ${host}:${port}, which is alive`,
     ),
-    ...copiers(each).map((host) => `a copy without a port at ${host}`),
+    ...listReplicationToolHosts(status).map((host) => `a copy without a port at ${host}`),
   ];
   return snapshot.sentinels
-    .filter((each) => each.up)
-    .map((each) => ({ node: each.node, entries: entriesOf(each) }));
+    .filter((status) => status.up)
+    .map((status) => ({ node: status.node, entries: listEntries(status) }));
 }
 
 /** One Sentinel at a time; each has to know the whole cluster again before the next one forgets it. */
-export function planReset(nodes: readonly NodeId[], spacingMs: number): Step[] {
+export function planSentinelReset(nodes: readonly NodeId[], spacingMs: number): Step[] {
   return nodes.flatMap((node, i): Step[] => [
     ...(i > 0 && spacingMs > 0 ? [{ do: "rest", ms: spacingMs } as const] : []),
     { do: "reset-sentinel", node },
     {
       do: "await",
       condition: i < nodes.length - 1 ? "rediscovered" : "settled",
-      patienceMs: REDISCOVERY_DEADLINE_MS,
+      patienceMs: REDISCOVERY_TIMEOUT_MS,
     },
   ]);
 }

@@ -1,12 +1,16 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { restartOrder } from "./plan-restart.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { computeRestartOrder } from "./plan-restart.ts";
 
 it("begins with the Sentinels, has the replica that is furthest behind before the others, and ends with the master", () => {
-  const { snapshot } = seedCluster().names({ node: "redis-slave-2", host: "127.0.0.1", port: 6381 });
+  const { snapshot } = buildDefaultCluster().reportedMaster({
+    node: "redis-slave-2",
+    host: "127.0.0.1",
+    port: 6381,
+  });
   const offsets: Record<string, number> = { "redis-master": 3, "redis-slave-1": 2, "redis-slave-3": 1 };
-  const nodes = snapshot.nodes.map((seen) => ({ ...seen, offset: offsets[seen.node] ?? 9 }));
-  expect(restartOrder({ ...snapshot, nodes })).toEqual([
+  const nodes = snapshot.nodes.map((status) => ({ ...status, offset: offsets[status.node] ?? 9 }));
+  expect(computeRestartOrder({ ...snapshot, nodes })).toEqual([
     "redis-sentinel-1",
     "redis-sentinel-2",
     "redis-sentinel-3",

@@ -1,6 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { costsOfReinit } from "./plan-reinit.ts";
+import { listReplicaDowntimeRisks } from "./plan-reinit.ts";
 
 export interface RestartPlan {
   /** `one-by-one`: clients go on. `all-at-once`: everything is stopped, then started. `start`: nothing runs now. */
@@ -16,14 +16,18 @@ export interface RestartPlan {
 }
 
 /** Each of these nodes in its turn, on a cluster that is whole. */
-export function planOneByOne(topology: Topology, snapshot: Snapshot, due: readonly NodeId[]): RestartPlan {
-  const order = restartOrder(snapshot).filter((id) => due.includes(id));
+export function planRollingRestart(
+  topology: Topology,
+  snapshot: Snapshot,
+  nodeIds: readonly NodeId[],
+): RestartPlan {
+  const order = computeRestartOrder(snapshot).filter((id) => nodeIds.includes(id));
   const master = snapshot.master?.node ?? null;
-  const costs = new Set(order.flatMap((id) => costsOfReinit(topology, snapshot, id)));
+  const costs = new Set(order.flatMap((id) => listReplicaDowntimeRisks(topology, snapshot, id)));
   return {
     way: "one-by-one",
     order,
-    handsOver: master !== null && due.includes(master) ? master : null,
+    handsOver: master !== null && nodeIds.includes(master) ? master : null,
     costs: [...costs],
   };
 }
@@ -32,9 +36,9 @@ export function planOneByOne(topology: Topology, snapshot: Snapshot, due: readon
  * Sentinels come first, since restarting data nodes needs them well; then replicas, the one that is furthest behind first, so that
  * the best may take over for as long as possible; the master last.
  */
-export function restartOrder({ sentinels, nodes, master }: Snapshot): NodeId[] {
+export function computeRestartOrder({ sentinels, nodes, master }: Snapshot): NodeId[] {
   const replicas = nodes.filter(({ node }) => node !== master?.node);
   const behindFirst = replicas.toSorted((a, b) => (a.offset ?? 0) - (b.offset ?? 0));
-  const last = nodes.filter(({ node }) => node === master?.node);
-  return [...sentinels, ...behindFirst, ...last].map(({ node }) => node);
+  const masterNodes = nodes.filter(({ node }) => node === master?.node);
+  return [...sentinels, ...behindFirst, ...masterNodes].map(({ node }) => node);
 }

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { cluster, seedCluster } from "../../../test/kit/cluster.ts";
-import { notConvinced, planSwitchover, preferredPriorities } from "./plan-switchover.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { findStalePriorityReason, planSwitchover, computeSwitchoverPriorities } from "./plan-switchover.ts";
 
 describe("the plan of a switchover", () => {
   it("names who moves, and who follows whom before and after", () => {
-    const { topology, snapshot } = seedCluster();
+    const { topology, snapshot } = buildDefaultCluster();
     expect(planSwitchover(topology, snapshot, "redis-slave-2")).toMatchObject({
       from: "redis-master",
       to: "redis-slave-2",
@@ -21,13 +21,13 @@ describe("the plan of a switchover", () => {
     [5_000, 2_500],
     [60_000, 5_000],
   ])("pauses for half of a down-after of %i ms at most", (downAfterMs, pauseMs) => {
-    const { topology, snapshot } = seedCluster();
-    const patient = { ...topology, sentinel: { ...topology.sentinel, downAfterMs } };
-    expect(planSwitchover(patient, snapshot, "redis-slave-1")?.pauseMs).toBe(pauseMs);
+    const { topology, snapshot } = buildDefaultCluster();
+    const adjusted = { ...topology, sentinel: { ...topology.sentinel, downAfterMs } };
+    expect(planSwitchover(adjusted, snapshot, "redis-slave-1")?.pauseMs).toBe(pauseMs);
   });
 
   it("goes to a replica of the oldest version, whose writes all others can read", () => {
-    const { topology, snapshot } = cluster()
+    const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { offset: 1000, version: "8.0.10" })
       .replica("redis-slave-2", { offset: 900, version: "8.0.9" })
@@ -36,49 +36,52 @@ describe("the plan of a switchover", () => {
   });
 
   it("is none without a master, or without anybody to move it to", () => {
-    const headless = seedCluster().names(null);
-    expect(planSwitchover(headless.topology, headless.snapshot, null)).toBeNull();
-    const alone = cluster().master("redis-master").sentinels(3);
-    expect(planSwitchover(alone.topology, alone.snapshot, null)).toBeNull();
+    const withoutMaster = buildDefaultCluster().reportedMaster(null);
+    expect(planSwitchover(withoutMaster.topology, withoutMaster.snapshot, null)).toBeNull();
+    const withoutReplicas = createClusterBuilder().master("redis-master").sentinels(3);
+    expect(planSwitchover(withoutReplicas.topology, withoutReplicas.snapshot, null)).toBeNull();
   });
 });
 
 describe("preferring one replica", () => {
   it("gives it the best priority, and takes it from those that have it, too", () => {
-    const { topology, snapshot } = cluster()
+    const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 100 })
       .replica("redis-slave-2", { priority: 1 }, { configuredPriority: 1 })
       .sentinels(3);
-    expect([...preferredPriorities(topology, snapshot, "redis-slave-1")]).toEqual([
+    expect([...computeSwitchoverPriorities(topology, snapshot, "redis-slave-1")]).toEqual([
       ["redis-slave-1", 1],
       ["redis-slave-2", 2],
     ]);
   });
 
-  const polled = (first: number, second: number) => {
-    const built = cluster().master("redis-master").replica("redis-slave-1").replica("redis-slave-2");
-    const entry = (id: string, priority: number) => ({
-      ...built.at(id),
+  const checkPolledPriorities = (first: number, second: number) => {
+    const fixture = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1")
+      .replica("redis-slave-2");
+    const createEntry = (id: string, priority: number) => ({
+      ...fixture.getAddress(id),
       flags: ["slave"],
       linkUp: true,
       priority,
       offset: 1,
       runId: null,
     });
-    const replicas = [entry("redis-slave-1", first), entry("redis-slave-2", second)];
-    const { topology, snapshot } = built.sentinels(3, { replicas });
-    return notConvinced(topology, snapshot, "redis-slave-1");
+    const replicas = [createEntry("redis-slave-1", first), createEntry("redis-slave-2", second)];
+    const { topology, snapshot } = fixture.sentinels(3, { replicas });
+    return findStalePriorityReason(topology, snapshot, "redis-slave-1");
   };
 
   it.each([
     [100, 100, /has not polled the priority of redis-slave-1/],
     [1, 1, /would still choose/],
-  ])("is not done while the Sentinels have polled %i and %i", (first, second, why) => {
-    expect(polled(first, second)).toMatch(why);
+  ])("is not done while the Sentinels have polled %i and %i", (first, second, reason) => {
+    expect(checkPolledPriorities(first, second)).toMatch(reason);
   });
 
   it("is done when they have polled it", () => {
-    expect(polled(1, 100)).toBeNull();
+    expect(checkPolledPriorities(1, 100)).toBeNull();
   });
 });

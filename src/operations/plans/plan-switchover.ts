@@ -1,8 +1,8 @@
-import { bestOfOldest } from "../../cluster/candidates.ts";
+import { selectSwitchoverTarget } from "../../cluster/candidates.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { masterName, viewOf } from "../../cluster/view.ts";
-import { nodeAt, type NodeId, type Topology } from "../../topology/model.ts";
-import { SETTLE_DEADLINE_MS } from "./plan-up.ts";
+import { getMasterName, createClusterView } from "../../cluster/view.ts";
+import { findNodeByAddress, type NodeId, type Topology } from "../../topology/model.ts";
+import { SETTLE_TIMEOUT_MS } from "./plan-up.ts";
 import type { Step } from "../steps.ts";
 
 /** A switchover as it would be done, and the cluster before and after. */
@@ -18,7 +18,7 @@ export interface SwitchoverPlan {
 }
 
 /** No pause is longer, however patient the Sentinels are: ms. */
-const LONGEST_PAUSE_MS = 5_000;
+const MAX_WRITE_PAUSE_MS = 5_000;
 
 /**
  * The plan on a cluster on which `can` allows it; null when there is no master or nobody to move it to.
@@ -29,12 +29,12 @@ const LONGEST_PAUSE_MS = 5_000;
 export function planSwitchover(
   topology: Topology,
   snapshot: Snapshot,
-  wanted: NodeId | null,
+  requested: NodeId | null,
 ): SwitchoverPlan | null {
-  const from = masterName(snapshot);
-  const to = wanted ?? bestOfOldest(viewOf(topology, snapshot));
+  const from = getMasterName(snapshot);
+  const to = requested ?? selectSwitchoverTarget(createClusterView(topology, snapshot));
   if (from === null || to === null) return null;
-  const pauseMs = Math.min(LONGEST_PAUSE_MS, Math.floor(topology.sentinel.downAfterMs / 2));
+  const pauseMs = Math.min(MAX_WRITE_PAUSE_MS, Math.floor(topology.sentinel.downAfterMs / 2));
   const nodes = topology.redis.nodes.map((node) => node.id);
   return {
     from,
@@ -47,31 +47,38 @@ export function planSwitchover(
       { do: "move-master", from, to, pauseMs },
       { do: "restore-settings" },
       { do: "hurry-sentinels" },
-      { do: "await", condition: "settled", patienceMs: SETTLE_DEADLINE_MS },
+      { do: "await", condition: "settled", patienceMs: SETTLE_TIMEOUT_MS },
       { do: "set-periods" },
     ],
   };
 }
 
 /** The priority that each replica must have so that a Sentinel can choose nobody but `to`: the lowest above 0 wins. */
-export function preferredPriorities(topology: Topology, snapshot: Snapshot, to: NodeId): Map<NodeId, number> {
-  const others = snapshot.nodes.filter(
+export function computeSwitchoverPriorities(
+  topology: Topology,
+  snapshot: Snapshot,
+  to: NodeId,
+): Map<NodeId, number> {
+  const competitors = snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && node.node !== to && node.priority === 1,
   );
-  const fallback = (id: NodeId) =>
+  const getDemotedPriority = (id: NodeId) =>
     Math.max(2, topology.redis.nodes.find((node) => node.id === id)?.priority ?? 0);
-  return new Map([[to, 1], ...others.map(({ node }): [NodeId, number] => [node, fallback(node)])]);
+  return new Map([
+    [to, 1],
+    ...competitors.map(({ node }): [NodeId, number] => [node, getDemotedPriority(node)]),
+  ]);
 }
 
 /** A Sentinel that would not choose `to` yet, because it has not polled the priorities; null when all would. */
-export function notConvinced(topology: Topology, snapshot: Snapshot, to: NodeId): string | null {
+export function findStalePriorityReason(topology: Topology, snapshot: Snapshot, to: NodeId): string | null {
   const isTarget = ({ host, port }: { host: string; port: number }) =>
-    nodeAt(topology, host, port)?.id === to;
+    findNodeByAddress(topology, host, port)?.id === to;
   for (const sentinel of snapshot.sentinels.filter((each) => each.up)) {
-    const own = sentinel.replicas.find(isTarget);
-    if (own?.priority !== 1) return `${sentinel.node} has not polled the priority of ${to} yet`;
-    const rival = sentinel.replicas.find((each) => !isTarget(each) && each.priority === 1);
-    if (rival) return `${sentinel.node} would still choose ${rival.host}:${rival.port}, too`;
+    const target = sentinel.replicas.find(isTarget);
+    if (target?.priority !== 1) return `${sentinel.node} has not polled the priority of ${to} yet`;
+    const competitor = sentinel.replicas.find((each) => !isTarget(each) && each.priority === 1);
+    if (competitor) return `${sentinel.node} would still choose ${competitor.host}:${competitor.port}, too`;
   }
   return null;
 }

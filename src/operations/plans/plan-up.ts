@@ -1,19 +1,19 @@
-import { isGuest } from "../../cluster/guest.ts";
-import type { Address, CompanionSeen, NodeProcess } from "../../cluster/snapshot.ts";
+import { isExternalMaster } from "../../cluster/guest.ts";
+import type { Address, AuxServiceStatus, NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import type { CompanionChange } from "../../runtimes/companion-host.ts";
-import type { Records } from "../../runtimes/records.ts";
+import type { AuxServiceChange } from "../../runtimes/companion-host.ts";
+import type { NodeRecords } from "../../runtimes/records.ts";
 import type { InitialMaster } from "../../runtimes/node-host.ts";
-import { nodeAt, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
-import { firstMaster, isRefused } from "./first-master.ts";
-import { afterChange, stopStep } from "./plan-down.ts";
-import { planReset } from "./plan-reset.ts";
+import { findNodeByAddress, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
+import { chooseInitialMaster, isInitialMasterRefusal } from "./first-master.ts";
+import { planAuxServiceUpdate, createStopStep } from "./plan-down.ts";
+import { planSentinelReset } from "./plan-reset.ts";
 import type { Step } from "../steps.ts";
 
 /** The facts that `up` looked at before it plans. */
-export interface UpFacts {
+export interface UpPlanInputs {
   processes: NodeProcess[];
-  records: Records;
+  records: NodeRecords;
   /** Nodes whose running configuration differs from the topology's. */
   changed: NodeId[];
   /** The topology's supervision: false leaves the steward alone. */
@@ -24,77 +24,84 @@ export interface UpFacts {
   /** Nodes that run although the topology no longer names them. */
   droppedNodes: NodeId[];
   /** A server that is adopted, and may be master. */
-  guest: Address | null;
+  externalMaster: Address | null;
   /** Failover is held on request: no Sentinel may forget anything. */
   paused: boolean;
   /** Clients need the way no more in which they came before it was changed. */
-  endsOldWay?: boolean;
-  companions: CompanionSeen[];
-  companionChanges: CompanionChange[];
+  closesLegacyAccess?: boolean;
+  auxServices: AuxServiceStatus[];
+  auxServiceChanges: AuxServiceChange[];
 }
 
 /** How long `up` waits for a cluster to settle before it says what is missing: ms. */
-export const SETTLE_DEADLINE_MS = 60_000;
+export const SETTLE_TIMEOUT_MS = 60_000;
 
 /**
  * The steps from what is to a running cluster; on a running one, only what is missing or changed.
  *
  * Sentinels come first, for a node starts by asking them. Throws when no master can be chosen without a person.
  */
-export function planUp(topology: Topology, facts: UpFacts): Step[] {
-  const first = chooseFirst(topology, facts);
+export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
+  const initialMaster = requireInitialMaster(topology, inputs);
   const running = new Set(
-    facts.processes.filter((each) => each.state !== "stopped").map((each) => each.node),
+    inputs.processes.filter((each) => each.state !== "stopped").map((each) => each.node),
   );
   // A node that waits to start has no server yet that could be asked.
-  const answering = new Set(
-    facts.processes.filter((each) => each.state === "running").map((each) => each.node),
+  const serving = new Set(
+    inputs.processes.filter((each) => each.state === "running").map((each) => each.node),
   );
-  const missing = (nodes: readonly ClusterNode[]) => nodes.filter((node) => !running.has(node.id));
-  const sentinels = missing(topology.sentinel.nodes);
+  const filterStopped = (nodes: readonly ClusterNode[]) => nodes.filter((node) => !running.has(node.id));
+  const sentinels = filterStopped(topology.sentinel.nodes);
   // The master first: its replicas then find it at their first attempt; a failed one costs them a second.
-  const redis = masterFirst(topology, first).filter(
-    (node) => !running.has(node.id) || node.id === facts.force,
+  const redis = sortMasterFirst(topology, initialMaster).filter(
+    (node) => !running.has(node.id) || node.id === inputs.force,
   );
   const sentinelIds = topology.sentinel.nodes.map(({ id }) => id);
-  const all = [...sentinelIds, ...topology.redis.nodes.map(({ id }) => id)];
-  const able = facts.companions.filter((each) => each.missing === null).map((each) => each.node);
-  const changed = facts.changed.filter((id) => answering.has(id));
+  const nodeIds = [...sentinelIds, ...topology.redis.nodes.map(({ id }) => id)];
+  const availableServices = inputs.auxServices
+    .filter((each) => each.missing === null)
+    .map((each) => each.node);
+  const changed = inputs.changed.filter((id) => serving.has(id));
   // A forced master that the Sentinels do not name is started as a replica like any other; then Sentinel is asked to fail over to it. The
   // decision, and the epoch, stay Sentinel's.
-  const forced = facts.force !== null && !isFirstOfSentinels(topology, facts) ? facts.force : null;
+  const nodeToPromote =
+    inputs.force !== null && !isForcedMasterUncontested(topology, inputs) ? inputs.force : null;
   return [
     { do: "claim-state" },
     // First, so that no node starts with legacy users and the supervisor can finish if this command is killed.
-    ...(facts.endsOldWay === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
-    ...keepOthers(facts),
-    ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, first })),
-    ...overruled(facts).map((node): Step => ({ do: "forget", node })),
-    { do: "want", nodes: [...all, ...able], up: true },
-    ...starts(sentinels, null),
-    ...(facts.steward ? [{ do: "start-steward" } as const] : []),
+    ...(inputs.closesLegacyAccess === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
+    ...planPreserveOtherNodes(inputs),
+    ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, first: initialMaster })),
+    ...findNodesToReset(inputs).map((node): Step => ({ do: "forget", node })),
+    { do: "want", nodes: [...nodeIds, ...availableServices], up: true },
+    ...createStartSteps(sentinels, null),
+    ...(inputs.steward ? [{ do: "start-steward" } as const] : []),
     { do: "await", condition: "sentinels-answer", patienceMs: 15_000 },
     { do: "hurry-sentinels" },
-    ...starts(redis, forced === null ? facts.force : null),
-    ...facts.droppedNodes.map((node) => stopStep(node)),
+    ...createStartSteps(redis, nodeToPromote === null ? inputs.force : null),
+    ...inputs.droppedNodes.map((node) => createStopStep(node)),
     ...(changed.length > 0 ? [{ do: "reconfigure", nodes: changed } as const] : []),
-    ...(forced === null ? [] : [{ do: "promote-only", node: forced } as const]),
+    ...(nodeToPromote === null ? [] : [{ do: "promote-only", node: nodeToPromote } as const]),
     // Before the cluster is whole: one that does not become so is what one wants to watch.
-    ...companionSteps(facts),
-    { do: "await", condition: "settled", patienceMs: SETTLE_DEADLINE_MS },
+    ...planAuxServices(inputs),
+    { do: "await", condition: "settled", patienceMs: SETTLE_TIMEOUT_MS },
     { do: "set-periods" },
     { do: "set-down-after" },
-    ...(facts.endsOldWay === true ? [{ do: "end-old-way" } as const] : []),
+    ...(inputs.closesLegacyAccess === true ? [{ do: "end-old-way" } as const] : []),
     // Sentinel's lists only grow: a node that was dropped would count as a candidate, or a voter, for ever.
-    ...(facts.droppedNodes.length > 0 && !facts.paused ? planReset(sentinelIds, 0) : []),
-    ...(able.length > 0 ? [{ do: "await-companions", deadlineMs: 10_000 } as const] : []),
+    ...(inputs.droppedNodes.length > 0 && !inputs.paused ? planSentinelReset(sentinelIds, 0) : []),
+    ...(availableServices.length > 0 ? [{ do: "await-companions", deadlineMs: 10_000 } as const] : []),
   ];
 }
 
 /** One node, which is meant to be up from then on. A Sentinel starts with its stock periods. */
-export function planStart({ id, kind }: ClusterNode, first: InitialMaster | null, force = false): Step[] {
+export function planNodeStart(
+  { id, kind }: ClusterNode,
+  initialMaster: InitialMaster | null,
+  force = false,
+): Step[] {
   return [
-    { do: "prepare", node: id, first },
+    { do: "prepare", node: id, first: initialMaster },
     { do: "want", nodes: [id], up: true },
     { do: "start", node: id, force },
     { do: "await-started", node: id },
@@ -103,7 +110,11 @@ export function planStart({ id, kind }: ClusterNode, first: InitialMaster | null
 }
 
 /** All others copy a forced master: whoever has chosen the wrong one would have nothing else left. */
-export function keepOthers({ force, records, now }: Pick<UpFacts, "force" | "records" | "now">): Step[] {
+export function planPreserveOtherNodes({
+  force,
+  records,
+  now,
+}: Pick<UpPlanInputs, "force" | "records" | "now">): Step[] {
   if (force === null) return [];
   return records.redis
     .filter(({ node, hasData }) => node !== force && hasData)
@@ -111,12 +122,12 @@ export function keepOthers({ force, records, now }: Pick<UpFacts, "force" | "rec
 }
 
 /** A running companion has to read the topology's changes to it; a missing one is started. */
-function companionSteps({ companions, companionChanges }: UpFacts): Step[] {
-  if (companions.length === 0) return [];
-  const stopped = companions.filter((each) => each.state === "stopped" && each.missing === null);
+function planAuxServices({ auxServices, auxServiceChanges }: UpPlanInputs): Step[] {
+  if (auxServices.length === 0) return [];
+  const stopped = auxServices.filter((each) => each.state === "stopped" && each.missing === null);
   return [
     { do: "prepare-companions" },
-    ...companionChanges.flatMap(afterChange),
+    ...auxServiceChanges.flatMap(planAuxServiceUpdate),
     // The steward starts those that are blocked once their port is free.
     ...stopped
       .filter(({ blocked }) => blocked === null)
@@ -124,13 +135,13 @@ function companionSteps({ companions, companionChanges }: UpFacts): Step[] {
   ];
 }
 
-function starts(nodes: readonly ClusterNode[], force: NodeId | null): Step[] {
+function createStartSteps(nodes: readonly ClusterNode[], force: NodeId | null): Step[] {
   return nodes.map((node) => ({ do: "start", node: node.id, force: node.id === force }));
 }
 
-function chooseFirst(topology: Topology, facts: UpFacts): InitialMaster {
-  const chosen = firstMaster(topology, facts.records, facts.force);
-  if (!isRefused(chosen)) return stillOurs(topology, chosen, facts);
+function requireInitialMaster(topology: Topology, inputs: UpPlanInputs): InitialMaster {
+  const chosen = chooseInitialMaster(topology, inputs.records, inputs.force);
+  if (!isInitialMasterRefusal(chosen)) return requireMasterInTopology(topology, chosen, inputs);
   throw new VedetteError(
     `choosing the master of ${topology.name}: ${chosen.reason}\n${chosen.evidence.map((line) => `  ${line}`).join("\n")}`,
     {
@@ -140,14 +151,22 @@ function chooseFirst(topology: Topology, facts: UpFacts): InitialMaster {
 }
 
 /** A topology that drops the very master would take it down, and nobody could name another one first. */
-function stillOurs(topology: Topology, first: InitialMaster, { processes, guest }: UpFacts): InitialMaster {
-  const { host, port } = first.master;
-  if (nodeAt(topology, host, port) !== null || isGuest({ guest }, first.master)) return first;
-  const runs = processes.some(({ pid }) => pid !== null);
+function requireMasterInTopology(
+  topology: Topology,
+  initialMaster: InitialMaster,
+  { processes, externalMaster }: UpPlanInputs,
+): InitialMaster {
+  const { host, port } = initialMaster.master;
+  if (
+    findNodeByAddress(topology, host, port) !== null ||
+    isExternalMaster({ guest: externalMaster }, initialMaster.master)
+  )
+    return initialMaster;
+  const isAnyRunning = processes.some(({ pid }) => pid !== null);
   throw new UsageError(
     `starting cluster ${topology.name}: its master is ${host}:${port}, which is not in vedette.yaml`,
     {
-      next: runs
+      next: isAnyRunning
         ? "`vedette switchover --to NODE` has one of its nodes take over"
         : "if that node was taken out of vedette.yaml, put it back; or choose another master with `vedette up --force-master NODE`",
     },
@@ -155,23 +174,24 @@ function stillOurs(topology: Topology, first: InitialMaster, { processes, guest 
 }
 
 /** Under force, nodes that remember later failovers than the Sentinels do, or have a damaged start record, would wait forever. */
-function overruled(facts: UpFacts): NodeId[] {
-  if (facts.force === null) return [];
-  const known = facts.records.sentinels.filter((each) => each.known);
+function findNodesToReset(inputs: UpPlanInputs): NodeId[] {
+  if (inputs.force === null) return [];
+  const known = inputs.records.sentinels.filter((each) => each.known);
   const epoch = known.length === 0 ? Infinity : Math.max(0, ...known.map((each) => each.epoch));
-  return facts.records.redis
+  return inputs.records.redis
     .filter((each) => each.epoch === null || each.epoch > epoch)
     .map((each) => each.node);
 }
 
-function isFirstOfSentinels(topology: Topology, facts: UpFacts): boolean {
-  const named = facts.records.sentinels.flatMap(({ master }) =>
-    master === null ? [] : (nodeAt(topology, master.host, master.port)?.id ?? []),
+function isForcedMasterUncontested(topology: Topology, inputs: UpPlanInputs): boolean {
+  const recordedMasters = inputs.records.sentinels.flatMap(({ master }) =>
+    master === null ? [] : (findNodeByAddress(topology, master.host, master.port)?.id ?? []),
   );
-  return named.every((id) => id === facts.force);
+  return recordedMasters.every((id) => id === inputs.force);
 }
 
-function masterFirst(topology: Topology, first: InitialMaster): ClusterNode[] {
-  const isFirst = (node: ClusterNode) => node.host === first.master.host && node.port === first.master.port;
-  return [...topology.redis.nodes].sort((a, b) => Number(isFirst(b)) - Number(isFirst(a)));
+function sortMasterFirst(topology: Topology, initialMaster: InitialMaster): ClusterNode[] {
+  const isMaster = (node: ClusterNode) =>
+    node.host === initialMaster.master.host && node.port === initialMaster.master.port;
+  return [...topology.redis.nodes].sort((a, b) => Number(isMaster(b)) - Number(isMaster(a)));
 }

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { USERS } from "../../topology/users.ts";
+import { ACL_USERS } from "../../topology/users.ts";
 import {
   buildPreflightReport,
   listPreflightWarnings,
   type Migration,
-  type ServerFacts,
+  type ServerProfile,
 } from "./preflight-report.ts";
-import { parseAclUsers } from "./preflight-users.ts";
+import { parseEnabledAclUsers } from "./preflight-users.ts";
 
 const SETTINGS = {
   maxmemory: "1000",
@@ -19,32 +19,32 @@ const SETTINGS = {
   timeout: "0",
 };
 
-function server(facts: Partial<ServerFacts> = {}): ServerFacts {
-  return { product: "Redis", version: "7.0.15", settings: new Map(), modules: [], users: [], ...facts };
+function createServer(overrides: Partial<ServerProfile> = {}): ServerProfile {
+  return { product: "Redis", version: "7.0.15", settings: new Map(), modules: [], users: [], ...overrides };
 }
 
 const withSettings = (changes: object = {}) =>
-  server({ settings: new Map(Object.entries({ ...SETTINGS, ...changes })) });
+  createServer({ settings: new Map(Object.entries({ ...SETTINGS, ...changes })) });
 const withUsers = (...lines: string[]) =>
-  server({ users: parseAclUsers(lines.map((line) => `user ${line}`)) });
+  createServer({ users: parseEnabledAclUsers(lines.map((line) => `user ${line}`)) });
 
-function check(source: ServerFacts, target: ServerFacts, more: Partial<Migration> = {}) {
+function buildReport(source: ServerProfile, target: ServerProfile, overrides: Partial<Migration> = {}) {
   return buildPreflightReport({
     kind: "adopt",
     source,
     clients: [],
     targets: [target],
     accepted: [],
-    ...more,
+    ...overrides,
   });
 }
 
-const listBlockers = (...args: Parameters<typeof check>) =>
-  check(...args).blockers.map(({ accept }) => accept);
+const listBlockers = (...args: Parameters<typeof buildReport>) =>
+  buildReport(...args).blockers.map(({ accept }) => accept);
 
 describe("settings", () => {
   it("advises the nested key, because vedette.yaml rejects a dotted one", () => {
-    const [blocker] = check(withSettings(), withSettings({ maxmemory: "999" })).blockers;
+    const [blocker] = buildReport(withSettings(), withSettings({ maxmemory: "999" })).blockers;
     expect(blocker?.fix).toContain('set maxmemory: "1000" under redis.config');
   });
 
@@ -65,7 +65,7 @@ describe("settings", () => {
     [{ timeout: "30" }, []],
   ])("a change to %j is reported and needs --accept for %j", (changes, names) => {
     const [source, target] = [withSettings(), withSettings(changes)];
-    expect(check(source, target).settings).toHaveLength(Object.keys(changes).length);
+    expect(buildReport(source, target).settings).toHaveLength(Object.keys(changes).length);
     expect(listBlockers(source, target)).toEqual(names);
     expect(listBlockers(source, target, { accepted: names })).toEqual([]);
   });
@@ -76,7 +76,7 @@ describe("settings", () => {
   });
 
   it("reports settings that could not be read as unknown", () => {
-    expect(check(withSettings(), server({ settings: null })).settings).toBeNull();
+    expect(buildReport(withSettings(), createServer({ settings: null })).settings).toBeNull();
   });
 });
 
@@ -95,34 +95,39 @@ describe("users", () => {
   it("blocks for the default user if it has clients, and otherwise warns", () => {
     const [source, target] = [withUsers("default on #a"), withUsers("default off")];
     const client = { user: "default", host: "10.0.0.7", name: "cart" };
-    expect(check(source, target, { clients: [client, client] }).blockers).toMatchObject([
+    expect(buildReport(source, target, { clients: [client, client] }).blockers).toMatchObject([
       { accept: "user:default", reason: expect.stringContaining("2 from 10.0.0.7 (cart)") },
     ]);
     expect(listBlockers(source, target)).toEqual([]);
-    expect(listPreflightWarnings(check(source, target))).toEqual([expect.stringContaining("user default")]);
+    expect(listPreflightWarnings(buildReport(source, target))).toEqual([
+      expect.stringContaining("user default"),
+    ]);
   });
 
   it("ignores the internal users of a Vedette cluster, but not its application's user", () => {
-    const withPassword = (hash: string) => withUsers(...USERS.map((name) => `${name} on ${hash}`));
+    const withPassword = (hash: string) => withUsers(...ACL_USERS.map((name) => `${name} on ${hash}`));
     expect(listBlockers(withPassword("#a"), withPassword("#b"))).toEqual(["user:application"]);
   });
 });
 
 describe("releases", () => {
-  const [redis8, valkey9] = [server({ version: "8.8.0" }), server({ product: "Valkey", version: "9.1.0" })];
+  const [redis8, valkey9] = [
+    createServer({ version: "8.8.0" }),
+    createServer({ product: "Valkey", version: "9.1.0" }),
+  ];
 
   it("refuses an RDB version that the target cannot load, without an override", () => {
     expect(listBlockers(redis8, valkey9, { accepted: ["rdb-version"] })).toEqual([null]);
-    expect(listBlockers(redis8, redis8, { targets: [redis8, server()] })).toEqual([null]);
+    expect(listBlockers(redis8, redis8, { targets: [redis8, createServer()] })).toEqual([null]);
   });
 
   it("needs --accept for an unknown RDB version and for a missing module", () => {
-    expect(listBlockers(server({ version: "99.0.0" }), redis8)).toEqual(["rdb-version"]);
-    expect(listBlockers(server({ modules: ["lua", "ReJSON"] }), redis8)).toEqual(["module:ReJSON"]);
+    expect(listBlockers(createServer({ version: "99.0.0" }), redis8)).toEqual(["rdb-version"]);
+    expect(listBlockers(createServer({ modules: ["lua", "ReJSON"] }), redis8)).toEqual(["module:ReJSON"]);
   });
 
   it("allows a downgrade within one RDB version, but not an adoption into an older release", () => {
-    const [newer, older] = [server({ version: "8.2.0" }), server({ version: "8.0.0" })];
+    const [newer, older] = [createServer({ version: "8.2.0" }), createServer({ version: "8.0.0" })];
     expect(listBlockers(newer, older, { kind: "upgrade" })).toEqual([]);
     expect(listBlockers(newer, older)).toEqual([null]);
   });
@@ -133,7 +138,7 @@ describe("releases", () => {
     ["upgrade", "7.0.16", "yes"],
     ["upgrade", "8.8.0", "no"],
   ] as const)("the rollback of %s from 7.0.15 to %s is possible: %s", (kind, version, possible) => {
-    const report = check(server(), server({ version }), { kind });
+    const report = buildReport(createServer(), createServer({ version }), { kind });
     expect(report.rollback.possible).toBe(possible);
     expect(listPreflightWarnings(report)).toHaveLength(possible === "yes" ? 0 : 1);
   });

@@ -6,18 +6,18 @@ import {
   type Release,
 } from "../../cluster/compatibility.ts";
 import { VedetteError } from "../../errors.ts";
-import { compareSettings, type SettingDifference, type Settings } from "./preflight-settings.ts";
+import { compareSettings, type SettingDifference, type ServerSettings } from "./preflight-settings.ts";
 import {
   compareUsers,
-  formatClients,
+  formatUserClients,
   type AclUser,
   type ConnectedClient,
-  type UserReport,
+  type UserMigrationReport,
 } from "./preflight-users.ts";
 
 /** One side of a migration. A null field could not be read. */
-export interface ServerFacts extends Release {
-  settings: Settings | null;
+export interface ServerProfile extends Release {
+  settings: ServerSettings | null;
   modules: string[] | null;
   users: AclUser[] | null;
 }
@@ -25,10 +25,10 @@ export interface ServerFacts extends Release {
 export interface Migration {
   kind: "adopt" | "upgrade";
   /** The current master. */
-  source: ServerFacts;
+  source: ServerProfile;
   clients: ConnectedClient[];
   /** Each server that can become master. */
-  targets: readonly [ServerFacts, ...ServerFacts[]];
+  targets: readonly [ServerProfile, ...ServerProfile[]];
   /** The names given to `--accept`. */
   accepted: readonly string[];
   /** Adoption only: the source cannot show that it has applied every replicated write, which a rollback requires. */
@@ -36,7 +36,7 @@ export interface Migration {
 }
 
 /** A reason to refuse the migration. */
-export interface Blocker {
+export interface PreflightBlocker {
   /** The name with which `--accept` overrides it; null if it cannot be overridden. */
   accept: string | null;
   reason: string;
@@ -51,10 +51,10 @@ export interface PreflightReport {
   rdbCompatible: boolean | null;
   /** Null if they could not be compared. */
   settings: SettingDifference[] | null;
-  users: UserReport[] | null;
+  users: UserMigrationReport[] | null;
   /** Whether a rollback is possible once the target has been master. */
   rollback: { possible: "yes" | "uncertain" | "no"; reason: string };
-  blockers: Blocker[];
+  blockers: PreflightBlocker[];
 }
 
 /** Compares the two sides of a migration and decides what blocks it. */
@@ -66,8 +66,8 @@ export function buildPreflightReport(migration: Migration): PreflightReport {
     targets.find((each) => compareFeatureVersions(source, each) !== 0) ??
     targets[0];
   const [targetSettings, targetUsers] = [
-    allKnown(targets.map((each) => each.settings)),
-    allKnown(targets.map((each) => each.users)),
+    allOrNull(targets.map((each) => each.settings)),
+    allOrNull(targets.map((each) => each.users)),
   ];
   const settings = source.settings && targetSettings && compareSettings(source.settings, targetSettings);
   const users = source.users && targetUsers && compareUsers(source.users, clients, targetUsers);
@@ -88,7 +88,7 @@ export function buildPreflightReport(migration: Migration): PreflightReport {
   };
 }
 
-function allKnown<T>(values: readonly (T | null)[]): T[] | null {
+function allOrNull<T>(values: readonly (T | null)[]): T[] | null {
   const known = values.filter((value) => value !== null);
   return known.length === values.length ? known : null;
 }
@@ -102,7 +102,11 @@ export function formatRdbVersion(release: Release): string {
   return `${formatRelease(release)} (RDB version ${getRdbVersion(release) ?? "unknown"})`;
 }
 
-function findReleaseBlocker(kind: Migration["kind"], source: Release, target: Release): Blocker | null {
+function findReleaseBlocker(
+  kind: Migration["kind"],
+  source: Release,
+  target: Release,
+): PreflightBlocker | null {
   const canLoad = canLoadRdb(target, source);
   const [from, to] = [formatRdbVersion(source), formatRdbVersion(target)];
   const fix =
@@ -118,7 +122,7 @@ function findReleaseBlocker(kind: Migration["kind"], source: Release, target: Re
   return null;
 }
 
-function findModuleBlockers(source: ServerFacts, targets: readonly ServerFacts[]): Blocker[] {
+function findModuleBlockers(source: ServerProfile, targets: readonly ServerProfile[]): PreflightBlocker[] {
   // Valkey lists its scripting engine as a module. It stores no data.
   const isMissing = (name: string) =>
     name !== "lua" && targets.some(({ modules }) => modules?.includes(name) === false);
@@ -129,7 +133,7 @@ function findModuleBlockers(source: ServerFacts, targets: readonly ServerFacts[]
   }));
 }
 
-function findSettingBlocker({ name, source, target, risk }: SettingDifference): Blocker | null {
+function findSettingBlocker({ name, source, target, risk }: SettingDifference): PreflightBlocker | null {
   if (risk === null) return null;
   return {
     accept: name,
@@ -139,12 +143,12 @@ function findSettingBlocker({ name, source, target, risk }: SettingDifference): 
 }
 
 /** A named user blocks even without a connection: its clients may connect only briefly. Every server has a default user. */
-function findUserBlocker(user: UserReport): Blocker | null {
+function findUserBlocker(user: UserMigrationReport): PreflightBlocker | null {
   const { name, canAuthenticate, clients } = user;
   if (canAuthenticate || (name === "default" && clients.length === 0)) return null;
   return {
     accept: `user:${name}`,
-    reason: `the clients of user ${name} cannot authenticate after the switchover (${formatClients(user)})`,
+    reason: `the clients of user ${name} cannot authenticate after the switchover (${formatUserClients(user)})`,
     fix:
       name === "default"
         ? "give the cluster the same password (security.auth: password, security.passwordFile), or accept this and move the clients to the credentials in vedette connect-info before the switchover"
@@ -192,11 +196,11 @@ export function listPreflightWarnings({ rollback, users }: PreflightReport): str
 export class PreflightRefusal extends VedetteError {
   readonly report: PreflightReport;
 
-  constructor(doing: string, report: PreflightReport) {
+  constructor(action: string, report: PreflightReport) {
     const { blockers } = report;
     const lines = blockers.map(({ reason, fix }) => `\n  ${reason}\n    fix: ${fix}`).join("");
-    const names = allKnown(blockers.map(({ accept }) => accept));
-    super(`${doing}: the preflight check failed; nothing was touched${lines}`, {
+    const names = allOrNull(blockers.map(({ accept }) => accept));
+    super(`${action}: the preflight check failed; nothing was touched${lines}`, {
       next: names && `to continue despite these risks, add --accept ${[...new Set(names)].join(",")}`,
     });
     this.report = report;
@@ -204,6 +208,6 @@ export class PreflightRefusal extends VedetteError {
 }
 
 /** Throws a `PreflightRefusal` if the report has a blocker. */
-export function assertPreflightPassed(doing: string, report: PreflightReport): void {
-  if (report.blockers.length > 0) throw new PreflightRefusal(doing, report);
+export function assertPreflightPassed(action: string, report: PreflightReport): void {
+  if (report.blockers.length > 0) throw new PreflightRefusal(action, report);
 }

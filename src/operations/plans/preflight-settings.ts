@@ -1,5 +1,5 @@
 /** Values as `CONFIG GET` returns them, by setting name. */
-export type Settings = ReadonlyMap<string, string>;
+export type ServerSettings = ReadonlyMap<string, string>;
 
 export interface SettingDifference {
   name: string;
@@ -41,7 +41,10 @@ export const COMPARED_SETTINGS: readonly string[] = [
  *
  * A setting that one side does not have is left out. Every supported release has all the settings that carry a risk.
  */
-export function compareSettings(source: Settings, targets: readonly Settings[]): SettingDifference[] {
+export function compareSettings(
+  source: ServerSettings,
+  targets: readonly ServerSettings[],
+): SettingDifference[] {
   const differences = new Map<string, SettingDifference>();
   for (const name of COMPARED_SETTINGS)
     for (const target of targets) {
@@ -56,9 +59,9 @@ export function compareSettings(source: Settings, targets: readonly Settings[]):
 
 const FSYNC_BY_DURABILITY = ["no", "everysec", "always"];
 
-function describeRisk(name: string, source: Settings, target: Settings): string | null {
+function describeRisk(name: string, source: ServerSettings, target: ServerSettings): string | null {
   const [before = "", after = ""] = [source.get(name), target.get(name)];
-  const hasAof = (settings: Settings) => settings.get("appendonly") === "yes";
+  const hasAof = (settings: ServerSettings) => settings.get("appendonly") === "yes";
   const canEvict = getEvictionScope(target) > 0 && target.get("maxmemory") !== "0";
   const riskIf = (condition: boolean, risk: string) => (condition ? risk : null);
   switch (name) {
@@ -96,18 +99,18 @@ function describeRisk(name: string, source: Settings, target: Settings): string 
 }
 
 /** 0: no keys; 1: keys with a TTL; 2: all keys, which is also assumed for an unknown policy. */
-function getEvictionScope(settings: Settings): number {
+function getEvictionScope(settings: ServerSettings): number {
   const policy = settings.get("maxmemory-policy") ?? "";
   if (policy === "noeviction") return 0;
   return policy.startsWith("volatile-") ? 1 : 2;
 }
 
 /** `A` includes these event classes in every release (keyspaceEventsStringToFlags). */
-const CLASSES_OF_A = "g$lshzxetd";
+const ALL_EVENT_CLASSES = "g$lshzxetd";
 
 function losesNotifications(before: string, after: string): boolean {
   // Without K or E, the server publishes nothing.
   if (!/[KE]/.test(before)) return false;
-  const kept = after.replace("A", `A${CLASSES_OF_A}`);
+  const kept = after.replace("A", `A${ALL_EVENT_CLASSES}`);
   return before.split("").some((flag) => !kept.includes(flag));
 }

@@ -1,4 +1,4 @@
-import { USERS } from "../../topology/users.ts";
+import { ACL_USERS } from "../../topology/users.ts";
 
 /** An enabled ACL user. */
 export interface AclUser {
@@ -14,7 +14,7 @@ export interface ConnectedClient {
   name: string;
 }
 
-export interface UserReport {
+export interface UserMigrationReport {
   name: string;
   /** Whether this user's clients can authenticate after the migration with the credentials that they use now. */
   canAuthenticate: boolean;
@@ -22,7 +22,7 @@ export interface UserReport {
 }
 
 /** Returns the enabled users in the lines of `ACL LIST`. */
-export function parseAclUsers(lines: readonly string[]): AclUser[] {
+export function parseEnabledAclUsers(lines: readonly string[]): AclUser[] {
   return lines.flatMap((line) => {
     const [, name = "", ...rules] = line.split(" ");
     if (!rules.includes("on")) return [];
@@ -30,7 +30,7 @@ export function parseAclUsers(lines: readonly string[]): AclUser[] {
   });
 }
 
-const INTERNAL_USERS: readonly string[] = USERS.filter((user) => user !== "application");
+const INTERNAL_USERS: readonly string[] = ACL_USERS.filter((user) => user !== "application");
 
 /**
  * Lists the source's users with their clients. Leaves out Vedette's internal users if the source is a Vedette cluster.
@@ -41,7 +41,7 @@ export function compareUsers(
   users: readonly AclUser[],
   clients: readonly ConnectedClient[],
   targets: readonly (readonly AclUser[])[],
-): UserReport[] {
+): UserMigrationReport[] {
   const enabled = users.map(({ name }) => name);
   const isVedette = INTERNAL_USERS.every((name) => enabled.includes(name));
   // The connections of a user stay open when the user is disabled.
@@ -49,10 +49,10 @@ export function compareUsers(
   return [...names]
     .filter((name) => !(isVedette && INTERNAL_USERS.includes(name)))
     .map((name) => {
-      const find = (among: readonly AclUser[]) => among.find((user) => user.name === name);
+      const findUser = (candidates: readonly AclUser[]) => candidates.find((user) => user.name === name);
       return {
         name,
-        canAuthenticate: targets.every((target) => acceptsCredentials(find(target), find(users))),
+        canAuthenticate: targets.every((target) => acceptsCredentials(findUser(target), findUser(users))),
         clients: groupClients(clients.filter(({ user }) => user === name)),
       };
     });
@@ -66,8 +66,8 @@ function acceptsCredentials(target: AclUser | undefined, source: AclUser | undef
   return source.hashes?.every((hash) => target.hashes?.includes(hash)) ?? false;
 }
 
-function groupClients(clients: readonly ConnectedClient[]): UserReport["clients"] {
-  const groups = new Map<string, UserReport["clients"][number]>();
+function groupClients(clients: readonly ConnectedClient[]): UserMigrationReport["clients"] {
+  const groups = new Map<string, UserMigrationReport["clients"][number]>();
   for (const { host, name } of clients) {
     const key = `${host} ${name}`;
     groups.set(key, { host, name, connections: (groups.get(key)?.connections ?? 0) + 1 });
@@ -78,7 +78,7 @@ function groupClients(clients: readonly ConnectedClient[]): UserReport["clients"
 const MAX_LISTED_CLIENTS = 10;
 
 /** Returns text such as `2 from 10.0.0.7 (checkout), 1 from 10.0.0.8`. */
-export function formatClients({ clients }: UserReport): string {
+export function formatUserClients({ clients }: UserMigrationReport): string {
   if (clients.length === 0) return "none connected";
   const listed = clients
     .slice(0, MAX_LISTED_CLIENTS)

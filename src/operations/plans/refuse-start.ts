@@ -1,7 +1,7 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import type { Records, RedisRecord } from "../../runtimes/records.ts";
-import type { UnreadData } from "../../runtimes/unread-data.ts";
+import type { NodeRecords, RedisRecord } from "../../runtimes/records.ts";
+import type { OrphanedData } from "../../runtimes/unread-data.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { DataFormat } from "../../runtimes/data-format.ts";
 
@@ -12,37 +12,37 @@ import type { DataFormat } from "../../runtimes/data-format.ts";
  * @param starting nodes that are about to start, also those that still run and are to be restarted
  * @throws UsageError with each node and what cures it; nothing was touched
  */
-export function refuseUnread(
+export function assertDataWillBeLoaded(
   topology: Topology,
-  { records, processes }: { records: Records; processes: readonly NodeProcess[] },
+  { records, processes }: { records: NodeRecords; processes: readonly NodeProcess[] },
   starting: readonly NodeId[],
 ): void {
   // At its end a server writes what it has not written yet.
   const running = new Set(processes.filter(({ state }) => state === "running").map(({ node }) => node));
-  const left = records.redis.filter(
+  const affected = records.redis.filter(
     ({ node, unread }) => starting.includes(node) && unread !== null && (unread.written || running.has(node)),
   );
-  const [first] = left;
+  const [first] = affected;
   if (first?.unread == null) return;
   throw new UsageError(
-    `starting cluster ${topology.name}: it would not read the data that it has written\n${left.map(line).join("\n")}`,
-    { next: cure(first.unread) },
+    `starting cluster ${topology.name}: it would not read the data that it has written\n${affected.map(formatNodeLine).join("\n")}`,
+    { next: suggestFix(first.unread) },
   );
 }
 
-function line({ node, unread }: RedisRecord): string {
-  return unread === null ? `  ${node}` : `  ${node}: ${reason(unread)}`;
+function formatNodeLine({ node, unread }: RedisRecord): string {
+  return unread === null ? `  ${node}` : `  ${node}: ${describeUnreadData(unread)}`;
 }
 
-function reason({ setting, was, is, move }: UnreadData): string {
+function describeUnreadData({ setting, was, is, move }: OrphanedData): string {
   if (setting === "rename-command")
     return `its append-only file has ${was}, which it would not know any more`;
   if (move === null) return `${setting} was ${was} and is now ${is}`;
-  const taken = move.taken ? ", where older data is" : "";
-  return `its data is in ${move.from}, and it would look in ${move.to}${taken}`;
+  const conflictText = move.taken ? ", where older data is" : "";
+  return `its data is in ${move.from}, and it would look in ${move.to}${conflictText}`;
 }
 
-function cure({ setting, was, is, move }: UnreadData): string {
+function suggestFix({ setting, was, is, move }: OrphanedData): string {
   switch (setting) {
     case "dir":
     case "appenddirname":
@@ -60,7 +60,7 @@ function cure({ setting, was, is, move }: UnreadData): string {
 }
 
 /** The server that is about to start, as a reader of the data that is there. */
-export interface Reader {
+export interface ServerFormatSupport {
   /** Such as `7.0.15`; null when it does not tell. */
   version: string | null;
   /** Formats on which it would end. */
@@ -73,29 +73,34 @@ export interface Reader {
  *
  * @throws VedetteError with each node, and with what to install; nothing was touched
  */
-export function refuseNewer(
+export function assertDataFormatSupported(
   { name, runtime }: Topology,
-  reader: Reader,
-  held: readonly Pick<RedisRecord, "node" | "format">[],
+  server: ServerFormatSupport,
+  records: readonly Pick<RedisRecord, "node" | "format">[],
 ): void {
-  const strange = held.flatMap(({ node, format }) =>
-    format !== null && isStrange(reader, format) ? [{ node, format }] : [],
+  const unsupported = records.flatMap(({ node, format }) =>
+    format !== null && isUnsupportedDataFormat(server, format) ? [{ node, format }] : [],
   );
-  if (strange.length === 0) return;
-  const here = reader.version ?? "the one that is installed";
-  const lines = strange.map(({ node, format }) => `  ${node}: ${written(reader, format)}`);
-  const wanted = strange.map(({ format }) => writer(reader, format)).find((each) => each !== null);
-  const again =
+  if (unsupported.length === 0) return;
+  const installedVersion = server.version ?? "the one that is installed";
+  const lines = unsupported.map(({ node, format }) => `  ${node}: ${describeDataFormat(server, format)}`);
+  const requiredServer = unsupported
+    .map(({ format }) => describeWritingServer(server, format))
+    .find((each) => each !== null);
+  const reinstallHint =
     runtime === "docker"
-      ? `set docker.images.redis to ${wanted ?? "the newer one"} again`
-      : `install ${wanted ?? "the newer one"} again`;
+      ? `set docker.images.redis to ${requiredServer ?? "the newer one"} again`
+      : `install ${requiredServer ?? "the newer one"} again`;
   throw new VedetteError(
-    `starting cluster ${name}: its data has a format that the server (${here}) cannot load; nothing was touched\n${lines.join("\n")}`,
-    { next: `${again}, then vedette up: the data is well` },
+    `starting cluster ${name}: its data has a format that the server (${installedVersion}) cannot load; nothing was touched\n${lines.join("\n")}`,
+    { next: `${reinstallHint}, then vedette up: the data is well` },
   );
 }
 
-export function isStrange({ version, refuses }: Reader, { rdb, inParts }: DataFormat): boolean {
+export function isUnsupportedDataFormat(
+  { version, refuses }: ServerFormatSupport,
+  { rdb, inParts }: DataFormat,
+): boolean {
   return (rdb !== null && refuses.has(rdb)) || (inParts && isBefore7(version));
 }
 
@@ -103,17 +108,17 @@ function isBefore7(version: string | null): boolean {
   return version !== null && Number.parseInt(version, 10) < 7;
 }
 
-function written(reader: Reader, format: DataFormat): string {
-  const by = writer(reader, format);
-  const what =
-    format.rdb !== null && reader.refuses.has(format.rdb)
+function describeDataFormat(server: ServerFormatSupport, format: DataFormat): string {
+  const writtenBy = describeWritingServer(server, format);
+  const description =
+    format.rdb !== null && server.refuses.has(format.rdb)
       ? `it has the format ${format.rdb}`
       : "its append-only file is in parts, as Redis 7 writes it";
-  return by === null ? what : `${what}, by ${by}`;
+  return writtenBy === null ? description : `${description}, by ${writtenBy}`;
 }
 
 /** The server that wrote the data, unless that cannot be. */
-function writer({ version }: Reader, { rdb, by }: DataFormat): string | null {
+function describeWritingServer({ version }: ServerFormatSupport, { rdb, by }: DataFormat): string | null {
   if (by === null || by === version) return null;
   return `${rdb?.startsWith("VALKEY") === true ? "Valkey" : "Redis"} ${by}`;
 }

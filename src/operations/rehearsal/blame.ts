@@ -1,23 +1,26 @@
-import type { Failure } from "./failure.ts";
-import { settingsOf, without, type Trial } from "./trial.ts";
+import type { ConfigFailure } from "./failure.ts";
+import { listTestSettings, omitSettings, type ConfigTest } from "./trial.ts";
 
 /**
  * Starts servers with all these configurations side by side, and tells what each does wrong. `anew`: also if it knows from
  * before.
  */
-export type Rehearse = (trials: readonly Trial[], options?: { anew: boolean }) => Promise<Failure[][]>;
+export type ConfigTestRunner = (
+  tests: readonly ConfigTest[],
+  options?: { skipCache: boolean },
+) => Promise<ConfigFailure[][]>;
 
 /** A failure and the setting (see settingOf) without which there is none; null for what happens without any. */
-export interface Blame {
+export interface AttributedFailure {
   setting: string | null;
-  failure: Failure;
+  failure: ConfigFailure;
 }
 
 /** A failure that does not happen again may be seen so often before nobody is blamed for it. */
-const MOST_DOUBTS = 3;
+const MAX_FLAKY_FAILURES = 3;
 
 /** Servers that are started at once: each takes some megabytes and a moment of a processor. */
-const AT_ONCE = 8;
+const MAX_PARALLEL_SERVERS = 8;
 
 /**
  * Finds every setting that a server does not bear.
@@ -25,56 +28,73 @@ const AT_ONCE = 8;
  * No table tells which setting does what. Each is left out once, and whatever then does not happen was its doing; it
  * stays out, so that what it has hidden is seen next.
  */
-export async function blameSettings(trials: readonly Trial[], rehearse: Rehearse): Promise<Blame[]> {
-  const found: Blame[] = [];
-  for (let doubts = 0; doubts < MOST_DOUBTS;) {
-    const out = new Set(found.flatMap(({ setting }) => setting ?? []));
-    const own = found.flatMap(({ setting, failure }) => (setting === null ? [failure] : []));
-    const left = trials.map((trial) => without(trial, out));
-    const results = await rehearse(left);
-    const failures = results.map((all) => all.filter((failure) => !happened(failure, own)));
-    const at = failures.findIndex((all) => all.length > 0);
-    const [trial, failure] = [left[at], failures[at]?.[0]];
-    if (trial === undefined || failure === undefined) return found;
-    const blame = await culprit(trial, failure, rehearse);
-    if (blame === null) doubts++;
-    else found.push(blame);
+export async function findFailingSettings(
+  tests: readonly ConfigTest[],
+  runTests: ConfigTestRunner,
+): Promise<AttributedFailure[]> {
+  const attributed: AttributedFailure[] = [];
+  for (let flakyCount = 0; flakyCount < MAX_FLAKY_FAILURES;) {
+    const excluded = new Set(attributed.flatMap(({ setting }) => setting ?? []));
+    const baselineFailures = attributed.flatMap(({ setting, failure }) =>
+      setting === null ? [failure] : [],
+    );
+    const reducedTests = tests.map((test) => omitSettings(test, excluded));
+    const results = await runTests(reducedTests);
+    const failures = results.map((all) => all.filter((failure) => !hasOccurred(failure, baselineFailures)));
+    const index = failures.findIndex((all) => all.length > 0);
+    const [test, failure] = [reducedTests[index], failures[index]?.[0]];
+    if (test === undefined || failure === undefined) return attributed;
+    const result = await attributeFailure(test, failure, runTests);
+    if (result === null) flakyCount++;
+    else attributed.push(result);
   }
-  return found;
+  return attributed;
 }
 
 /** Whose doing a failure is; null when it does not happen again, as on a machine that was out of breath. */
-async function culprit(trial: Trial, failure: Failure, rehearse: Rehearse): Promise<Blame | null> {
-  const settings = settingsOf(trial);
-  const [again = []] = await rehearse([trial], { anew: true });
-  if (!happened(failure, again)) return null;
-  const [bare = []] = await rehearse([without(trial, new Set(settings))]);
-  if (happened(failure, bare)) return { setting: null, failure };
-  const lacking = (setting: string) => without(trial, new Set([setting]));
-  const one = await firstOf(settings, lacking, rehearse, (seen) => !happened(failure, seen));
-  if (one !== null) return { setting: one, failure };
+async function attributeFailure(
+  test: ConfigTest,
+  failure: ConfigFailure,
+  runTests: ConfigTestRunner,
+): Promise<AttributedFailure | null> {
+  const settings = listTestSettings(test);
+  const [repeated = []] = await runTests([test], { skipCache: true });
+  if (!hasOccurred(failure, repeated)) return null;
+  const [withoutSettings = []] = await runTests([omitSettings(test, new Set(settings))]);
+  if (hasOccurred(failure, withoutSettings)) return { setting: null, failure };
+  const omitSetting = (setting: string) => omitSettings(test, new Set([setting]));
+  const cause = await findFirstSetting(
+    settings,
+    omitSetting,
+    runTests,
+    (failures) => !hasOccurred(failure, failures),
+  );
+  if (cause !== null) return { setting: cause, failure };
   // Several do the same, and each is enough by itself.
-  const alone = (setting: string) => without(trial, new Set(settings.filter((other) => other !== setting)));
-  const enough = await firstOf(settings, alone, rehearse, (seen) => happened(failure, seen));
-  return { setting: enough ?? settings[0] ?? null, failure };
+  const keepOnlySetting = (setting: string) =>
+    omitSettings(test, new Set(settings.filter((other) => other !== setting)));
+  const sufficientCause = await findFirstSetting(settings, keepOnlySetting, runTests, (failures) =>
+    hasOccurred(failure, failures),
+  );
+  return { setting: sufficientCause ?? settings[0] ?? null, failure };
 }
 
 /** The first setting whose trial ends as wanted. */
-async function firstOf(
+async function findFirstSetting(
   settings: readonly string[],
-  trialOf: (setting: string) => Trial,
-  rehearse: Rehearse,
-  wanted: (seen: readonly Failure[]) => boolean,
+  createTest: (setting: string) => ConfigTest,
+  runTests: ConfigTestRunner,
+  isMatch: (failures: readonly ConfigFailure[]) => boolean,
 ): Promise<string | null> {
-  for (let i = 0; i < settings.length; i += AT_ONCE) {
-    const some = settings.slice(i, i + AT_ONCE);
-    const results = await rehearse(some.map(trialOf));
-    const found = some.find((_, at) => wanted(results[at] ?? []));
+  for (let i = 0; i < settings.length; i += MAX_PARALLEL_SERVERS) {
+    const batch = settings.slice(i, i + MAX_PARALLEL_SERVERS);
+    const results = await runTests(batch.map(createTest));
+    const found = batch.find((_, index) => isMatch(results[index] ?? []));
     if (found !== undefined) return found;
   }
   return null;
 }
 
-function happened(failure: Failure, seen: readonly Failure[]): boolean {
-  return seen.some(({ kind, words }) => kind === failure.kind && words === failure.words);
+function hasOccurred(failure: ConfigFailure, failures: readonly ConfigFailure[]): boolean {
+  return failures.some(({ kind, words }) => kind === failure.kind && words === failure.words);
 }

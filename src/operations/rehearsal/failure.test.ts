@@ -1,66 +1,74 @@
 import { describe, expect, it } from "vitest";
-import { failuresIn, heardIn, type Heard } from "./failure.ts";
+import { findConfigFailures, parseConfigTestOutput, type ConfigTestOutput } from "./failure.ts";
 
-const WELL: Heard = {
+const PASSING_OUTPUT: ConfigTestOutput = {
   started: "",
   stranger: "PONG",
   replies: 'OK\n1) "master"',
   restarted: "",
   kept: '"kept"',
 };
-const kinds = (heard: Heard, password = false) =>
-  failuresIn({ ...WELL, ...heard }, password).map(({ kind, words }) => `${kind}: ${words}`);
+const listFailures = (overrides: ConfigTestOutput, hasPassword = false) =>
+  findConfigFailures({ ...PASSING_OUTPUT, ...overrides }, hasPassword).map(
+    ({ kind, words }) => `${kind}: ${words}`,
+  );
 
 describe("what the script printed", () => {
   it("is told apart, whatever servers have said", () => {
-    const printed = "0 started\n  1 replies\n  \n  a  b\n0 stranger\n  PONG\n10 started\n";
-    expect(heardIn(printed)).toEqual(
+    const stdout = "0 started\n  1 replies\n  \n  a  b\n0 stranger\n  PONG\n10 started\n";
+    expect(parseConfigTestOutput(stdout)).toEqual(
       new Map([
         ["0", { started: "1 replies\n\na  b", stranger: "PONG" }],
         ["10", { started: "" }],
       ]),
     );
-    expect(heardIn("")).toEqual(new Map());
+    expect(parseConfigTestOutput("")).toEqual(new Map());
   });
 });
 
 describe("a trial", () => {
   it("that went well has no failures", () => {
-    expect(kinds({})).toEqual([]);
-    expect(kinds({ kept: "PONG" })).toEqual([]);
-    expect(kinds({ stranger: "NOAUTH Authentication required." }, true)).toEqual([]);
+    expect(listFailures({})).toEqual([]);
+    expect(listFailures({ kept: "PONG" })).toEqual([]);
+    expect(listFailures({ stranger: "NOAUTH Authentication required." }, true)).toEqual([]);
   });
 
   it("forgives what says nothing of the configuration", () => {
     const replies =
       "(error) NOTBUSY No scripts in execution right now.\n(error) ERR Unknown subcommand or wrong number of arguments for 'DRYRUN'. Try ACL HELP.";
-    expect(kinds({ replies })).toEqual([]);
+    expect(listFailures({ replies })).toEqual([]);
   });
 
   it("whose server did not start quotes its complaint, else the end of its log", () => {
     const fatal =
       "\n*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 6\n>>> 'hz \"it's\"'\nargument couldn't be parsed into an integer";
-    const { kept: _, replies: __, ...began } = WELL;
-    expect(failuresIn({ ...began, started: fatal }, false)).toEqual([
+    const { kept: _, replies: __, ...startupOnly } = PASSING_OUTPUT;
+    expect(findConfigFailures({ ...startupOnly, started: fatal }, false)).toEqual([
       { kind: "refused", words: "argument couldn't be parsed into an integer", line: 'hz "it\'s"' },
     ]);
     const log =
       "12:C 18 Dec 2026 22:22:09.638 # oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo\n12:M 18 Dec 2026 22:22:09.641 * Running mode=standalone, port=0.\n12:M 18 Dec 2026 22:22:09.641 # Server initialized\n12:M 18 Dec 2026 22:22:09.641 # Can't load module from /x.so: server aborting";
-    expect(failuresIn({ ...began, started: log }, false)).toMatchObject([
+    expect(findConfigFailures({ ...startupOnly, started: log }, false)).toMatchObject([
       { kind: "refused", words: "Can't load module from /x.so: server aborting" },
     ]);
-    expect(failuresIn({}, false)).toMatchObject([{ kind: "refused", words: "it ended without a word" }]);
+    expect(findConfigFailures({}, false)).toMatchObject([
+      { kind: "refused", words: "it ended without a word" },
+    ]);
   });
 
   it("tells what would only show later", () => {
-    expect(kinds({}, true)).toEqual(["open: clients without a password are let in"]);
-    expect(kinds({ replies: "OK\n3) (error) NOPERM x\n(error) NOPERM x" })).toEqual(["locked: NOPERM x"]);
-    const dry = "User default has no permissions to run the 'psync' command";
-    expect(kinds({ replies: `OK\n"${dry}"\n"x"` })).toEqual([`locked: ${dry}`]);
-    expect(kinds({ kept: "(nil)" })).toEqual(["forgets: a key that was written is gone after a restart"]);
-    const { kept: _, ...unwritable } = WELL;
+    expect(listFailures({}, true)).toEqual(["open: clients without a password are let in"]);
+    expect(listFailures({ replies: "OK\n3) (error) NOPERM x\n(error) NOPERM x" })).toEqual([
+      "locked: NOPERM x",
+    ]);
+    const denial = "User default has no permissions to run the 'psync' command";
+    expect(listFailures({ replies: `OK\n"${denial}"\n"x"` })).toEqual([`locked: ${denial}`]);
+    expect(listFailures({ kept: "(nil)" })).toEqual([
+      "forgets: a key that was written is gone after a restart",
+    ]);
+    const { kept: _, ...unwritable } = PASSING_OUTPUT;
     expect(
-      failuresIn(
+      findConfigFailures(
         {
           ...unwritable,
           restarted:

@@ -2,30 +2,36 @@
  * The Redis commands that Vedette's commands send to nodes beyond what every node must take (trial.ts), with as few arguments as Redis
  * allows. Without them a cluster runs, and Vedette's command does not work.
  */
-export const NEEDS: readonly { work: string; sends: readonly string[] }[] = [
-  { work: "the answer of vedette status whether clients can write", sends: ["SETRANGE k 0 v"] },
-  { work: "vedette backup", sends: ["BGSAVE", "TIME", "SELECT 0"] },
-  { work: "the comparison of values by vedette backup", sends: ["EVAL x 0", "RANDOMKEY", "MEMORY USAGE k"] },
-  { work: "vedette backup archive", sends: ["BGREWRITEAOF"] },
-  { work: "vedette flush-all", sends: ["FLUSHALL"] },
-  { work: "vedette lost-writes", sends: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
-  { work: "vedette monitor", sends: ["MONITOR", "SLOWLOG GET", "LATENCY LATEST"] },
-  { work: "vedette test-failover", sends: ["HINCRBY k f 1", "HMGET k f", "EXPIRE k 1", "UNLINK k"] },
-  { work: "vedette test-replication", sends: ["GET k", "EXISTS k", "UNLINK k"] },
+export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly string[] }[] = [
+  { feature: "the answer of vedette status whether clients can write", commands: ["SETRANGE k 0 v"] },
+  { feature: "vedette backup", commands: ["BGSAVE", "TIME", "SELECT 0"] },
   {
-    work: "vedette drill",
-    sends: ["HINCRBY k f 1", "HMGET k f", "HEXISTS k f", "EXPIRE k 1", "UNLINK k"],
+    feature: "the comparison of values by vedette backup",
+    commands: ["EVAL x 0", "RANDOMKEY", "MEMORY USAGE k"],
+  },
+  { feature: "vedette backup archive", commands: ["BGREWRITEAOF"] },
+  { feature: "vedette flush-all", commands: ["FLUSHALL"] },
+  { feature: "vedette lost-writes", commands: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
+  { feature: "vedette monitor", commands: ["MONITOR", "SLOWLOG GET", "LATENCY LATEST"] },
+  { feature: "vedette test-failover", commands: ["HINCRBY k f 1", "HMGET k f", "EXPIRE k 1", "UNLINK k"] },
+  { feature: "vedette test-replication", commands: ["GET k", "EXISTS k", "UNLINK k"] },
+  {
+    feature: "vedette drill",
+    commands: ["HINCRBY k f 1", "HMGET k f", "HEXISTS k f", "EXPIRE k 1", "UNLINK k"],
   },
   {
-    work: "vedette benchmark",
-    sends: ["SCAN 0", "UNLINK k", "GET k", "INCR k", "LPUSH k v", "RPUSH k v", "HSET k f v", "SADD k v"],
+    feature: "vedette benchmark",
+    commands: ["SCAN 0", "UNLINK k", "GET k", "INCR k", "LPUSH k v", "RPUSH k v", "HSET k f v", "SADD k v"],
   },
-  { work: "the search for large keys by vedette doctor", sends: ["SCAN 0", "DBSIZE", "MEMORY USAGE k"] },
+  {
+    feature: "the search for large keys by vedette doctor",
+    commands: ["SCAN 0", "DBSIZE", "MEMORY USAGE k"],
+  },
 ];
 
 /** Each question once, as words. */
-export function questionsOfNeeds(): string[][] {
-  return [...new Set(NEEDS.flatMap(({ sends }) => sends))].map((each) => each.split(" "));
+export function listFeatureCommands(): string[][] {
+  return [...new Set(FEATURE_COMMANDS.flatMap(({ commands }) => commands))].map((each) => each.split(" "));
 }
 
 /**
@@ -33,9 +39,11 @@ export function questionsOfNeeds(): string[][] {
  *
  * @param refused names of commands that a node does not know or does not allow
  */
-export function impaired(refused: readonly string[]): string[] {
-  return NEEDS.flatMap(({ work, sends }) => {
-    const lacking = sends.map((each) => each.split(" ", 1)[0] ?? "").filter((name) => refused.includes(name));
-    return lacking.length === 0 ? [] : [`${work} (${lacking.join(", ")})`];
+export function listImpairedFeatures(unavailable: readonly string[]): string[] {
+  return FEATURE_COMMANDS.flatMap(({ feature, commands }) => {
+    const missing = commands
+      .map((each) => each.split(" ", 1)[0] ?? "")
+      .filter((name) => unavailable.includes(name));
+    return missing.length === 0 ? [] : [`${feature} (${missing.join(", ")})`];
   });
 }

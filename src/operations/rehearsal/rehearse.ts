@@ -1,21 +1,32 @@
 import { createHash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import * as z from "zod";
-import type { LetIn } from "../../runtimes/secrets.ts";
-import type { Stage } from "../../runtimes/stage.ts";
-import { allNodes, type Topology, type Directive } from "../../topology/model.ts";
-import { USERS, type Passwords } from "../../topology/users.ts";
-import { formatProblem, inOrder, TopologyError, show, type Problem } from "../../topology/problems.ts";
+import type { AcceptedPasswords } from "../../runtimes/secrets.ts";
+import type { ValidationSandbox } from "../../runtimes/stage.ts";
+import { listAllNodes, type Topology, type Directive } from "../../topology/model.ts";
+import { ACL_USERS, type UserPasswords } from "../../topology/users.ts";
+import {
+  formatConfigProblem,
+  sortProblemsByPosition,
+  TopologyError,
+  formatFoundValue,
+  type ConfigProblem,
+} from "../../topology/problems.ts";
 import type { Context } from "../context.ts";
-import { blameSettings, type Blame, type Rehearse } from "./blame.ts";
-import { FAILURES, failuresIn, heardIn, type Failure } from "./failure.ts";
-import { unservedNames } from "./announced-names.ts";
-import { trialFiles, trialsOf, settingOf, type TrialFiles } from "./trial.ts";
-import { directiveShape, knownDirectives } from "../../topology/directives.ts";
-import { displayName } from "../../topology/load.ts";
-import { isSensitive } from "../../topology/owned-directives.ts";
-import { didYouMean } from "../../topology/suggest.ts";
-import { jsonOrNull } from "../../runtimes/file-reads.ts";
+import { findFailingSettings, type AttributedFailure, type ConfigTestRunner } from "./blame.ts";
+import {
+  CONFIG_FAILURE_KINDS,
+  findConfigFailures,
+  parseConfigTestOutput,
+  type ConfigFailure,
+} from "./failure.ts";
+import { checkAnnouncedNames } from "./announced-names.ts";
+import { renderConfigTestFiles, listConfigTests, getSettingId, type ConfigTestFiles } from "./trial.ts";
+import { getDirectiveShape, listKnownDirectives } from "../../topology/directives.ts";
+import { formatDisplayPath } from "../../topology/load.ts";
+import { isSensitiveDirective } from "../../topology/owned-directives.ts";
+import { formatTypoSuggestion } from "../../topology/suggest.ts";
+import { tryParseJson } from "../../runtimes/file-reads.ts";
 
 /**
  * Has real servers say what they make of the topology's configurations: each different one is started, used as Vedette,
@@ -24,37 +35,55 @@ import { jsonOrNull } from "../../runtimes/file-reads.ts";
  *
  * @returns every key that they do not bear, in the order of the file
  */
-export async function rehearse(ctx: Pick<Context, "topology" | "secrets">, stage: Stage): Promise<Problem[]> {
-  return inOrder([...(await unservedNames(ctx.topology)), ...(await tried(ctx, stage))]);
+export async function runConfigDryRun(
+  ctx: Pick<Context, "topology" | "secrets">,
+  sandbox: ValidationSandbox,
+): Promise<ConfigProblem[]> {
+  return sortProblemsByPosition([
+    ...(await checkAnnouncedNames(ctx.topology)),
+    ...(await testConfigurations(ctx, sandbox)),
+  ]);
 }
 
-async function tried(
-  { topology, secrets: given }: Pick<Context, "topology" | "secrets">,
-  stage: Stage,
-): Promise<Problem[]> {
+async function testConfigurations(
+  { topology, secrets: configuredSecrets }: Pick<Context, "topology" | "secrets">,
+  sandbox: ValidationSandbox,
+): Promise<ConfigProblem[]> {
   // The cache key must be stable, but a server that listens on a port needs a password that cannot be guessed.
-  const mark = markOf(stage, withSome(given, topology, "rehearsal"));
-  const secrets = withSome(given, topology, randomUUID());
+  const cacheKey = computeCacheKey(
+    sandbox,
+    withPlaceholderPasswords(configuredSecrets, topology, "rehearsal"),
+  );
+  const secrets = withPlaceholderPasswords(configuredSecrets, topology, randomUUID());
   // Without a memory, or with one that another version has written, the trial is made (again).
-  const known = Blames.safeParse(jsonOrNull(stage.recall(mark))).data ?? null;
-  const blames = known ?? (await blameSettings(trialsOf(stage.view, secrets), rehearseOnce(stage, secrets)));
-  const problems = blames.map((blame) => problemOf(topology, blame));
-  if (known === null && problems.every(({ level }) => level === "info"))
-    stage.remember(mark, JSON.stringify(blames));
+  const cached = cachedFailuresSchema.safeParse(tryParseJson(sandbox.readCache(cacheKey))).data ?? null;
+  const failures =
+    cached ??
+    (await findFailingSettings(
+      listConfigTests(sandbox.view, secrets),
+      createCachingTestRunner(sandbox, secrets),
+    ));
+  const problems = failures.map((attributed) => toConfigProblem(topology, attributed));
+  if (cached === null && problems.every(({ level }) => level === "info"))
+    sandbox.writeCache(cacheKey, JSON.stringify(failures));
   return problems;
 }
 
-const Blames = z.array(
+const cachedFailuresSchema = z.array(
   z.object({
     setting: z.string().nullable(),
-    failure: z.object({ kind: z.enum(FAILURES), words: z.string(), line: z.string().nullable() }),
+    failure: z.object({ kind: z.enum(CONFIG_FAILURE_KINDS), words: z.string(), line: z.string().nullable() }),
   }),
 );
 
 /** Passwords do not exist before the first start, but the config dry run must still test the ACL users. */
-function withSome(secrets: LetIn, { security }: Topology, password: string): LetIn {
+function withPlaceholderPasswords(
+  secrets: AcceptedPasswords,
+  { security }: Topology,
+  password: string,
+): AcceptedPasswords {
   if (security.auth === "off" || secrets.passwords !== null) return secrets;
-  const passwords = Object.fromEntries(USERS.map((user) => [user, password])) as Passwords;
+  const passwords = Object.fromEntries(ACL_USERS.map((user) => [user, password])) as UserPasswords;
   return { ...secrets, passwords };
 }
 
@@ -63,46 +92,56 @@ function withSome(secrets: LetIn, { security }: Topology, password: string): Let
  *
  * @throws TopologyError with every key that is to blame; nothing was touched
  */
-export async function assertRehearsed(ctx: Context): Promise<void> {
-  const problems = await rehearse(ctx, await ctx.runtime.stage());
+export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
+  const problems = await runConfigDryRun(ctx, await ctx.runtime.getValidationSandbox());
   const errors = problems.filter(({ level }) => level === "error");
   if (errors.length > 0) throw new TopologyError(errors);
-  for (const problem of problems) ctx.report(formatProblem(problem));
+  for (const problem of problems) ctx.report(formatConfigProblem(problem));
 }
 
 /** Tries each configuration once, however often it is asked for. */
-function rehearseOnce(stage: Stage, secrets: LetIn): Rehearse {
-  const known = new Map<string, Failure[]>();
-  return async (trials, { anew } = { anew: false }) => {
-    const all = trials.map((trial) => trialFiles(stage.view, trial, secrets));
-    const names = all.map((files) => JSON.stringify([...files]));
-    const asked = new Map(names.map((name, i): [string, TrialFiles] => [name, all[i] ?? new Map()]));
-    for (const name of asked.keys()) if (!anew && known.has(name)) asked.delete(name);
-    if (asked.size > 0) {
-      const results = await play(stage, [...asked.values()], secrets.passwords !== null);
-      [...asked.keys()].forEach((name, i) => known.set(name, results[i] ?? []));
+function createCachingTestRunner(sandbox: ValidationSandbox, secrets: AcceptedPasswords): ConfigTestRunner {
+  const cache = new Map<string, ConfigFailure[]>();
+  return async (tests, { skipCache } = { skipCache: false }) => {
+    const fileSets = tests.map((test) => renderConfigTestFiles(sandbox.view, test, secrets));
+    const cacheKeys = fileSets.map((files) => JSON.stringify([...files]));
+    const pending = new Map(
+      cacheKeys.map((name, i): [string, ConfigTestFiles] => [name, fileSets[i] ?? new Map()]),
+    );
+    for (const name of pending.keys()) if (!skipCache && cache.has(name)) pending.delete(name);
+    if (pending.size > 0) {
+      const results = await runConfigTests(sandbox, [...pending.values()], secrets.passwords !== null);
+      [...pending.keys()].forEach((name, i) => cache.set(name, results[i] ?? []));
     }
-    return names.map((name) => known.get(name) ?? []);
+    return cacheKeys.map((name) => cache.get(name) ?? []);
   };
 }
 
-async function play(stage: Stage, trials: readonly TrialFiles[], hasPassword: boolean): Promise<Failure[][]> {
-  const files = trials.flatMap((trial, i) =>
-    [...trial].map(([name, text]): [string, string] => [`${i}/${name}`, text]),
+async function runConfigTests(
+  sandbox: ValidationSandbox,
+  tests: readonly ConfigTestFiles[],
+  hasPassword: boolean,
+): Promise<ConfigFailure[][]> {
+  const files = tests.flatMap((test, i) =>
+    [...test].map(([name, text]): [string, string] => [`${i}/${name}`, text]),
   );
-  const heard = heardIn(await stage.play(new Map(files)));
-  return trials.map((_, i) => failuresIn(heard.get(String(i)) ?? {}, hasPassword));
+  const outputs = parseConfigTestOutput(await sandbox.run(new Map(files)));
+  return tests.map((_, i) => findConfigFailures(outputs.get(String(i)) ?? {}, hasPassword));
 }
 
 /** Increase this when assets/rehearse.sh gains a check, so that cached results expire. */
 const CHECKS_VERSION = 2;
 
 /** The inputs that a rehearsal depends on, as one word. */
-function markOf({ view, server }: Stage, secrets: LetIn): string {
-  const outside = outsideFiles(allNodes(view).flatMap(({ directives }) => directives));
-  const files = trialsOf(view, secrets).flatMap((trial) => [...trialFiles(view, trial, secrets)]);
+function computeCacheKey({ view, serverBuildId }: ValidationSandbox, secrets: AcceptedPasswords): string {
+  const referencedFiles = fingerprintReferencedFiles(
+    listAllNodes(view).flatMap(({ directives }) => directives),
+  );
+  const files = listConfigTests(view, secrets).flatMap((test) => [
+    ...renderConfigTestFiles(view, test, secrets),
+  ]);
   return createHash("sha256")
-    .update(JSON.stringify([CHECKS_VERSION, server, outside, files]))
+    .update(JSON.stringify([CHECKS_VERSION, serverBuildId, referencedFiles, files]))
     .digest("hex");
 }
 
@@ -110,73 +149,78 @@ function markOf({ view, server }: Stage, secrets: LetIn): string {
  * The fingerprints that tell that files which a configuration names have not changed (users, modules, scripts, certificates): path, size,
  * time and mode of each.
  */
-function outsideFiles(directives: readonly Directive[]): string[] {
-  const named = directives.flatMap(({ args, origin }) => (origin.from === "file" ? args : []));
-  return [...new Set(named)].flatMap((path) => {
-    const facts = path.includes("/") ? statSync(path, { throwIfNoEntry: false }) : undefined;
-    return facts?.isFile() === true ? [`${path} ${facts.size} ${facts.mtimeMs} ${facts.mode}`] : [];
+function fingerprintReferencedFiles(directives: readonly Directive[]): string[] {
+  const paths = directives.flatMap(({ args, origin }) => (origin.from === "file" ? args : []));
+  return [...new Set(paths)].flatMap((path) => {
+    const stats = path.includes("/") ? statSync(path, { throwIfNoEntry: false }) : undefined;
+    return stats?.isFile() === true ? [`${path} ${stats.size} ${stats.mtimeMs} ${stats.mode}`] : [];
   });
 }
 
 /** The failure that a server has shown of a setting, told as every other problem of the topology file is. */
-function problemOf(topology: Topology, { setting, failure }: Blame): Problem {
-  const file = topology.file === null ? "vedette.yaml" : displayName(topology.file, process.cwd());
-  const [node] = allNodes(topology).filter(({ directives }) =>
-    directives.some((each) => settingOf(each) === setting),
+function toConfigProblem(topology: Topology, { setting, failure }: AttributedFailure): ConfigProblem {
+  const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
+  const [node] = listAllNodes(topology).filter(({ directives }) =>
+    directives.some((each) => getSettingId(each) === setting),
   );
-  const lines = node?.directives.filter((each) => settingOf(each) === setting) ?? [];
+  const lines = node?.directives.filter((each) => getSettingId(each) === setting) ?? [];
   const [directive] = lines;
   if (setting === null || directive?.origin.from !== "file")
-    return ofApplication(file, topology, failure) ?? ofTheServer(file, failure);
+    return toApplicationUserProblem(file, topology, failure) ?? toServerProblem(file, failure);
   const { key, line, column, included } = directive.origin;
-  const name = nameOf(directive);
+  const name = getDirectiveName(directive);
   return {
     level: failure.kind === "impaired" ? "info" : "error",
     file,
     line,
     column,
     key,
-    found: isSensitive(name) ? null : show(lines.map(valueOf).join(", ")),
-    message: included === undefined ? message(failure) : `${included} ${name}: ${message(failure)}`,
-    hint: meant(key, name, failure) ?? hintFor(name, directive, failure),
+    found: isSensitiveDirective(name) ? null : formatFoundValue(lines.map(getDirectiveValue).join(", ")),
+    message:
+      included === undefined ? describeFailure(failure) : `${included} ${name}: ${describeFailure(failure)}`,
+    hint: suggestDirective(key, name, failure) ?? getFailureHint(name, directive, failure),
   };
 }
 
 /** Which commands and categories there are only the server knows. */
-function ofApplication(file: string, { security }: Topology, failure: Failure): Problem | null {
+function toApplicationUserProblem(
+  file: string,
+  { security }: Topology,
+  failure: ConfigFailure,
+): ConfigProblem | null {
   const { name, commands } = security.application;
-  const ofUser = failure.words.includes(`'${name}'`) || /command or category/i.test(failure.words);
-  if (security.auth !== "acl" || failure.kind !== "refused" || !ofUser) return null;
+  const isAboutUser = failure.words.includes(`'${name}'`) || /command or category/i.test(failure.words);
+  if (security.auth !== "acl" || failure.kind !== "refused" || !isAboutUser) return null;
   return {
     level: "error",
     file,
     line: null,
     column: null,
     key: "security.application",
-    found: show(commands.join(" ")),
-    message: message(failure),
+    found: formatFoundValue(commands.join(" ")),
+    message: describeFailure(failure),
     hint: "ACL CAT lists the categories; commands are written +get, categories +@read",
   };
 }
 
 /** A failure that happens without any key of the file is no fault of the file, and a server that starts in spite of it may well run. */
-function ofTheServer(file: string, failure: Failure): Problem {
-  const place = { file, line: null, column: null, key: null, found: null };
+function toServerProblem(file: string, failure: ConfigFailure): ConfigProblem {
+  const location = { file, line: null, column: null, key: null, found: null };
   const hint = "it happens without any key of this file: Vedette needs Redis 7.0 or newer, or Valkey";
-  const about = `with Vedette's own settings: ${message(failure)}`;
-  return { ...place, level: failure.kind === "refused" ? "error" : "info", message: about, hint };
+  const text = `with Vedette's own settings: ${describeFailure(failure)}`;
+  return { ...location, level: failure.kind === "refused" ? "error" : "info", message: text, hint };
 }
 
 /** `notification-script` for a line that reads `sentinel notification-script …`. */
-function nameOf({ name, args }: Directive): string {
+function getDirectiveName({ name, args }: Directive): string {
   return name === "sentinel" ? (args[0] ?? name) : name;
 }
 
-function valueOf({ name, args }: Directive): string {
+function getDirectiveValue({ name, args }: Directive): string {
   return (name === "sentinel" ? args.slice(2) : args).join(" ");
 }
 
-function message({ kind, words }: Failure): string {
+function describeFailure({ kind, words }: ConfigFailure): string {
   switch (kind) {
     case "refused":
       return `the server does not start with it: ${words}`;
@@ -194,13 +238,13 @@ function message({ kind, words }: Failure): string {
 }
 
 /** For a directive that neither the server nor we know, the one that looks like it. */
-function meant(key: string, name: string, { kind }: Failure): string | null {
+function suggestDirective(key: string, name: string, { kind }: ConfigFailure): string | null {
   const file = key.startsWith("redis.") ? "redis" : "sentinel";
-  if (kind !== "refused" || directiveShape(file, name) !== null) return null;
-  return didYouMean(name, knownDirectives(file));
+  if (kind !== "refused" || getDirectiveShape(file, name) !== null) return null;
+  return formatTypoSuggestion(name, listKnownDirectives(file));
 }
 
-function hintFor(name: string, { args }: Directive, { kind }: Failure): string {
+function getFailureHint(name: string, { args }: Directive, { kind }: ConfigFailure): string {
   if (name === "aclfile" && kind !== "refused")
     return "its `user default` must have the password of security.passwordFile and every right: user default on >PASSWORD ~* &* +@all";
   if (name === "rename-command")

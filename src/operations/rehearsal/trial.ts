@@ -1,36 +1,41 @@
-import type { LetIn } from "../../runtimes/secrets.ts";
-import { formatLine } from "../../render/conf-syntax.ts";
+import type { AcceptedPasswords } from "../../runtimes/secrets.ts";
+import { formatConfLine } from "../../render/conf-syntax.ts";
 import type { ConfLine } from "../../topology/conf-lines.ts";
 import {
-  allNodes,
-  keepsNothing,
+  listAllNodes,
+  isPersistenceDisabled,
   type ClusterNode,
   type Directive,
   type Topology,
 } from "../../topology/model.ts";
-import { questionsOfNeeds } from "./needs.ts";
-import { checkConf, standIns, TRIAL_NAME, trialConf } from "./trial-conf.ts";
+import { listFeatureCommands } from "./needs.ts";
+import {
+  renderScriptCheckConf,
+  listStubScriptPaths,
+  TEST_MASTER_NAME,
+  renderTestConf,
+} from "./trial-conf.ts";
 
 /** One configuration to be tried, of one node or of many that have the same. */
-export interface Trial {
+export interface ConfigTest {
   node: ClusterNode;
   /** `sentinel rename-command` lines: the names under which Sentinels send commands to every node. */
   renames: Directive[];
 }
 
 /** The files of a directory that assets/rehearse.sh reads, by name. */
-export type TrialFiles = Map<string, string>;
+export type ConfigTestFiles = Map<string, string>;
 
 /** The different configurations of a topology: one of Redis and one of Sentinel, unless single nodes have their own. */
-export function trialsOf(view: Topology, secrets: LetIn): Trial[] {
-  const renames = view.sentinel.nodes.flatMap(({ directives }) => directives.filter(isRename));
-  const different = new Map<string, Trial>();
-  for (const node of allNodes(view)) {
-    const trial = { node: { ...node, announced: null }, renames };
-    const text = JSON.stringify([...trialFiles(view, trial, secrets)]);
-    if (!different.has(text)) different.set(text, trial);
+export function listConfigTests(topology: Topology, secrets: AcceptedPasswords): ConfigTest[] {
+  const renames = topology.sentinel.nodes.flatMap(({ directives }) => directives.filter(isRename));
+  const distinct = new Map<string, ConfigTest>();
+  for (const node of listAllNodes(topology)) {
+    const test = { node: { ...node, announced: null }, renames };
+    const text = JSON.stringify([...renderConfigTestFiles(topology, test, secrets)]);
+    if (!distinct.has(text)) distinct.set(text, test);
   }
-  return [...different.values()];
+  return [...distinct.values()];
 }
 
 function isRename({ name, args }: Directive): boolean {
@@ -41,53 +46,58 @@ function isRename({ name, args }: Directive): boolean {
  * The identifier that tells a setting of the topology file, or of a file that it includes, from every other; null for one of Vedette's
  * own.
  */
-export function settingOf({ origin }: Directive): string | null {
+export function getSettingId({ origin }: Directive): string | null {
   if (origin.from !== "file") return null;
   return origin.included === undefined ? origin.key : `${origin.key} ${origin.included}`;
 }
 
 /** The settings that have a part in a trial, in the order of the file. */
-export function settingsOf({ node, renames }: Trial): string[] {
-  const place = ({ origin }: Directive) => (origin.from === "file" ? [origin.line, origin.column] : [0, 0]);
-  const inOrder = [...node.directives, ...renames].toSorted((a, b) => {
-    const [[line = 0, column = 0], [other = 0, otherColumn = 0]] = [place(a), place(b)];
-    return line - other || column - otherColumn;
+export function listTestSettings({ node, renames }: ConfigTest): string[] {
+  const getPosition = ({ origin }: Directive) =>
+    origin.from === "file" ? [origin.line, origin.column] : [0, 0];
+  const sorted = [...node.directives, ...renames].toSorted((a, b) => {
+    const [[line = 0, column = 0], [otherLine = 0, otherColumn = 0]] = [getPosition(a), getPosition(b)];
+    return line - otherLine || column - otherColumn;
   });
-  return [...new Set(inOrder.map(settingOf).filter((setting) => setting !== null))];
+  return [...new Set(sorted.map(getSettingId).filter((setting) => setting !== null))];
 }
 
 /** The trial without some settings. */
-export function without({ node, renames }: Trial, settings: ReadonlySet<string>): Trial {
-  const stays = (directive: Directive) => !settings.has(settingOf(directive) ?? "");
-  return { node: { ...node, directives: node.directives.filter(stays) }, renames: renames.filter(stays) };
+export function omitSettings({ node, renames }: ConfigTest, settings: ReadonlySet<string>): ConfigTest {
+  const isKept = (directive: Directive) => !settings.has(getSettingId(directive) ?? "");
+  return { node: { ...node, directives: node.directives.filter(isKept) }, renames: renames.filter(isKept) };
 }
 
-export function trialFiles(view: Topology, trial: Trial, secrets: LetIn): TrialFiles {
+export function renderConfigTestFiles(
+  topology: Topology,
+  test: ConfigTest,
+  secrets: AcceptedPasswords,
+): ConfigTestFiles {
   const { passwords } = secrets;
-  const { node } = trial;
-  const redis = node.kind === "redis";
-  const files: TrialFiles = new Map([["conf", trialConf(view, node, secrets)]]);
-  const check = checkConf(node);
+  const { node } = test;
+  const isRedis = node.kind === "redis";
+  const files: ConfigTestFiles = new Map([["conf", renderTestConf(topology, node, secrets)]]);
+  const check = renderScriptCheckConf(node);
   if (check !== null) files.set("check", check);
-  const scripts = standIns(node);
+  const scripts = listStubScriptPaths(node);
   if (scripts.length > 0) files.set("scripts", `${scripts.join("\n")}\n`);
-  if (!redis) files.set("sentinel", "yes\n");
+  if (!isRedis) files.set("sentinel", "yes\n");
   if (passwords !== null) files.set("secret", `${passwords.operator}\n`);
-  const users = usersOf(view);
+  const users = getAclUserNames(topology);
   if (users.operator !== null) files.set("user", `${users.operator}\n`);
   files.set(
     "first",
-    commands([
-      ...(redis ? redisCommands(node, users) : SENTINEL_COMMANDS),
-      ...sentByOthers(trial, secrets, users),
+    formatCommands([
+      ...(isRedis ? listRedisTestCommands(node, users) : SENTINEL_COMMANDS),
+      ...listSentinelSentCommands(test, secrets, users),
     ]),
   );
-  files.set("again", commands(redis ? [["GET", "k"]] : [["PING"]]));
+  files.set("again", formatCommands(isRedis ? [["GET", "k"]] : [["PING"]]));
   return files;
 }
 
 /** The user names by which nodes know the parties; `default` where there is one password for all, or none. */
-interface Users {
+interface AclUserNames {
   /** Null for who need not say it. */
   operator: string | null;
   replication: string;
@@ -95,7 +105,7 @@ interface Users {
   application: string;
 }
 
-function usersOf({ security }: Topology): Users {
+function getAclUserNames({ security }: Topology): AclUserNames {
   return security.auth === "acl"
     ? {
         operator: "operator",
@@ -106,40 +116,45 @@ function usersOf({ security }: Topology): Users {
     : { operator: null, replication: "default", sentinel: "default", application: "default" };
 }
 
-function commands(lines: readonly string[][]): string {
-  return lines.map(([name = "", ...args]) => `${formatLine({ name, args } satisfies ConfLine)}\n`).join("");
+function formatCommands(lines: readonly string[][]): string {
+  return lines
+    .map(([name = "", ...args]) => `${formatConfLine({ name, args } satisfies ConfLine)}\n`)
+    .join("");
 }
 
 /**
  * The commands that Vedette and replicas need of a node, before it is restarted. What would not come back, or waits for somebody, is
  * only asked for permission.
  */
-function redisCommands(node: Extract<ClusterNode, { kind: "redis" }>, users: Users): string[][] {
+function listRedisTestCommands(
+  node: Extract<ClusterNode, { kind: "redis" }>,
+  users: AclUserNames,
+): string[][] {
   const operator = users.operator ?? "default";
-  const asked = [
+  const dryRunCommands = [
     `${users.replication} PSYNC x y`,
     `${users.replication} REPLCONF x y`,
     `${operator} CLIENT PAUSE 1`,
-    ...questionsOfNeeds().map((words) => `${operator} ${words.join(" ")}`),
+    ...listFeatureCommands().map((argv) => `${operator} ${argv.join(" ")}`),
   ];
   return [
     ...["PING", "INFO", "ROLE"].map((name) => [name]),
     ["CLIENT", "LIST"],
     ["CONFIG", "SET", "min-replicas-to-write", "0"],
     ["REPLICAOF", "NO", "ONE"],
-    ...asked.map((command) => `ACL DRYRUN ${command}`.split(" ")),
+    ...dryRunCommands.map((command) => `ACL DRYRUN ${command}`.split(" ")),
     ["SET", "k", "kept"],
     ["WAIT", "0", "1"],
     ["CONFIG", "REWRITE"],
     // As `down` does for a node that keeps nothing by itself.
-    ...(keepsNothing(node) ? [["SAVE"]] : []),
+    ...(isPersistenceDisabled(node) ? [["SAVE"]] : []),
   ];
 }
 
 const SENTINEL_COMMANDS = [
   ["INFO"],
-  ["SENTINEL", "MASTER", TRIAL_NAME],
-  ["SENTINEL", "SET", TRIAL_NAME, "quorum", "1"],
+  ["SENTINEL", "MASTER", TEST_MASTER_NAME],
+  ["SENTINEL", "SET", TEST_MASTER_NAME, "quorum", "1"],
   ["SENTINEL", "FLUSHCONFIG"],
 ];
 
@@ -147,35 +162,35 @@ const SENTINEL_COMMANDS = [
  * The commands that every Sentinel sends, under the names that it was told (sentinelInstanceMapCommand): to nodes what a failover
  * takes (sentinelSendSlaveOf), to other Sentinels the question that elects a leader.
  */
-function sentByOthers(
-  { node, renames }: Trial,
-  { passwords }: LetIn,
-  { operator, sentinel, application }: Users,
+function listSentinelSentCommands(
+  { node, renames }: ConfigTest,
+  { passwords }: AcceptedPasswords,
+  { operator, sentinel, application }: AclUserNames,
 ): string[][] {
   const names = new Map(renames.map(({ args: [, , from = "", to = ""] }) => [from.toUpperCase(), to]));
-  const send = (name: string, ...args: string[]) => [names.get(name) ?? name, ...args];
+  const renameCommand = (name: string, ...args: string[]) => [names.get(name) ?? name, ...args];
   const channel = "__sentinel__:hello";
   // Sentinels listen at nodes, and clients at Sentinels.
-  const listener = node.kind === "redis" ? sentinel : application;
-  const both = [
+  const subscriber = node.kind === "redis" ? sentinel : application;
+  const common = [
     ...(passwords === null
       ? []
-      : [send("AUTH", ...(operator === null ? [] : [operator]), passwords.operator)]),
-    send("PING"),
-    send("INFO"),
-    send("PUBLISH", channel, "x"),
-    ["ACL", "DRYRUN", listener, ...send("SUBSCRIBE", channel)],
+      : [renameCommand("AUTH", ...(operator === null ? [] : [operator]), passwords.operator)]),
+    renameCommand("PING"),
+    renameCommand("INFO"),
+    renameCommand("PUBLISH", channel, "x"),
+    ["ACL", "DRYRUN", subscriber, ...renameCommand("SUBSCRIBE", channel)],
   ];
   if (node.kind === "sentinel")
-    return [...both, send("SENTINEL", "IS-MASTER-DOWN-BY-ADDR", "127.0.0.1", "1", "0", "*")];
+    return [...common, renameCommand("SENTINEL", "IS-MASTER-DOWN-BY-ADDR", "127.0.0.1", "1", "0", "*")];
   return [
-    ...both,
-    send("CLIENT", "SETNAME", "sentinel"),
-    send("SCRIPT", "KILL"),
-    send("MULTI"),
-    send("SLAVEOF", "NO", "ONE"),
-    send("CONFIG", "REWRITE"),
-    send("CLIENT", "KILL", "TYPE", "normal"),
-    send("EXEC"),
+    ...common,
+    renameCommand("CLIENT", "SETNAME", "sentinel"),
+    renameCommand("SCRIPT", "KILL"),
+    renameCommand("MULTI"),
+    renameCommand("SLAVEOF", "NO", "ONE"),
+    renameCommand("CONFIG", "REWRITE"),
+    renameCommand("CLIENT", "KILL", "TYPE", "normal"),
+    renameCommand("EXEC"),
   ];
 }

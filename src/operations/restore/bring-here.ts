@@ -1,25 +1,31 @@
 import { join, dirname } from "node:path";
 import { appendFile, rename, stat } from "node:fs/promises";
-import { fromPath, loadedFrom, SAVE_MS } from "./from-path.ts";
-import type { BroughtData, RestoreSource, SourceRequest } from "./source.ts";
-import { VedetteError, explain } from "../../errors.ts";
+import { fetchFromPath, loadDataFromPath, SCRATCH_SAVE_TIMEOUT_MS } from "./from-path.ts";
+import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./source.ts";
+import { VedetteError, describeError } from "../../errors.ts";
 import { findBackup, includeHiddenBackup } from "../backup/kept/catalog.ts";
 import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backup/manifest.ts";
 import { fetchRdb } from "../backup/proof/fetch-rdb.ts";
-import { NoMemory, withScratch } from "../backup/proof/scratch-server.ts";
-import { verifyRdb, assertMemory } from "../backup/proof/verify.ts";
+import { InsufficientMemoryError, withScratchServer } from "../backup/proof/scratch-server.ts";
+import { verifyRdb, assertFreeMemory } from "../backup/proof/verify.ts";
 import { tryIncludeHidden, type BackupStore } from "../backup/store/store.ts";
-import { databasesFor } from "../plans/load-settings.ts";
-import { installedServer } from "../inspect/installed.ts";
-import { chainsOf, keptOf, type Chains } from "../backup/archive/chain-store.ts";
-import { chainsFor, filesOf, moment, spansOf, type Chain } from "../backup/archive/chain.ts";
-import { leftBy, meant, whereOf } from "../backup/kept/owner.ts";
-import { rebuild } from "../backup/archive/rebuild.ts";
-import { endIn, expiredIn } from "../backup/proof/check-rdb.ts";
-import { runProgram } from "../programs.ts";
-import { askInfo } from "../../redis/client.ts";
-import { countsOf } from "../backup/snapshot.ts";
-import { encoded } from "../../redis/replication-stream.ts";
+import { getRequiredDatabaseCount } from "../plans/load-settings.ts";
+import { detectInstalledServer } from "../inspect/installed.ts";
+import { readChainCatalog, summarizeChain, type ChainCatalog } from "../backup/archive/chain-store.ts";
+import {
+  findChainsCovering,
+  listChainFiles,
+  formatArchiveTime,
+  listRecoveryWindows,
+  type ArchiveChain,
+} from "../backup/archive/chain.ts";
+import { groupByOrigin, selectRestoreCandidates, describeForeignOrigin } from "../backup/kept/owner.ts";
+import { rebuildAofDirectory } from "../backup/archive/rebuild.ts";
+import { parseRdbEndOffset, parseExpiredKeyCount } from "../backup/proof/check-rdb.ts";
+import { runBinary } from "../programs.ts";
+import { queryInfo } from "../../redis/client.ts";
+import { parseKeyCounts } from "../backup/snapshot.ts";
+import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
 /**
  * Throws, with nothing touched, for whatever cannot be brought here whole and loaded.
@@ -27,49 +33,50 @@ import { encoded } from "../../redis/replication-stream.ts";
  * Keys that have run out since the data was written are counted: a master deletes them as soon as it has loaded them. With
  * `keepExpired` they stay, without a lifetime.
  */
-export async function bringHere(request: SourceRequest): Promise<RestoreSource> {
-  const data = await bring(request);
-  const { version: serverVersion } = await installedServer(request.ctx, request.doing);
-  const expired = await readThrough(request, data.rdb);
-  const kept = expired > 0 && request.keepExpired ? await revived(request, data) : {};
-  return { ...data, ...kept, serverVersion, expired };
+export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
+  const data = await fetchRestoreData(request);
+  const { version: serverVersion } = await detectInstalledServer(request.ctx, request.action);
+  const expiredCount = await checkRdbIntegrity(request, data.rdb);
+  const updatedCounts =
+    expiredCount > 0 && request.keepExpired ? await persistExpiredKeys(request, data) : {};
+  return { ...data, ...updatedCounts, serverVersion, expired: expiredCount };
 }
 
-async function bring(request: SourceRequest): Promise<BroughtData> {
-  const time = timeOf(request.what);
-  if (time !== null) return fromArchive(request, time);
-  return namesPath(request.what) ? fromPath(request) : fromBackup(request);
+async function fetchRestoreData(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
+  const time = parseRestoreTime(request.source);
+  if (time !== null) return fetchFromArchive(request, time);
+  return isRestorePath(request.source) ? fetchFromPath(request) : fetchFromBackup(request);
 }
 
 /** Whether what is to be restored is somebody's file or directory, and no backup's id. */
-export function namesPath(what: string): boolean {
-  return /[/\\]|\.rdb\b/.test(what);
+export function isRestorePath(source: string): boolean {
+  return /[/\\]|\.rdb\b/.test(source);
 }
 
 /** Wall clock ms of a moment in the form in which a restore notes it; null for anything else. */
-function timeOf(what: string): number | null {
-  return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(what) ? Date.parse(what) : null;
+function parseRestoreTime(source: string): number | null {
+  return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(source) ? Date.parse(source) : null;
 }
 
 /**
  * A backup of the store, fetched, loaded and compared with what its source held. One that was proved before is taken as it
  * is where there is no memory for it beside the cluster, which ends before it is loaded.
  */
-async function fromBackup(request: SourceRequest): Promise<BroughtData> {
-  const { ctx, owner, what, identities, dir, doing, signal } = request;
-  const { store } = await includeHiddenBackup(request, what, ctx.report);
-  const manifest = await findBackup({ store, owner }, what, doing);
+async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
+  const { ctx, owner, source, identities, dir, action, signal } = request;
+  const { store } = await includeHiddenBackup(request, source, ctx.report);
+  const manifest = await findBackup({ store, owner }, source, action);
   const rdb = join(dir, "dump.rdb");
   const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
-  await fetchRdb({ store, manifest, identities, doing, signal, onBytes }, rdb);
+  await fetchRdb({ store, manifest, identities, action, signal, onBytes }, rdb);
   const { counts, memoryBytes, problems } = await verifyForRestore(request, manifest, rdb);
   return {
-    what: manifest.id,
-    place: store.place,
+    source: manifest.id,
+    storeLocation: store.place,
     rdb,
     keys: counts.keys,
     expires: countVolatileKeys(counts),
-    size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: databasesFor(counts.keys) },
+    size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: getRequiredDatabaseCount(counts.keys) },
     ignoredProblems: problems,
   };
 }
@@ -81,94 +88,108 @@ async function fromBackup(request: SourceRequest): Promise<BroughtData> {
  * @throws if no server can load it, and without `force` also if it differs from its source or cannot be verified
  */
 async function verifyForRestore(
-  { ctx, doing, signal, force }: SourceRequest,
-  { id, expected, databases, memoryBytes, verified: before }: BackupManifest,
+  { ctx, action, signal, force }: RestoreSourceRequest,
+  { id, expected, databases, memoryBytes, verified: previousResult }: BackupManifest,
   rdb: string,
 ): Promise<{ counts: KeyCounts; memoryBytes: number; problems: string[] }> {
-  const use = { rdb, databases, doing: `${doing}: loading it`, signal };
-  const override = `run vedette restore ${id} --force to restore it anyway (its checksum matches)`;
+  const scratchOptions = { rdb, databases, action: `${action}: loading it`, signal };
+  const overrideHint = `run vedette restore ${id} --force to restore it anyway (its checksum matches)`;
   try {
-    const { verified, counts, ...found } = await verifyRdb(ctx, use, { expected, memoryBytes, full: null });
+    const { verified, counts, ...result } = await verifyRdb(ctx, scratchOptions, {
+      expected,
+      memoryBytes,
+      full: null,
+    });
     const { ok, problems } = verified;
-    if (counts !== null && (ok || force)) return { counts, memoryBytes: found.memoryBytes, problems };
-    throw new VedetteError(`${doing}: ${id} is not good: ${problems.join("; ")}`, {
-      next: `choose another backup (vedette backup list)${counts === null ? "" : `, or ${override}`}`,
+    if (counts !== null && (ok || force)) return { counts, memoryBytes: result.memoryBytes, problems };
+    throw new VedetteError(`${action}: ${id} is not good: ${problems.join("; ")}`, {
+      next: `choose another backup (vedette backup list)${counts === null ? "" : `, or ${overrideHint}`}`,
     });
   } catch (error) {
-    if (!(error instanceof NoMemory)) throw error;
-    if (before?.ok === true) {
-      ctx.report(`${error.message}; it was proved at ${before.at}, and is not loaded again before`);
+    if (!(error instanceof InsufficientMemoryError)) throw error;
+    if (previousResult?.ok === true) {
+      ctx.report(`${error.message}; it was proved at ${previousResult.at}, and is not loaded again before`);
       return { counts: expected, memoryBytes, problems: [] };
     }
     if (!force)
-      throw new VedetteError(`${doing}: ${id} cannot be verified`, {
+      throw new VedetteError(`${action}: ${id} cannot be verified`, {
         cause: error,
-        next: `${error.next}; or ${override}`,
+        next: `${error.next}; or ${overrideHint}`,
       });
-    const problems = [...(before?.problems ?? []), "there is not enough memory to verify it"];
+    const problems = [...(previousResult?.problems ?? []), "there is not enough memory to verify it"];
     return { counts: expected, memoryBytes, problems };
   }
 }
 
 /** The data that the cluster held at a moment (wall clock ms), from the archive of append-only files. */
-async function fromArchive(request: SourceRequest, time: number): Promise<BroughtData> {
-  const { owner, doing } = request;
+async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRestoreData> {
+  const { owner, action } = request;
   const store = await includeHiddenChains(request, time);
-  const found = await chainsOf(store, owner);
-  const chains = meant(owner, found.own, found.others);
-  const reaching = chainsFor(chains, time);
-  if (reaching.length === 0) throw outOfReach(doing, store.place, chains, found);
-  const path = await firstWhole({ ...request, store }, reaching, time);
-  return { ...(await loadedFrom(request, path)), what: request.what, place: store.place };
+  const catalog = await readChainCatalog(store, owner);
+  const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
+  const covering = findChainsCovering(chains, time);
+  if (covering.length === 0) throw createTimeNotCoveredError(action, store.place, chains, catalog);
+  const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
+  return { ...(await loadDataFromPath(request, path)), source: request.source, storeLocation: store.place };
 }
 
 /** An archive can have millions of object versions, so this lists them only if the visible files do not reach `time`. */
-async function includeHiddenChains({ ctx, store, owner }: SourceRequest, time: number): Promise<BackupStore> {
+async function includeHiddenChains(
+  { ctx, store, owner }: RestoreSourceRequest,
+  time: number,
+): Promise<BackupStore> {
   if (store.includeHidden === undefined) return store;
-  const { own, others } = await chainsOf(store, owner);
+  const { own, others } = await readChainCatalog(store, owner);
   const visible = new Set((await store.list()).map(({ name }) => name));
-  const isComplete = (chain: Chain) => filesOf(chain).every((file) => visible.has(file));
-  if (chainsFor(meant(owner, own, others), time).some(isComplete)) return store;
+  const isComplete = (chain: ArchiveChain) => listChainFiles(chain).every((file) => visible.has(file));
+  if (findChainsCovering(selectRestoreCandidates(owner, own, others), time).some(isComplete)) return store;
   return tryIncludeHidden(store, "chain-", ctx.report);
 }
 
 /** A chain that is damaged, or that somebody else has put there, hides none that reaches the same time. */
-async function firstWhole(request: SourceRequest, chains: readonly Chain[], time: number): Promise<string> {
+async function rebuildFromFirstUsableChain(
+  request: RestoreSourceRequest,
+  chains: readonly ArchiveChain[],
+  time: number,
+): Promise<string> {
   const { ctx, signal } = request;
-  let first: unknown = null;
+  let firstError: unknown = null;
   for (const chain of chains) {
     ctx.report(`from the archive of ${chain.node}, ${chain.id}`);
     try {
-      return await rebuild(request, chain, time);
+      return await rebuildAofDirectory(request, chain, time);
     } catch (error) {
       signal.throwIfAborted();
-      first ??= error;
-      if (chain !== chains.at(-1)) ctx.report(`${explain(error)}; another one reaches that time, too`);
+      firstError ??= error;
+      if (chain !== chains.at(-1)) ctx.report(`${describeError(error)}; another one reaches that time, too`);
     }
   }
-  throw first;
+  throw firstError;
 }
 
-function outOfReach(
-  doing: string,
-  place: string,
-  chains: readonly Chain[],
-  { others, unread }: Chains,
+function createTimeNotCoveredError(
+  action: string,
+  location: string,
+  chains: readonly ArchiveChain[],
+  { others, unread }: ChainCatalog,
 ): VedetteError {
-  const spans = spansOf(chains).map(({ from, until }) => `${moment(from)} to ${moment(until)}`);
-  const [shut] = unread;
-  const hidden = shut === undefined ? "" : `; ${shut.id} cannot be read: ${shut.why}`;
-  const [other] = leftBy(others.map(keptOf));
-  if (spans.length === 0 && other !== undefined)
+  const spans = listRecoveryWindows(chains).map(
+    ({ from, until }) => `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
+  );
+  const [undecryptable] = unread;
+  const unreadableText =
+    undecryptable === undefined ? "" : `; ${undecryptable.id} cannot be read: ${undecryptable.why}`;
+  const [foreignOrigin] = groupByOrigin(others.map(summarizeChain));
+  if (spans.length === 0 && foreignOrigin !== undefined)
     return new VedetteError(
-      `${doing}: ${place} has no archive of this cluster's own${hidden}; what is there is of ${whereOf(other)}`,
-      { next: `vedette backup adopt ${other.name}, if this cluster has taken the place of that one` },
+      `${action}: ${location} has no archive of this cluster's own${unreadableText}; what is there is of ${describeForeignOrigin(foreignOrigin)}`,
+      { next: `vedette backup adopt ${foreignOrigin.name}, if this cluster has taken the place of that one` },
     );
   if (spans.length === 0)
-    return new VedetteError(`${doing}: ${place} has no archive of append-only files${hidden}`, {
+    return new VedetteError(`${action}: ${location} has no archive of append-only files${unreadableText}`, {
       next: "backup.pointInTime: true begins one; vedette backup list shows the backups",
     });
-  return new VedetteError(`${doing}: the archive in ${place} does not reach it${hidden}`, {
+  return new VedetteError(`${action}: the archive in ${location} does not reach it${unreadableText}`, {
     next: `it reaches from ${spans.join(", and from ")}`,
   });
 }
@@ -180,22 +201,26 @@ function outOfReach(
  * loadSingleAppendOnlyFile), past all that refuses it to clients: `ACL SETUSER` made an administrator of whoever had put a backup where
  * ours are. A server that loads the file as an RDB never looks there.
  */
-async function readThrough({ ctx, doing, signal }: SourceRequest, rdb: string): Promise<number> {
-  const program = await ctx.runtime.program("redis-check-rdb", { dir: dirname(rdb) });
-  const reading = `${doing}: reading it through`;
-  const said = await runProgram(reading, program, [rdb], { signal });
-  const [expired, end] = [expiredIn(said), endIn(said)];
-  if (expired === null || end === null) throw new VedetteError(`${reading}: redis-check-rdb does not tell`);
-  const behind = (await stat(rdb)).size - end;
-  if (behind === 0) return expired;
+async function checkRdbIntegrity(
+  { ctx, action, signal }: RestoreSourceRequest,
+  rdb: string,
+): Promise<number> {
+  const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
+  const step = `${action}: reading it through`;
+  const output = await runBinary(step, binary, [rdb], { signal });
+  const [expiredCount, endOffset] = [parseExpiredKeyCount(output), parseRdbEndOffset(output)];
+  if (expiredCount === null || endOffset === null)
+    throw new VedetteError(`${step}: redis-check-rdb does not tell`);
+  const trailingBytes = (await stat(rdb)).size - endOffset;
+  if (trailingBytes === 0) return expiredCount;
   throw new VedetteError(
-    `${doing}: there are ${behind} bytes behind its data, which nodes would carry out as commands; nothing was touched`,
+    `${action}: there are ${trailingBytes} bytes behind its data, which nodes would carry out as commands; nothing was touched`,
     { next: "see who has written that file, and take another one (vedette backup list)" },
   );
 }
 
 /** Takes the lifetime of every key whose time is over, in the database that is selected. */
-const PERSIST = `pcall(redis.replicate_commands)
+const PERSIST_EXPIRED_SCRIPT = `pcall(redis.replicate_commands)
 local cursor = '0'
 repeat
   local found = redis.call('SCAN', cursor, 'COUNT', 1000)
@@ -211,25 +236,25 @@ until cursor == '0'`;
  * No client sees such a key, and whoever writes to it deletes it. Only commands of an append-only file find it: while a
  * server loads, no time is over (db.c, keyIsExpired). So the data becomes the beginning of one, and ours stand behind it.
  */
-async function revived(
-  { ctx, doing, dir, signal }: SourceRequest,
-  { rdb, keys, size }: BroughtData,
+async function persistExpiredKeys(
+  { ctx, action, dir, signal }: RestoreSourceRequest,
+  { rdb, keys, size }: FetchedRestoreData,
 ): Promise<Pick<RestoreSource, "keys" | "expires">> {
-  const taking = `${doing}: taking their lifetime from keys that have run out`;
-  assertMemory(ctx, taking, size.memoryBytes);
+  const step = `${action}: taking their lifetime from keys that have run out`;
+  assertFreeMemory(ctx, step, size.memoryBytes);
   const file = "revive.aof";
   await rename(rdb, join(dir, file));
   const commands = Object.keys(keys).flatMap((db) => [
     ["SELECT", db.slice(2)],
-    ["EVAL", PERSIST, "0"],
+    ["EVAL", PERSIST_EXPIRED_SCRIPT, "0"],
   ]);
-  await appendFile(join(dir, file), Buffer.concat(commands.map(encoded)));
+  await appendFile(join(dir, file), Buffer.concat(commands.map(encodeRespCommand)));
   // `readThrough` has checked that the RDB is followed by no commands other than these.
   const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
-  const use = { rdb, databases: size.databases, appendOnly, doing: taking, signal };
-  return withScratch(ctx, use, async (redis) => {
-    await redis.callWithin(SAVE_MS, "SAVE");
-    const counts = countsOf(await askInfo(redis, "keyspace"));
+  const scratchOptions = { rdb, databases: size.databases, appendOnly, action: step, signal };
+  return withScratchServer(ctx, scratchOptions, async (redis) => {
+    await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
+    const counts = parseKeyCounts(await queryInfo(redis, "keyspace"));
     return { keys: counts.keys, expires: countVolatileKeys(counts) };
   });
 }

@@ -3,18 +3,18 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { leaseOf } from "../../../test/kit/lease.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { createFakeLease } from "../../../test/kit/lease.ts";
 import { VedetteError } from "../../errors.ts";
 import { LocalRuntime } from "../../runtimes/local/local-runtime.ts";
-import { context, type Context } from "../context.ts";
-import { readHistory } from "../../runtimes/history.ts";
-import { run } from "./runner.ts";
+import { createContext, type Context } from "../context.ts";
+import { readHistoryFile } from "../../runtimes/history.ts";
+import { runSteps } from "./runner.ts";
 import type { Step } from "../steps.ts";
 
 let dir: string;
 let ctx: Context;
-let notes: string[];
+let messages: string[];
 /** Nodes as they were started; "bad" cannot be. */
 let started: string[];
 /** The contents of the journal as each node was started. */
@@ -22,30 +22,30 @@ let journals: unknown[];
 
 beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-run-")), "state");
-  const topology = { ...seedCluster().topology, stateDir: dir };
+  const topology = { ...buildDefaultCluster().topology, stateDir: dir };
   const runtime = new LocalRuntime(topology, NO_SECRETS);
-  notes = [];
+  messages = [];
   started = [];
   journals = [];
   runtime.start = async (node) => {
-    journals.push(journal());
+    journals.push(readJournal());
     if (node === "bad") throw new Error("no such program");
     if (node === "refused") throw new VedetteError("starting refused: it is not wanted");
     started.push(node);
     return { pid: 7, already: false };
   };
-  ctx = context(topology, runtime, NO_SECRETS, (line) => notes.push(line));
+  ctx = createContext(topology, runtime, NO_SECRETS, (line) => messages.push(line));
 });
 
-const start = (node: string): Step => ({ do: "start", node, force: false });
+const createStartStep = (node: string): Step => ({ do: "start", node, force: false });
 
-function journal(): { state: string; error: string | null; steps: { done: boolean }[] } {
+function readJournal(): { state: string; error: string | null; steps: { done: boolean }[] } {
   return JSON.parse(readFileSync(join(dir, "plans", "last.json"), "utf8"));
 }
 
 describe("the runner", () => {
   it("runs steps in order and notes the whole plan before the first, and each step as it is done", async () => {
-    await run(ctx, "up", leaseOf(3), [start("a"), start("b")]);
+    await runSteps(ctx, "up", createFakeLease(3), [createStartStep("a"), createStartStep("b")]);
     expect(started).toEqual(["a", "b"]);
     expect(journals).toMatchObject([
       {
@@ -65,48 +65,57 @@ describe("the runner", () => {
         ],
       },
     ]);
-    expect(journal()).toMatchObject({ state: "done", steps: [{ done: true }, { done: true }] });
-    expect(readHistory(join(dir, "history.jsonl"))).toMatchObject([{ kind: "operation", cause: "up: done" }]);
+    expect(readJournal()).toMatchObject({ state: "done", steps: [{ done: true }, { done: true }] });
+    expect(readHistoryFile(join(dir, "history.jsonl"))).toMatchObject([
+      { kind: "operation", cause: "up: done" },
+    ]);
   });
 
   it("lets others repair while a step only waits, and no longer", async () => {
     const waited: string[] = [];
-    const lease = leaseOf();
-    lease.waiting = async (work) => {
+    const lease = createFakeLease();
+    lease.whileWaiting = async (work) => {
       waited.push(`after ${started.join()}`);
       return work();
     };
-    await run(ctx, "reset", lease, [start("a"), { do: "rest", ms: 1 }, start("b")]);
+    await runSteps(ctx, "reset", lease, [createStartStep("a"), { do: "rest", ms: 1 }, createStartStep("b")]);
     expect(waited).toEqual(["after a"]);
   });
 
   it("stops at the first step that fails, and says which", async () => {
-    const failure = run(ctx, "up", leaseOf(1), [start("a"), start("bad"), start("b")]);
+    const failure = runSteps(ctx, "up", createFakeLease(1), [
+      createStartStep("a"),
+      createStartStep("bad"),
+      createStartStep("b"),
+    ]);
     await expect(failure).rejects.toThrow(VedetteError);
     await expect(failure).rejects.toThrow("up: could not start bad");
     expect(started).toEqual(["a"]);
-    expect(journal()).toMatchObject({ state: "failed", error: "up: could not start bad: no such program" });
-    expect(journal().steps.map(({ done }) => done)).toEqual([true, false, false]);
+    expect(readJournal()).toMatchObject({
+      state: "failed",
+      error: "up: could not start bad: no such program",
+    });
+    expect(readJournal().steps.map(({ done }) => done)).toEqual([true, false, false]);
   });
 
   it("passes on what is explained already", async () => {
-    await expect(run(ctx, "up", leaseOf(1), [start("refused")])).rejects.toThrow(
+    await expect(runSteps(ctx, "up", createFakeLease(1), [createStartStep("refused")])).rejects.toThrow(
       /^starting refused: it is not wanted$/,
     );
   });
 
   it("tells the next operation that one was cut short", async () => {
-    await run(ctx, "up", leaseOf(1), [start("a"), start("b")]);
+    await runSteps(ctx, "up", createFakeLease(1), [createStartStep("a"), createStartStep("b")]);
     const file = join(dir, "plans", "last.json");
-    const cut = {
-      ...journal(),
+    const interrupted = {
+      ...readJournal(),
       state: "running",
-      steps: journal().steps.map((step, i) => ({ ...step, done: i === 0 })),
+      steps: readJournal().steps.map((step, i) => ({ ...step, done: i === 0 })),
     };
-    writeFileSync(file, JSON.stringify(cut));
-    notes = [];
-    await run(ctx, "down", leaseOf(2), []);
-    expect(notes).toEqual([expect.stringContaining("`up`, was cut short before it could start b")]);
+    writeFileSync(file, JSON.stringify(interrupted));
+    messages = [];
+    await runSteps(ctx, "down", createFakeLease(2), []);
+    expect(messages).toEqual([expect.stringContaining("`up`, was cut short before it could start b")]);
   });
 
   it("says why it failed even where the journal cannot be written", async () => {
@@ -115,13 +124,15 @@ describe("the runner", () => {
       writeFileSync(dir, "a file in the place of the directory");
       throw new VedetteError("the real reason");
     };
-    await expect(run(ctx, "up", leaseOf(1), [start("a")])).rejects.toThrow("the real reason");
-    expect(notes).toEqual([expect.stringMatching(/could not write the journal: .*E(NOTDIR|EXIST)/)]);
+    await expect(runSteps(ctx, "up", createFakeLease(1), [createStartStep("a")])).rejects.toThrow(
+      "the real reason",
+    );
+    expect(messages).toEqual([expect.stringMatching(/could not write the journal: .*E(NOTDIR|EXIST)/)]);
   });
 
   it("leaves nothing behind of what it deletes", async () => {
     mkdirSync(join(dir, "run"), { recursive: true });
-    await run(ctx, "clean", leaseOf(1), [{ do: "delete", what: { kind: "path", name: dir } }]);
+    await runSteps(ctx, "clean", createFakeLease(1), [{ do: "delete", what: { kind: "path", name: dir } }]);
     expect(existsSync(dir)).toBe(false);
   });
 });

@@ -1,31 +1,31 @@
 import type { Lease } from "../../runtimes/cluster-store.ts";
-import { until } from "../../clock.ts";
-import { listed, silentNodes } from "../../cluster/view.ts";
+import { pollUntil } from "../../clock.ts";
+import { formatList, listUnavailableNodes } from "../../cluster/view.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
-import { allNodes, type ClusterNode } from "../../topology/model.ts";
-import type { User } from "../../topology/users.ts";
-import { underLease, type Context } from "../context.ts";
-import { look } from "../look.ts";
+import { listAllNodes, type ClusterNode } from "../../topology/model.ts";
+import type { AclUser } from "../../topology/users.ts";
+import { withLease, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
 import {
-  secretReaders,
-  planAccept,
-  planRetire,
-  planSettle,
-  planUse,
-  type Readers,
+  listSecretConsumers,
+  planAcceptNewPasswords,
+  planRetireOldPasswords,
+  planRotationCleanup,
+  planUseNewPasswords,
+  type SecretConsumers,
 } from "../plans/plan-secrets.ts";
-import { run } from "../run/runner.ts";
+import { runSteps } from "../run/runner.ts";
 import type { Step } from "../steps.ts";
-import type { Verb } from "../verb.ts";
-import { ROTATION, type RotationRecord } from "../../runtimes/rotation-record.ts";
-import { turnedAway, usersLeft, type UserLeft } from "./users-left.ts";
+import type { Operation } from "../verb.ts";
+import { ROTATION_RECORD, type RotationRecord } from "../../runtimes/rotation-record.ts";
+import { findRejectedClients, findOldConnections, type OldConnection } from "./users-left.ts";
 
 /** So long after an old password is gone somebody who still comes with it is looked for: ms. */
-const WATCH_MS = 3_000;
+const AUTH_FAILURE_WATCH_MS = 3_000;
 
 /** The caller of a rotation: the secrets are read anew when they have changed places. */
-export interface Rotation {
-  reopen: () => Context;
+export interface RotationOptions {
+  reloadContext: () => Context;
   /** Take the old password away although somebody may still use it. */
   force: boolean;
   /** Runs after the old passwords are removed. If it fails, the rotation stays unfinished. */
@@ -35,235 +35,278 @@ export interface Rotation {
 export type RotationState = "finished" | "waits-for-clients";
 
 /** The users whose passwords are Vedette's own affair from beginning to end. */
-const OWN_USERS: readonly User[] = ["operator", "replication", "sentinel", "exporter", "backup"];
+const INTERNAL_USERS: readonly AclUser[] = ["operator", "replication", "sentinel", "exporter", "backup"];
 
-export interface RotateRequest {
+export interface PasswordRotationRequest {
   /** Names of users; none: Vedette's own. */
   users: readonly string[];
   /** A file with the application's next password, or null for one that is made up. */
-  given: string | null;
-  reopen: Rotation["reopen"];
+  passwordFile: string | null;
+  reloadContext: RotationOptions["reloadContext"];
 }
 
-export const rotateVerb: Verb<RotateRequest, { users: User[]; steps: Step[] }, { state: RotationState }> = {
-  propose: async (ctx, { users: asked }, isShown) => {
-    const users = usersToRotate(ctx, asked);
-    return { plan: { users, steps: isShown ? await stepsRotate(ctx, users) : [] }, question: null };
+export const rotatePasswordOperation: Operation<
+  PasswordRotationRequest,
+  { users: AclUser[]; steps: Step[] },
+  { state: RotationState }
+> = {
+  propose: async (ctx, { users: userNames }, isShown) => {
+    const users = resolveUsersToRotate(ctx, userNames);
+    return { plan: { users, steps: isShown ? await planRotationStart(ctx, users) : [] }, question: null };
   },
-  run: async (ctx, request, { users }) => ({ state: await rotate(ctx, users, request) }),
+  run: async (ctx, request, { users }) => ({ state: await rotatePasswords(ctx, users, request) }),
 };
 
 /** Goes on with a rotation that waits for clients, or was cut short, from the phase that was written down. */
-export const finishRotationVerb: Verb<Rotation, RotationRecord, { state: RotationState }> = {
+export const finishRotationOperation: Operation<RotationOptions, RotationRecord, { state: RotationState }> = {
   propose: async ({ runtime, topology }) => {
-    const record = await runtime.store.read(ROTATION);
+    const record = await runtime.store.read(ROTATION_RECORD);
     if (record !== null) return { plan: record, question: null };
     throw new VedetteError(`looking for a rotation of passwords of ${topology.name}: none is under way`, {
       next: "vedette rotate password begins one",
     });
   },
-  run: async (_, rotation, record) => {
+  run: async (_, options, record) => {
     // Of an application's password nobody has been told before the new one was in force: then both stay valid, and this is typed once more.
-    const pause = record.phase !== "retire" && record.users.includes("application");
-    return { state: await goOn(record, rotation, pause) };
+    const waitForClients = record.phase !== "retire" && record.users.includes("application");
+    return { state: await continueRotation(record, options, waitForClients) };
   },
 };
 
 /** Whose passwords change: with one password for all it is the one. */
-function usersToRotate({ topology }: Context, asked: readonly string[]): User[] {
+function resolveUsersToRotate({ topology }: Context, userNames: readonly string[]): AclUser[] {
   const { auth, application } = topology.security;
-  const doing = `rotating passwords of ${topology.name}`;
-  if (auth === "off") throw new UsageError(`${doing}: it has none`, { next: "set security: on" });
+  const action = `rotating passwords of ${topology.name}`;
+  if (auth === "off") throw new UsageError(`${action}: it has none`, { next: "set security: on" });
   if (auth === "password") {
-    if (asked.length === 0) return ["application"];
-    throw new UsageError(`${doing}: with security.auth: password there is one for all; leave --user out`);
+    if (userNames.length === 0) return ["application"];
+    throw new UsageError(`${action}: with security.auth: password there is one for all; leave --user out`);
   }
-  if (asked.length === 0) return [...OWN_USERS];
-  return asked.map((name) => {
+  if (userNames.length === 0) return [...INTERNAL_USERS];
+  return userNames.map((name) => {
     if (name === application.name) return "application";
-    const user = OWN_USERS.find((each) => each === name);
+    const user = INTERNAL_USERS.find((each) => each === name);
     if (user !== undefined) return user;
-    throw new UsageError(`${doing}: there is no user ${name}`, {
-      next: `the users are ${[application.name, ...OWN_USERS].join(", ")}`,
+    throw new UsageError(`${action}: there is no user ${name}`, {
+      next: `the users are ${[application.name, ...INTERNAL_USERS].join(", ")}`,
     });
   });
 }
 
 /** The steps that beginning a rotation would take. Throws when something stands in the way; nothing was touched then. */
-async function stepsRotate(ctx: Context, users: readonly User[]): Promise<Step[]> {
+async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promise<Step[]> {
   const { topology, runtime } = ctx;
-  const doing = `rotating passwords of ${topology.name}`;
-  const record = await runtime.store.read(ROTATION);
+  const action = `rotating passwords of ${topology.name}`;
+  const record = await runtime.store.read(ROTATION_RECORD);
   // Half of the nodes may know the new passwords alone.
   if (record !== null)
-    throw new VedetteError(`${doing}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
+    throw new VedetteError(`${action}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
       next: "vedette rotate finish brings it to its end",
     });
-  await requireAll(ctx, doing);
-  return [...planAccept(topology, users), ...planUse(topology, users, await readersOf(ctx, users))];
+  await requireAllNodesReachable(ctx, action);
+  return [
+    ...planAcceptNewPasswords(topology, users),
+    ...planUseNewPasswords(topology, users, await listPasswordConsumers(ctx, users)),
+  ];
 }
 
 /** Begins a rotation and goes as far as it can without the application. */
-async function rotate(ctx: Context, users: User[], { given, reopen }: RotateRequest): Promise<RotationState> {
-  if (given !== null && (users.length > 1 || users[0] !== "application"))
+async function rotatePasswords(
+  ctx: Context,
+  users: AclUser[],
+  { passwordFile, reloadContext }: PasswordRotationRequest,
+): Promise<RotationState> {
+  if (passwordFile !== null && (users.length > 1 || users[0] !== "application"))
     throw new UsageError(`rotating passwords of ${ctx.topology.name}: only the application's can be given`, {
       next: `add --user ${ctx.topology.security.application.name}, or leave --from out`,
     });
-  const record = await beginRotation(ctx, { users }, given);
-  return goOn(record, { reopen, force: false }, users.includes("application"));
+  const record = await recordRotationStart(ctx, { users }, passwordFile);
+  return continueRotation(record, { reloadContext, force: false }, users.includes("application"));
 }
 
-async function beginRotation(
+async function recordRotationStart(
   ctx: Context,
   scope: Pick<RotationRecord, "users" | "endsAdoption">,
-  given: string | null,
+  passwordFile: string | null,
 ): Promise<RotationRecord> {
-  await stepsRotate(ctx, scope.users);
-  await ctx.runtime.makeNextPasswords(scope.users, given);
+  await planRotationStart(ctx, scope.users);
+  await ctx.runtime.generateNextPasswords(scope.users, passwordFile);
   const record: RotationRecord = { schema: 1, ...scope, phase: "accept", since: null };
-  await ctx.runtime.store.write(ROTATION, record);
+  await ctx.runtime.store.write(ROTATION_RECORD, record);
   return record;
 }
 
 /** Records the rotation of the internal passwords that ends an adoption, without changing any node. */
 export async function beginInternalRotation(ctx: Context): Promise<void> {
-  await beginRotation(ctx, { users: [...OWN_USERS], endsAdoption: true }, null);
+  await recordRotationStart(ctx, { users: [...INTERNAL_USERS], endsAdoption: true }, null);
 }
 
 /** Runs or resumes the rotation that `beginInternalRotation` has recorded. Takes the lease. */
 export async function completeInternalRotation(
   record: RotationRecord,
-  rotation: Omit<Rotation, "force">,
+  options: Omit<RotationOptions, "force">,
 ): Promise<void> {
-  await goOn(record, { ...rotation, force: false }, false);
+  await continueRotation(record, { ...options, force: false }, false);
 }
 
 /** Under one lease from beginning to end: a steward that restarted a node in between would have it start with old secrets. */
-async function goOn(from: RotationRecord, rotation: Rotation, pause: boolean): Promise<RotationState> {
-  const ctx = rotation.reopen();
-  const doing = `rotating passwords of ${ctx.topology.name}`;
-  return underLease(ctx, OPERATION, "rotate", async (lease) => {
-    await requireAll(ctx, doing);
-    const record = await bringIntoUse(from, rotation.reopen, lease).catch((cause: unknown) => {
-      throw new VedetteError(`${doing}: it was cut short, and both are valid`, {
-        cause,
-        next: "vedette rotate finish goes on with it, once vedette status shows every node up",
-      });
-    });
-    if (pause) return "waits-for-clients";
-    await takeOldAway(record, rotation, lease);
+async function continueRotation(
+  initialRecord: RotationRecord,
+  options: RotationOptions,
+  waitForClients: boolean,
+): Promise<RotationState> {
+  const ctx = options.reloadContext();
+  const action = `rotating passwords of ${ctx.topology.name}`;
+  return withLease(ctx, OPERATION_NAME, "rotate", async (lease) => {
+    await requireAllNodesReachable(ctx, action);
+    const record = await activateNewPasswords(initialRecord, options.reloadContext, lease).catch(
+      (cause: unknown) => {
+        throw new VedetteError(`${action}: it was cut short, and both are valid`, {
+          cause,
+          next: "vedette rotate finish goes on with it, once vedette status shows every node up",
+        });
+      },
+    );
+    if (waitForClients) return "waits-for-clients";
+    await retireOldPasswords(record, options, lease);
     return "finished";
   });
 }
 
-const OPERATION = "rotate password";
+const OPERATION_NAME = "rotate password";
 
 /** Through the phases `accept` and `use`, as far as they are not over. */
-async function bringIntoUse(
-  from: RotationRecord,
-  reopen: Rotation["reopen"],
+async function activateNewPasswords(
+  initialRecord: RotationRecord,
+  reloadContext: RotationOptions["reloadContext"],
   lease: Lease,
 ): Promise<RotationRecord> {
-  let record = from;
-  const enter = async (ctx: Context, change: Partial<RotationRecord>) => {
+  let record = initialRecord;
+  const updateRecord = async (ctx: Context, change: Partial<RotationRecord>) => {
     record = { ...record, ...change };
-    await ctx.runtime.store.write(ROTATION, record);
+    await ctx.runtime.store.write(ROTATION_RECORD, record);
   };
   if (record.phase === "accept") {
-    await reopen().runtime.makeNextPasswords(record.users, null);
-    const ctx = reopen();
-    await run(ctx, OPERATION, lease, planAccept(ctx.topology, record.users));
-    await enter(ctx, { phase: "use", since: ctx.clock.now() });
+    await reloadContext().runtime.generateNextPasswords(record.users, null);
+    const ctx = reloadContext();
+    await runSteps(ctx, OPERATION_NAME, lease, planAcceptNewPasswords(ctx.topology, record.users));
+    await updateRecord(ctx, { phase: "use", since: ctx.clock.now() });
   }
   if (record.phase === "use") {
-    await reopen().runtime.adoptNextPasswords(record.users);
-    const ctx = reopen();
-    await run(ctx, OPERATION, lease, planUse(ctx.topology, record.users, await readersOf(ctx, record.users)));
-    await enter(ctx, { phase: "retire" });
+    await reloadContext().runtime.activateNextPasswords(record.users);
+    const ctx = reloadContext();
+    await runSteps(
+      ctx,
+      OPERATION_NAME,
+      lease,
+      planUseNewPasswords(ctx.topology, record.users, await listPasswordConsumers(ctx, record.users)),
+    );
+    await updateRecord(ctx, { phase: "retire" });
   }
   return record;
 }
 
-async function takeOldAway(
+async function retireOldPasswords(
   record: RotationRecord,
-  { reopen, force, afterRetire }: Rotation,
+  { reloadContext, force, afterRetire }: RotationOptions,
   lease: Lease,
 ): Promise<void> {
-  const ctx = reopen();
-  if (!force) await refuseUsersLeft(ctx, record);
-  const begun = ctx.clock.monotonic();
-  await run(ctx, OPERATION, lease, planRetire(ctx.topology, record.users));
-  if (!force) await bringBackIfMissed(ctx, record, begun, lease);
-  await ctx.runtime.forgetPreviousPasswords(record.users);
-  const { running } = await ctx.runtime.steward();
-  await run(reopen(), OPERATION, lease, planSettle(ctx.topology, running));
+  const ctx = reloadContext();
+  if (!force) await requireNoOldConnections(ctx, record);
+  const startedAt = ctx.clock.monotonic();
+  await runSteps(ctx, OPERATION_NAME, lease, planRetireOldPasswords(ctx.topology, record.users));
+  if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
+  await ctx.runtime.deletePreviousPasswords(record.users);
+  const { running } = await ctx.runtime.getSupervisorStatus();
+  await runSteps(reloadContext(), OPERATION_NAME, lease, planRotationCleanup(ctx.topology, running));
   await afterRetire?.(lease);
-  await ctx.runtime.store.write(ROTATION, null);
+  await ctx.runtime.store.write(ROTATION_RECORD, null);
 }
 
 /** A node that is down would come back with the old passwords alone. */
-async function requireAll(ctx: Context, doing: string): Promise<void> {
-  const snapshot = await look(ctx);
+async function requireAllNodesReachable(ctx: Context, action: string): Promise<void> {
+  const snapshot = await observeCluster(ctx);
   const { nodes, sentinels } = snapshot;
-  const shut = [...nodes, ...sentinels].filter(({ authError }) => authError).map(({ node }) => node);
-  if (shut.length > 0)
-    throw new VedetteError(`${doing}: ${listed(shut)} reject${shut.length === 1 ? "s" : ""} our password`, {
-      next:
-        shut.length === 1
-          ? `vedette restart ${shut[0]}`
-          : "vedette restart --all-at-once has all nodes take the one there is",
-    });
-  const silent = silentNodes(snapshot);
-  if (silent.length === 0) return;
-  throw new VedetteError(`${doing}: ${listed(silent)} ${silent.length === 1 ? "does" : "do"} not answer`, {
-    next: "vedette up; every node and Sentinel must learn the new passwords before any of them uses them",
-  });
+  const rejectingNodes = [...nodes, ...sentinels]
+    .filter(({ authError }) => authError)
+    .map(({ node }) => node);
+  if (rejectingNodes.length > 0)
+    throw new VedetteError(
+      `${action}: ${formatList(rejectingNodes)} reject${rejectingNodes.length === 1 ? "s" : ""} our password`,
+      {
+        next:
+          rejectingNodes.length === 1
+            ? `vedette restart ${rejectingNodes[0]}`
+            : "vedette restart --all-at-once has all nodes take the one there is",
+      },
+    );
+  const unreachable = listUnavailableNodes(snapshot);
+  if (unreachable.length === 0) return;
+  throw new VedetteError(
+    `${action}: ${formatList(unreachable)} ${unreachable.length === 1 ? "does" : "do"} not answer`,
+    {
+      next: "vedette up; every node and Sentinel must learn the new passwords before any of them uses them",
+    },
+  );
 }
 
 /** Every companion that asks nodes does so as `exporter`, the proxy too. */
-async function readersOf(ctx: Context, users: readonly User[]): Promise<Readers> {
-  const { companions } = ctx.runtime;
-  const [seen, steward] = await Promise.all([companions.inspect(), ctx.runtime.steward()]);
-  const concerned = ctx.topology.security.auth !== "acl" || users.includes("exporter");
-  const readers = concerned ? secretReaders(seen, (kind) => companions.renewal(kind)) : [];
-  return { companions: readers, steward: steward.running };
+async function listPasswordConsumers(ctx: Context, users: readonly AclUser[]): Promise<SecretConsumers> {
+  const { companions: auxServices } = ctx.runtime;
+  const [services, supervisor] = await Promise.all([
+    auxServices.inspect(),
+    ctx.runtime.getSupervisorStatus(),
+  ]);
+  const isAffected = ctx.topology.security.auth !== "acl" || users.includes("exporter");
+  const readers = isAffected
+    ? listSecretConsumers(services, (kind) => auxServices.getRenewalAction(kind))
+    : [];
+  return { auxServices: readers, supervisor: supervisor.running };
 }
 
-async function refuseUsersLeft(ctx: Context, { users, since }: RotationRecord): Promise<void> {
+async function requireNoOldConnections(ctx: Context, { users, since }: RotationRecord): Promise<void> {
   if (!users.includes("application")) return;
-  const left = await usersLeft(ctx, "application", since ?? 0);
-  if (left.length === 0) return;
+  const oldConnections = await findOldConnections(ctx, "application", since ?? 0);
+  if (oldConnections.length === 0) return;
   throw new VedetteError(
-    `taking the old password away: ${left.length} ${left.length === 1 ? "connection is" : "connections are"} older than the new one\n${left.map(sentence).join("\n")}`,
+    `taking the old password away: ${oldConnections.length} ${oldConnections.length === 1 ? "connection is" : "connections are"} older than the new one\n${oldConnections.map(formatConnection).join("\n")}`,
     {
       next: "give these clients the new password and have them connect anew, then vedette rotate finish; with --force it goes at once, and whoever comes with it is turned away",
     },
   );
 }
 
-function sentence({ node, from, name, ageSeconds }: UserLeft): string {
-  return `  ${from}${name === "" ? "" : ` (${name})`} at ${node}, for ${ageSeconds} s`;
+function formatConnection({ node, address, name, ageSeconds }: OldConnection): string {
+  return `  ${address}${name === "" ? "" : ` (${name})`} at ${node}, for ${ageSeconds} s`;
 }
 
 /** A client that had no connection open may still have the old password. */
-async function bringBackIfMissed(
+async function restoreOldPasswordIfUsed(
   ctx: Context,
   { users }: RotationRecord,
-  begun: number,
+  startedAt: number,
   lease: Lease,
 ): Promise<void> {
   if (!users.includes("application")) return;
-  ctx.report(`looking for ${WATCH_MS / 1000} s whether somebody misses the old password`);
-  const missed = async () => {
-    const found = await turnedAway(ctx, "application", () => (ctx.clock.monotonic() - begun) / 1000);
-    return found.length > 0 ? found : null;
+  ctx.report(`looking for ${AUTH_FAILURE_WATCH_MS / 1000} s whether somebody misses the old password`);
+  const pollRejectedClients = async () => {
+    const rejected = await findRejectedClients(
+      ctx,
+      "application",
+      () => (ctx.clock.monotonic() - startedAt) / 1000,
+    );
+    return rejected.length > 0 ? rejected : null;
   };
-  const found = await until(missed, { deadlineMs: WATCH_MS, everyMs: 250, clock: ctx.clock });
-  if (found === null) return;
-  const accept = ({ id }: ClusterNode): Step => ({ do: "accept-passwords", node: id, users });
-  await run(ctx, OPERATION, lease, allNodes(ctx.topology).map(accept));
+  const rejected = await pollUntil(pollRejectedClients, {
+    timeoutMs: AUTH_FAILURE_WATCH_MS,
+    intervalMs: 250,
+    clock: ctx.clock,
+  });
+  if (rejected === null) return;
+  const createAcceptStep = ({ id }: ClusterNode): Step => ({ do: "accept-passwords", node: id, users });
+  await runSteps(ctx, OPERATION_NAME, lease, listAllNodes(ctx.topology).map(createAcceptStep));
   throw new VedetteError(
-    `taking the old password away: ${found.join(", ")} still came with it; it is valid again`,
+    `taking the old password away: ${rejected.join(", ")} still came with it; it is valid again`,
     { next: "give those clients the new one, then vedette rotate finish" },
   );
 }

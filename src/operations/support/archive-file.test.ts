@@ -12,10 +12,10 @@ let dir: string;
 beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-archive-"))));
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-const open = (name = "b.tar.gz") => new ArchiveFile(join(dir, name), "bundle", new Date(0));
+const openArchive = (name = "b.tar.gz") => new ArchiveFile(join(dir, name), "bundle", new Date(0));
 
 it("is there as a whole or not at all, for its owner alone, and any tar unpacks it", async () => {
-  const archive = open();
+  const archive = openArchive();
   const large = Buffer.alloc(3_000_000, "some text\n");
   await archive.add("a/b.txt", large);
   await archive.add("empty.txt", Buffer.alloc(0));
@@ -29,7 +29,7 @@ it("is there as a whole or not at all, for its owner alone, and any tar unpacks 
 });
 
 it("leaves nothing when it is given up", async () => {
-  const archive = open();
+  const archive = openArchive();
   await archive.add("a.txt", Buffer.from("x"));
   await archive.discard();
   expect(readdirSync(dir)).toEqual([]);
@@ -37,8 +37,8 @@ it("leaves nothing when it is given up", async () => {
 
 it("replaces nothing, neither what was there before nor what came meanwhile", async () => {
   writeFileSync(join(dir, "b.tar.gz"), "mine");
-  expect(() => open()).toThrow(UsageError);
-  const archive = open("c.tar.gz");
+  expect(() => openArchive()).toThrow(UsageError);
+  const archive = openArchive("c.tar.gz");
   await archive.add("a.txt", Buffer.from("x"));
   writeFileSync(join(dir, "c.tar.gz"), "mine");
   await expect(archive.finish()).rejects.toThrow(UsageError);
@@ -48,13 +48,13 @@ it("replaces nothing, neither what was there before nor what came meanwhile", as
 });
 
 it("says at once what to do where it cannot be written", () => {
-  const attempt = () => open("not/there.tar.gz");
+  const attempt = () => openArchive("not/there.tar.gz");
   expect(attempt).toThrow(VedetteError);
   expect(attempt).toThrow(expect.objectContaining({ next: expect.stringContaining("--output") }));
 });
 
 it("fails, and does not wait for ever, when the disk is full", () => {
-  const said = elsewhere(`
+  const output = runInChildProcess(`
     const random = (await import("node:crypto")).randomBytes(4_000_000);
     try {
       for (let n = 0; n < 10; n++) await archive.add(String(n), random);
@@ -63,15 +63,15 @@ it("fails, and does not wait for ever, when the disk is full", () => {
       await archive.discard();
       console.log(error.name, error.cause?.code);
     }`);
-  expect(said).toBe("VedetteError EFBIG");
+  expect(output).toBe("VedetteError EFBIG");
 });
 
 it("leaves nothing when the process ends in the middle, as in a pipe that nobody reads any more", () => {
-  expect(elsewhere('await archive.add("a.txt", Buffer.from("x")); process.exit(0);')).toBe("");
+  expect(runInChildProcess('await archive.add("a.txt", Buffer.from("x")); process.exit(0);')).toBe("");
 });
 
 /** The output of a process that writes an archive, on a disk that is soon full; it leaves nothing behind. */
-function elsewhere(script: string): string {
+function runInChildProcess(script: string): string {
   const bundled = join(dir, "archive-file.mjs");
   buildSync({
     entryPoints: [fileURLToPath(new URL("archive-file.ts", import.meta.url))],
@@ -83,12 +83,12 @@ function elsewhere(script: string): string {
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
     },
   });
-  const begin = `const { ArchiveFile } = await import(process.argv[1]);
+  const preamble = `const { ArchiveFile } = await import(process.argv[1]);
     const archive = new ArchiveFile(process.argv[2], "bundle", new Date(0));`;
   // A limit of the shell in the place of a full disk.
-  const limited = ["-c", 'ulimit -f 2048; trap "" XFSZ; exec "$@"', "sh", process.execPath];
-  const args = [...limited, "--input-type=module", "-e", begin + script, bundled, join(dir, "b.tar.gz")];
-  const said = execFileSync("sh", args, { encoding: "utf8", timeout: 20_000 });
+  const shellArgs = ["-c", 'ulimit -f 2048; trap "" XFSZ; exec "$@"', "sh", process.execPath];
+  const args = [...shellArgs, "--input-type=module", "-e", preamble + script, bundled, join(dir, "b.tar.gz")];
+  const output = execFileSync("sh", args, { encoding: "utf8", timeout: 20_000 });
   expect(readdirSync(dir)).toEqual(["archive-file.mjs"]);
-  return said.trim();
+  return output.trim();
 }

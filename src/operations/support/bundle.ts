@@ -1,27 +1,40 @@
 import { join } from "node:path";
 import type { Context } from "../context.ts";
 import { ArchiveFile } from "./archive-file.ts";
-import { knownSecrets, type KnownSecrets } from "./known-secrets.ts";
+import { collectKnownSecrets, type KnownSecrets } from "./known-secrets.ts";
 import {
-  bundledPart,
-  bundleManifest,
-  readmePart,
-  type BundledPart,
-  type BundleManifest,
+  createManifestEntry,
+  createBundleManifest,
+  createBundleReadme,
+  type ManifestEntry,
+  type SupportBundleManifest,
 } from "./manifest.ts";
-import { bundleName, jsonPart, only, orLacking, joined, type Gathered, type Missing } from "./part.ts";
-import { isShort, redactor } from "./redact.ts";
+import {
+  formatBundleName,
+  createJsonBundleFile,
+  toCollectedFiles,
+  collectOrReportMissing,
+  mergeCollectedFiles,
+  type CollectedFiles,
+  type MissingBundleFile,
+} from "./part.ts";
+import { isShortSecret, createRedactor } from "./redact.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { allNodes, type ResolvedTopology } from "../../topology/model.ts";
-import { logNames } from "../logs/logs.ts";
-import { examinedParts, pastParts, seenParts } from "./cluster-parts.ts";
-import { logPart } from "./log-parts.ts";
-import { certificatesPart, hostPart, versionsPart, stateParts } from "./machine-parts.ts";
-import { liveConfiguration, nodeParts } from "./node-parts.ts";
-import { renderedParts, resolvedPart, writtenPart } from "./topology-parts.ts";
+import { listAllNodes, type ResolvedTopology } from "../../topology/model.ts";
+import { listLogNames } from "../logs/logs.ts";
+import { collectDoctorFiles, collectHistoryFile, collectStatusFiles } from "./cluster-parts.ts";
+import { collectLogFile } from "./log-parts.ts";
+import {
+  collectCertificatesFile,
+  collectHostFile,
+  collectVersionsFile,
+  collectStateFiles,
+} from "./machine-parts.ts";
+import { collectLiveConfigFile, collectNodeFiles } from "./node-parts.ts";
+import { collectRenderedFiles, createResolvedTopologyFile, collectTopologyFile } from "./topology-parts.ts";
 
 /** The inputs of a support bundle, and where it is made. */
-export interface BundleRequest {
+export interface SupportBundleRequest {
   resolved: ResolvedTopology;
   /** Absolute path of the archive; null for the default name in `dir`. */
   output: string | null;
@@ -31,15 +44,15 @@ export interface BundleRequest {
   /** Of Vedette. */
   version: string;
   /** Why the secrets with which one gets in are not known; null when they are. */
-  unread: string | null;
+  secretsError: string | null;
   env: NodeJS.ProcessEnv;
 }
 
-export interface Bundle {
+export interface SupportBundle {
   /** Absolute. */
   path: string;
   bytes: number;
-  manifest: BundleManifest;
+  manifest: SupportBundleManifest;
 }
 
 /**
@@ -48,17 +61,17 @@ export interface Bundle {
  * Whatever cannot be collected is noted in it. Throws only when the archive cannot be written or `signal` aborts: then
  * nothing is left of it.
  */
-export async function supportBundle(
+export async function createSupportBundle(
   ctx: Context,
-  request: BundleRequest,
+  request: SupportBundleRequest,
   signal: AbortSignal,
-): Promise<Bundle> {
-  const madeAt = ctx.clock.now();
-  const folder = bundleName(ctx.topology.name, madeAt);
+): Promise<SupportBundle> {
+  const createdAt = ctx.clock.now();
+  const folder = formatBundleName(ctx.topology.name, createdAt);
   const path = request.output ?? join(request.dir, `${folder}.tar.gz`);
-  const archive = new ArchiveFile(path, folder, new Date(madeAt));
+  const archive = new ArchiveFile(path, folder, new Date(createdAt));
   try {
-    const manifest = await fill(archive, ctx, request, signal, madeAt);
+    const manifest = await writeBundleContents(archive, ctx, request, signal, createdAt);
     signal.throwIfAborted();
     return { path, bytes: await archive.finish(), manifest };
   } catch (error) {
@@ -67,126 +80,150 @@ export async function supportBundle(
   }
 }
 
-async function fill(
+async function writeBundleContents(
   archive: ArchiveFile,
   ctx: Context,
-  request: BundleRequest,
+  request: SupportBundleRequest,
   signal: AbortSignal,
-  madeAt: number,
-): Promise<BundleManifest> {
-  const known = knownSecrets(ctx.topology, ctx.secrets, request.env);
-  if (request.unread !== null) known.unread.push({ part: "passwords in use", why: request.unread });
+  createdAt: number,
+): Promise<SupportBundleManifest> {
+  const secrets = collectKnownSecrets(ctx.topology, ctx.secrets, request.env);
+  if (request.secretsError !== null)
+    secrets.unreadable.push({ part: "passwords in use", why: request.secretsError });
   // Before anything is written: nodes may have passwords that are in no file any more.
-  const { told, snapshot } = await firstLook(ctx, known, signal);
-  const iso = (time: number) => new Date(time).toISOString();
-  const since = request.since === null ? null : iso(request.since);
-  const about = { cluster: ctx.topology.name, madeAt: iso(madeAt), since, vedette: request.version };
-  const writer = new BundleWriter(archive, known);
-  await writer.take(only(readmePart(about)));
-  await writer.take(told);
-  let doing = "";
-  for (const { title, place, gather } of sections(ctx, request, snapshot)) {
+  const { told: collected, snapshot } = await collectFromNodes(ctx, secrets, signal);
+  const toIsoString = (time: number) => new Date(time).toISOString();
+  const since = request.since === null ? null : toIsoString(request.since);
+  const metadata = {
+    cluster: ctx.topology.name,
+    madeAt: toIsoString(createdAt),
+    since,
+    vedette: request.version,
+  };
+  const writer = new BundleWriter(archive, secrets);
+  await writer.write(toCollectedFiles(createBundleReadme(metadata)));
+  await writer.write(collected);
+  let currentTitle = "";
+  for (const { title, path, collect } of listBundleSections(ctx, request, snapshot)) {
     signal.throwIfAborted();
-    if (title !== doing) ctx.report(title);
-    doing = title;
-    await writer.take(await orLacking(place, gather));
+    if (title !== currentTitle) ctx.report(title);
+    currentTitle = title;
+    await writer.write(await collectOrReportMissing(path, collect));
   }
   signal.throwIfAborted();
-  return writer.finish(about);
+  return writer.finish(metadata);
 }
 
 /** The one way into the archive: everything is redacted. Of logs, one at a time is in memory. */
 class BundleWriter {
-  private readonly redact: ReturnType<typeof redactor>;
-  private readonly parts: BundledPart[] = [];
-  private readonly missing: Missing[] = [];
+  private readonly redact: ReturnType<typeof createRedactor>;
+  private readonly parts: ManifestEntry[] = [];
+  private readonly missing: MissingBundleFile[] = [];
 
   constructor(
     private readonly archive: ArchiveFile,
-    private readonly known: KnownSecrets,
+    private readonly secrets: KnownSecrets,
   ) {
-    this.redact = redactor(known.forms);
+    this.redact = createRedactor(secrets.encodedValues);
   }
 
-  async take({ parts, missing }: Gathered): Promise<void> {
+  async write({ parts, missing }: CollectedFiles): Promise<void> {
     for (const part of parts) {
       const { bytes, replaced } = this.redact(part.content);
       await this.archive.add(part.name, bytes);
-      this.parts.push(bundledPart(part, bytes.length, replaced));
+      this.parts.push(createManifestEntry(part, bytes.length, replaced));
     }
-    this.missing.push(...missing.map((each) => this.harmless(each)));
+    this.missing.push(...missing.map((entry) => this.redactReason(entry)));
   }
 
   /** Writes what was written, last. */
-  async finish(about: Parameters<typeof bundleManifest>[0]): Promise<BundleManifest> {
-    const { kinds, values, unread } = this.known;
-    const manifest = bundleManifest(about, this.parts, this.missing, {
+  async finish(metadata: Parameters<typeof createBundleManifest>[0]): Promise<SupportBundleManifest> {
+    const { kinds, values, unreadable } = this.secrets;
+    const manifest = createBundleManifest(metadata, this.parts, this.missing, {
       searched: kinds,
-      short: values.filter(isShort).length,
-      unread: unread.map((each) => this.harmless(each)),
+      short: values.filter(isShortSecret).length,
+      unread: unreadable.map((entry) => this.redactReason(entry)),
     });
-    const { name, content } = jsonPart("MANIFEST.json", "this", manifest);
+    const { name, content } = createJsonBundleFile("MANIFEST.json", "this", manifest);
     await this.archive.add(name, this.redact(content).bytes);
     return manifest;
   }
 
   /** Errors quote what they were about. */
-  private harmless({ part, why }: Missing): Missing {
+  private redactReason({ part, why }: MissingBundleFile): MissingBundleFile {
     return { part, why: this.redact(why).bytes.toString() };
   }
 }
 
 /** The nodes' answers. The passwords that they have and no file does are `known` afterwards. */
-async function firstLook(
+async function collectFromNodes(
   ctx: Context,
-  known: KnownSecrets,
+  secrets: KnownSecrets,
   signal: AbortSignal,
-): Promise<{ told: Gathered; snapshot: Snapshot }> {
+): Promise<{ told: CollectedFiles; snapshot: Snapshot }> {
   ctx.report("looking at the cluster");
-  const { snapshot, ...seen } = await seenParts(ctx);
+  const { snapshot, ...statusFiles } = await collectStatusFiles(ctx);
   signal.throwIfAborted();
   ctx.report("asking nodes and Sentinels");
-  const nodes = allNodes(ctx.topology);
-  const told = await Promise.all([
-    ...nodes.map((node) => nodeParts(ctx, node, known)),
-    ...nodes.map((node) => liveConfiguration(ctx, node, known)),
+  const nodes = listAllNodes(ctx.topology);
+  const nodeFiles = await Promise.all([
+    ...nodes.map((node) => collectNodeFiles(ctx, node, secrets)),
+    ...nodes.map((node) => collectLiveConfigFile(ctx, node, secrets)),
   ]);
   signal.throwIfAborted();
-  return { told: joined([seen, ...told]), snapshot };
+  return { told: mergeCollectedFiles([statusFiles, ...nodeFiles]), snapshot };
 }
 
 /** Some parts that are collected together; when that fails as a whole, `place` is what is missing. */
-interface Section {
+interface BundleSection {
   title: string;
-  place: string;
-  gather: () => Promise<Gathered>;
+  path: string;
+  collect: () => Promise<CollectedFiles>;
 }
 
 /** Everything else, one after the other: of logs, one at a time is in memory. */
-function sections(ctx: Context, request: BundleRequest, snapshot: Snapshot): Section[] {
+function listBundleSections(
+  ctx: Context,
+  request: SupportBundleRequest,
+  snapshot: Snapshot,
+): BundleSection[] {
   const { topology } = ctx;
   const { resolved, version } = request;
   const since = request.since ?? -Infinity;
-  const section = (title: string, place: string, gather: Section["gather"]) => ({ title, place, gather });
-  const rendered = async () => only(resolvedPart(resolved), ...(await renderedParts(resolved.topology)));
+  const createSection = (title: string, path: string, collect: BundleSection["collect"]) => ({
+    title,
+    path,
+    collect,
+  });
+  const collectRendered = async () =>
+    toCollectedFiles(
+      createResolvedTopologyFile(resolved),
+      ...(await collectRenderedFiles(resolved.topology)),
+    );
   return [
-    section("looking closely", "doctor.json", () => examinedParts(ctx)),
-    section("putting the history together", "history.json", () => pastParts(ctx, since)),
-    section("rendering configurations", "topology/as-written.yaml", () => writtenPart(resolved.topology)),
-    section("rendering configurations", "topology", rendered),
-    section("looking at the machine", "host.json", () => hostPart(ctx, snapshot)),
-    section("looking at the machine", "versions.json", () => versionsPart(ctx, version)),
-    section("reading what is written down", "state", async () => stateParts(topology.stateDir)),
+    createSection("looking closely", "doctor.json", () => collectDoctorFiles(ctx)),
+    createSection("putting the history together", "history.json", () => collectHistoryFile(ctx, since)),
+    createSection("rendering configurations", "topology/as-written.yaml", () =>
+      collectTopologyFile(resolved.topology),
+    ),
+    createSection("rendering configurations", "topology", collectRendered),
+    createSection("looking at the machine", "host.json", () => collectHostFile(ctx, snapshot)),
+    createSection("looking at the machine", "versions.json", () => collectVersionsFile(ctx, version)),
+    createSection("reading what is written down", "state", async () => collectStateFiles(topology.stateDir)),
     ...(topology.security.tls === null
       ? []
-      : [section("reading certificates", "certificates.json", async () => certificatesPart(ctx))]),
-    ...logNames(topology).map((id) =>
-      section("reading logs", `logs/${id}.log`, () => logPart(ctx, id, since)),
+      : [
+          createSection("reading certificates", "certificates.json", async () =>
+            collectCertificatesFile(ctx),
+          ),
+        ]),
+    ...listLogNames(topology).map((id) =>
+      createSection("reading logs", `logs/${id}.log`, () => collectLogFile(ctx, id, since)),
     ),
   ];
 }
 
-export function bundleJson({ path, bytes, manifest }: Bundle) {
+export function toSupportBundleJson({ path, bytes, manifest }: SupportBundle) {
   const { schema, cluster, ...rest } = manifest;
   return { schema, cluster, file: path, bytes, ...rest };
 }

@@ -1,26 +1,31 @@
-import { diagnose } from "../../cluster/doctor/diagnose.ts";
-import { productionChecklist } from "../../cluster/doctor/production.ts";
+import { diagnoseCluster } from "../../cluster/doctor/diagnose.ts";
+import { evaluateProductionChecklist } from "../../cluster/doctor/production.ts";
 import { isHealthy } from "../../cluster/finding.ts";
-import { findings } from "../../cluster/findings.ts";
-import { healthChecks } from "../../cluster/health.ts";
-import { observe } from "../../cluster/observe.ts";
-import type { RuntimeFacts, Snapshot } from "../../cluster/snapshot.ts";
-import { statusJson } from "../../cluster/status-json.ts";
-import { explain } from "../../errors.ts";
-import { ASK_DEADLINE_MS, type Context } from "../context.ts";
-import { look } from "../look.ts";
-import { examine } from "../examine/examine.ts";
-import { isMove } from "../history/failover-sources.ts";
-import { happenings, historyJson } from "../history/happenings.ts";
-import { lastTried } from "../history/last-tried.ts";
+import { evaluateFindings } from "../../cluster/findings.ts";
+import { buildHealthChecks } from "../../cluster/health.ts";
+import { collectSnapshot } from "../../cluster/observe.ts";
+import type { RuntimeStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { toStatusJson } from "../../cluster/status-json.ts";
+import { describeError } from "../../errors.ts";
+import { QUERY_TIMEOUT_MS, type Context } from "../context.ts";
+import { observeCluster } from "../look.ts";
+import { collectDiagnostics } from "../examine/examine.ts";
+import { isMasterChange } from "../history/failover-sources.ts";
+import { mergeHistoryEntries, formatHistoryJson } from "../history/happenings.ts";
+import { findLastSuccessfulDrills } from "../history/last-tried.ts";
 import { readFailovers } from "../history/read-failovers.ts";
-import { sentence } from "../steps.ts";
-import { jsonPart, only, type Gathered, type Missing } from "./part.ts";
-import { withoutUsersData } from "./users-data.ts";
+import { describeStep } from "../steps.ts";
+import {
+  createJsonBundleFile,
+  toCollectedFiles,
+  type CollectedFiles,
+  type MissingBundleFile,
+} from "./part.ts";
+import { redactDiagnostics } from "./users-data.ts";
 
 /** The cluster as a whole: what is seen, what is to be thought of it, and what happened. */
 
-const NOTHING_KNOWN: RuntimeFacts = {
+const EMPTY_RUNTIME_FACTS: RuntimeStatus = {
   processes: [],
   companions: [],
   steward: { running: false, pid: null, startedAt: null },
@@ -29,72 +34,95 @@ const NOTHING_KNOWN: RuntimeFacts = {
 };
 
 /** A look at the cluster that comes to something even where its processes cannot be looked at. */
-async function lookAnyway(ctx: Context): Promise<{ snapshot: Snapshot; missing: Missing[] }> {
+async function observeWithFallback(
+  ctx: Context,
+): Promise<{ snapshot: Snapshot; missing: MissingBundleFile[] }> {
   try {
-    return { snapshot: await look(ctx), missing: [] };
+    return { snapshot: await observeCluster(ctx), missing: [] };
   } catch (error) {
     const { topology, access, clock } = ctx;
-    const snapshot = await observe(topology, NOTHING_KNOWN, { access, clock, deadlineMs: ASK_DEADLINE_MS });
-    const why = `nodes were asked, their processes could not be looked at: ${explain(error)}`;
-    return { snapshot, missing: [{ part: "status.json: processes, companions and the steward", why }] };
+    const snapshot = await collectSnapshot(topology, EMPTY_RUNTIME_FACTS, {
+      access,
+      clock,
+      timeoutMs: QUERY_TIMEOUT_MS,
+    });
+    const reason = `nodes were asked, their processes could not be looked at: ${describeError(error)}`;
+    return {
+      snapshot,
+      missing: [{ part: "status.json: processes, companions and the steward", why: reason }],
+    };
   }
 }
 
-export async function seenParts(ctx: Context): Promise<Gathered & { snapshot: Snapshot }> {
+export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles & { snapshot: Snapshot }> {
   const { topology } = ctx;
-  const { snapshot, missing } = await lookAnyway(ctx);
-  const found = findings(topology, snapshot);
-  const status = statusJson(topology, snapshot, found);
-  const checks = healthChecks(topology, snapshot, found);
-  const health = { schema: 1, cluster: topology.name, healthy: isHealthy(found), checks, findings: found };
+  const { snapshot, missing } = await observeWithFallback(ctx);
+  const clusterFindings = evaluateFindings(topology, snapshot);
+  const status = toStatusJson(topology, snapshot, clusterFindings);
+  const checks = buildHealthChecks(topology, snapshot, clusterFindings);
+  const health = {
+    schema: 1,
+    cluster: topology.name,
+    healthy: isHealthy(clusterFindings),
+    checks,
+    findings: clusterFindings,
+  };
   const parts = [
-    jsonPart("status.json", "the cluster's state, as `vedette status --json`", status),
-    jsonPart("snapshot.json", "the cluster's state, in full", snapshot),
-    jsonPart("findings.json", "findings, and checks as `vedette health --json`", health),
+    createJsonBundleFile("status.json", "the cluster's state, as `vedette status --json`", status),
+    createJsonBundleFile("snapshot.json", "the cluster's state, in full", snapshot),
+    createJsonBundleFile("findings.json", "findings, and checks as `vedette health --json`", health),
   ];
   return { parts, missing, snapshot };
 }
 
 /** The findings of `vedette doctor`, and whether the cluster is fit for production. */
-export async function examinedParts(ctx: Context): Promise<Gathered> {
+export async function collectDoctorFiles(ctx: Context): Promise<CollectedFiles> {
   const { topology } = ctx;
-  const { snapshot, examination: seen } = await examine(ctx);
-  const examination = withoutUsersData(seen, topology);
-  const found = diagnose(topology, snapshot, examination).map(({ remedy, ...rest }) => ({
+  const { snapshot, examination: rawDiagnostics } = await collectDiagnostics(ctx);
+  const diagnostics = redactDiagnostics(rawDiagnostics, topology);
+  const doctorFindings = diagnoseCluster(topology, snapshot, diagnostics).map(({ remedy, ...rest }) => ({
     ...rest,
-    fix: remedy === null ? null : sentence(remedy),
+    fix: remedy === null ? null : describeStep(remedy),
   }));
-  const items = productionChecklist({
+  const items = evaluateProductionChecklist({
     topology,
     snapshot,
-    examination,
-    tried: await lastTried(ctx.runtime.store),
+    diagnostics,
+    lastTests: await findLastSuccessfulDrills(ctx.runtime.store),
   });
-  const of = { schema: 1, cluster: topology.name };
-  return only(
-    jsonPart("doctor.json", "findings of a closer look, as `vedette doctor`", { ...of, findings: found }),
-    jsonPart("production.json", "the checklist, as `vedette doctor --production`", { ...of, items }),
+  const header = { schema: 1, cluster: topology.name };
+  return toCollectedFiles(
+    createJsonBundleFile("doctor.json", "findings of a closer look, as `vedette doctor`", {
+      ...header,
+      findings: doctorFindings,
+    }),
+    createJsonBundleFile("production.json", "the checklist, as `vedette doctor --production`", {
+      ...header,
+      items,
+    }),
   );
 }
 
-const MOST_EVENTS = 5_000;
+const MAX_HISTORY_EVENTS = 5_000;
 
 /** Past events, as `vedette history --json`. Without logs, failovers are told by the history alone. */
-export async function pastParts(ctx: Context, since: number): Promise<Gathered> {
-  const events = await ctx.runtime.store.history();
-  const told = await readFailovers(ctx, events, since).then(
-    (failovers) => ({ failovers, others: events.filter((event) => !isMove(event)), missing: [] }),
+export async function collectHistoryFile(ctx: Context, since: number): Promise<CollectedFiles> {
+  const events = await ctx.runtime.store.readHistory();
+  const result = await readFailovers(ctx, events, since).then(
+    (failovers) => ({ failovers, others: events.filter((event) => !isMasterChange(event)), missing: [] }),
     (error: unknown) => {
       const part = "history.json: failovers, put together from logs";
-      return { failovers: [], others: events, missing: [{ part, why: explain(error) }] };
+      return { failovers: [], others: events, missing: [{ part, why: describeError(error) }] };
     },
   );
-  const all = happenings(told.failovers, told.others, since);
+  const entries = mergeHistoryEntries(result.failovers, result.others, since);
   const part = {
     name: "history.json",
     what: "past events, as `vedette history --json`",
-    content: `${historyJson(ctx.topology.name, all.slice(-MOST_EVENTS))}\n`,
-    ...(all.length > MOST_EVENTS && { cut: `the last ${MOST_EVENTS} of ${all.length}` }),
+    content: `${formatHistoryJson(ctx.topology.name, entries.slice(-MAX_HISTORY_EVENTS))}\n`,
+    ...(entries.length > MAX_HISTORY_EVENTS && {
+      cut: `the last ${MAX_HISTORY_EVENTS} of ${entries.length}`,
+    }),
   };
-  return { parts: [part], missing: told.missing };
+  return { parts: [part], missing: result.missing };
 }

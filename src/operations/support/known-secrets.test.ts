@@ -3,43 +3,50 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { shared } from "../../../test/kit/secrets.ts";
-import { makeAuthority } from "../../certificates/authority.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { createUniformPasswords } from "../../../test/kit/secrets.ts";
+import { createCertificateAuthority } from "../../certificates/authority.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { knownSecrets, secretsOf } from "./known-secrets.ts";
-import { passwordsIn } from "./node-parts.ts";
-import { redactor } from "./redact.ts";
+import { collectKnownSecrets, parseSecrets } from "./known-secrets.ts";
+import { findPasswordsInConfig } from "./node-parts.ts";
+import { createRedactor } from "./redact.ts";
 
 let dir: string;
 beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-known-"))));
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-function put(path: string, text: string): void {
+function writeTestFile(path: string, text: string): void {
   mkdirSync(dirname(join(dir, path)), { recursive: true });
   writeFileSync(join(dir, path), text);
 }
 
-function topology(text: string) {
+function parseTestTopology(text: string) {
   return parseTopology(text, join(dir, "vedette.yaml"), "vedette.yaml").topology;
 }
 
-const NONE = { passwords: null, also: {}, tls: null };
+const EMPTY_SECRETS = { passwords: null, also: {}, tls: null };
 
 it("are all that the cluster keeps, wherever that is", async () => {
-  const { key } = await makeAuthority({ name: "x", from: Date.now(), until: Date.now() + 1e6 });
+  const { key } = await createCertificateAuthority({
+    name: "x",
+    notBefore: Date.now(),
+    notAfter: Date.now() + 1e6,
+  });
   const body = key.split("\n").filter((line) => line.length >= 16 && !line.startsWith("-----"));
-  put(".vedette/mymaster/secrets/operator", "of-the-operator\n");
-  put(".vedette/mymaster/secrets/app.previous", "of-the-app-before\n");
-  put(".vedette/mymaster/tls/ca.key", key);
-  put(".vedette/mymaster/tls/ca.crt", "no secret at all\n");
-  put(".vedette/mymaster/grafana/admin-password", "of-grafana\n");
-  put("mail", "of-the-mail-server\n");
-  put("slack", "https://hooks.example.com/of-slack\n");
-  put("identity", "# public key: age1abc\nAGE-SECRET-KEY-1ABCDEF\n");
-  put("aws", "[default]\naws_access_key_id = of-aws-id\naws_secret_access_key=of-aws\nregion = eu\n");
-  const known = knownSecrets(
-    topology(`
+  writeTestFile(".vedette/mymaster/secrets/operator", "of-the-operator\n");
+  writeTestFile(".vedette/mymaster/secrets/app.previous", "of-the-app-before\n");
+  writeTestFile(".vedette/mymaster/tls/ca.key", key);
+  writeTestFile(".vedette/mymaster/tls/ca.crt", "no secret at all\n");
+  writeTestFile(".vedette/mymaster/grafana/admin-password", "of-grafana\n");
+  writeTestFile("mail", "of-the-mail-server\n");
+  writeTestFile("slack", "https://hooks.example.com/of-slack\n");
+  writeTestFile("identity", "# public key: age1abc\nAGE-SECRET-KEY-1ABCDEF\n");
+  writeTestFile(
+    "aws",
+    "[default]\naws_access_key_id = of-aws-id\naws_secret_access_key=of-aws\nregion = eu\n",
+  );
+  const known = collectKnownSecrets(
+    parseTestTopology(`
 security: { auth: acl, passwordEnv: APP_PASSWORD }
 backup: { s3: { url: "s3://bucket" }, identityFile: identity }
 monitoring:
@@ -48,7 +55,11 @@ monitoring:
     email: { to: a@b, from: a@b, smarthost: "m:25", passwordFile: mail }
     slack: { channel: "#r", urlFile: slack }
 `),
-    { ...NONE, passwords: shared("in-use-now"), also: { application: "in-use-too" } },
+    {
+      ...EMPTY_SECRETS,
+      passwords: createUniformPasswords("in-use-now"),
+      also: { application: "in-use-too" },
+    },
     { APP_PASSWORD: "of-the-environment", AWS_SHARED_CREDENTIALS_FILE: join(dir, "aws") },
   );
   expect(known.values.toSorted()).toEqual(
@@ -68,20 +79,28 @@ monitoring:
       "of-the-operator",
     ].toSorted(),
   );
-  expect(known.unread).toEqual([]);
-  expect(known.forms).toContain(createHash("sha256").update("of-grafana").digest("hex"));
+  expect(known.unreadable).toEqual([]);
+  expect(known.encodedValues).toContain(createHash("sha256").update("of-grafana").digest("hex"));
   expect(JSON.stringify(known.kinds)).not.toMatch(/of-|in-use/);
 });
 
 it("that cannot be read are told", () => {
   mkdirSync(join(dir, "identity")); // root reads everything but a directory
-  const known = knownSecrets(topology("backup: { identityFile: identity }\n"), NONE, {});
-  expect(known.unread).toEqual([{ part: join(dir, "identity"), why: expect.stringContaining("EISDIR") }]);
+  const known = collectKnownSecrets(
+    parseTestTopology("backup: { identityFile: identity }\n"),
+    EMPTY_SECRETS,
+    {},
+  );
+  expect(known.unreadable).toEqual([{ part: join(dir, "identity"), why: expect.stringContaining("EISDIR") }]);
 });
 
 it("are none where there is nothing yet", () => {
-  const { values, unread } = knownSecrets({ ...seedCluster().topology, stateDir: dir }, NONE, {});
-  expect([values, unread]).toEqual([[], []]);
+  const { values, unreadable } = collectKnownSecrets(
+    { ...buildDefaultCluster().topology, stateDir: dir },
+    EMPTY_SECRETS,
+    {},
+  );
+  expect([values, unreadable]).toEqual([[], []]);
 });
 
 it("are found in configurations that servers have rewritten, and taken out of them in any case", () => {
@@ -97,8 +116,8 @@ it("are found in configurations that servers have rewritten, and taken out of th
     "sentinel sentinel-pass of-sentinel",
     'requirepass ""',
   ].join("\n");
-  const found = passwordsIn(conf);
-  expect(found).toEqual([
+  const passwords = findPasswordsInConfig(conf);
+  expect(passwords).toEqual([
     "old-one",
     'with "space" ',
     "of-a-key",
@@ -109,13 +128,13 @@ it("are found in configurations that servers have rewritten, and taken out of th
     "of-auth",
     "of-sentinel",
   ]);
-  const shown = redactor([])(conf).bytes.toString();
-  expect(found.filter((secret) => shown.includes(secret))).toEqual([]);
+  const redacted = createRedactor([])(conf).bytes.toString();
+  expect(passwords.filter((secret) => redacted.includes(secret))).toEqual([]);
 });
 
 it("are lines of a file, or what lies between the first line of a key and its last", () => {
-  expect(secretsOf("a\r\n\nb\n", "lines")).toEqual(["a", "b"]);
+  expect(parseSecrets("a\r\n\nb\n", "lines")).toEqual(["a", "b"]);
   const pem =
     "-----BEGIN PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nabcdefghijklmnop\nab==\n-----END PRIVATE KEY-----\n";
-  expect(secretsOf(pem, "pem")).toEqual(["abcdefghijklmnop"]);
+  expect(parseSecrets(pem, "pem")).toEqual(["abcdefghijklmnop"]);
 });

@@ -1,38 +1,41 @@
 import { open, stat } from "node:fs/promises";
-import { errorCode } from "../../errors.ts";
+import { getErrorCode } from "../../errors.ts";
 import { findNode, type NodeId } from "../../topology/model.ts";
-import { clockShift } from "../logs/logs.ts";
+import { inferTimeZoneShiftMs } from "../logs/logs.ts";
 import type { Context } from "../context.ts";
 import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
-import { lacking, only, type Gathered } from "./part.ts";
-import { showBytes } from "../../topology/units.ts";
+import { toMissingResult, toCollectedFiles, type CollectedFiles } from "./part.ts";
+import { formatBytes } from "../../topology/units.ts";
 
 /** Of each log: the end of it, or with `--since` all from then on as long as there is room. Bytes. */
-const LAST_BYTES = 1024 ** 2;
-const MOST_BYTES = 8 * 1024 ** 2;
+const DEFAULT_TAIL_BYTES = 1024 ** 2;
+const MAX_TAIL_BYTES = 8 * 1024 ** 2;
 
 /** The end of one log. @param since wall clock ms, -Infinity for the last part */
-export async function logPart(ctx: Context, id: NodeId, since: number): Promise<Gathered> {
+export async function collectLogFile(ctx: Context, id: NodeId, since: number): Promise<CollectedFiles> {
   const name = `logs/${id}.log`;
-  const files = await ctx.runtime.logFiles(id);
-  if (files.length === 0) return lacking(name, "there is no log of it");
-  const most = since === -Infinity ? LAST_BYTES : MOST_BYTES;
-  const { bytes, more, writtenAt } = await endOf(files, most);
+  const files = await ctx.runtime.listLogFiles(id);
+  if (files.length === 0) return toMissingResult(name, "there is no log of it");
+  const maxBytes = since === -Infinity ? DEFAULT_TAIL_BYTES : MAX_TAIL_BYTES;
+  const { bytes, more, writtenAt } = await readLogTail(files, maxBytes);
   const lines = bytes.toString("latin1").split("\n");
   if (lines.at(-1) === "") lines.pop();
-  const server = findNode(ctx.topology, id) !== null;
-  const last = lines.findLast((line) => parseLogLine(id, line, null).stamped) ?? "";
-  const shift = writtenAt === null ? 0 : clockShift(parseLogLine(id, last, null).time, writtenAt);
-  const { text, leftOut } = logText(lines, { node: id, server }, since, shift);
-  const cut = [
-    ...(more ? [`only its last ${showBytes(most)}`] : []),
-    ...(leftOut > 0 ? [`without ${leftOut} lines that may hold users' data`] : []),
+  const isServer = findNode(ctx.topology, id) !== null;
+  const lastTimestampedLine = lines.findLast((line) => parseLogLine(id, line, null).stamped) ?? "";
+  const clockOffsetMs =
+    writtenAt === null
+      ? 0
+      : inferTimeZoneShiftMs(parseLogLine(id, lastTimestampedLine, null).time, writtenAt);
+  const { text, omittedLines } = sanitizeLog(lines, { node: id, isServer }, since, clockOffsetMs);
+  const omitted = [
+    ...(more ? [`only its last ${formatBytes(maxBytes)}`] : []),
+    ...(omittedLines > 0 ? [`without ${omittedLines} lines that may hold users' data`] : []),
   ].join(", ");
   const part = { name, what: `log of ${id}`, content: Buffer.from(text, "latin1") };
-  return only(cut === "" ? part : { ...part, cut });
+  return toCollectedFiles(omitted === "" ? part : { ...part, cut: omitted });
 }
 
-interface End {
+interface LogTail {
   bytes: Buffer;
   /** There is more before it. */
   more: boolean;
@@ -41,45 +44,48 @@ interface End {
 }
 
 /** The last `most` bytes of these files together, oldest first, from the beginning of a line. */
-async function endOf(files: readonly string[], most: number): Promise<End> {
-  const found: Buffer[] = [];
-  let room = most;
-  let more = false;
-  let writtenAt: number | null = null;
+async function readLogTail(files: readonly string[], maxBytes: number): Promise<LogTail> {
+  const chunks: Buffer[] = [];
+  let remainingBytes = maxBytes;
+  let isTruncated = false;
+  let modifiedAt: number | null = null;
   for (const file of files.toReversed()) {
-    const end: End | null = more ? null : await endOfFile(file, room);
-    if (end === null) continue;
-    writtenAt ??= end.writtenAt;
-    found.unshift(end.bytes);
-    room -= end.bytes.length;
-    more = end.more;
+    const tail: LogTail | null = isTruncated ? null : await readFileTail(file, remainingBytes);
+    if (tail === null) continue;
+    modifiedAt ??= tail.writtenAt;
+    chunks.unshift(tail.bytes);
+    remainingBytes -= tail.bytes.length;
+    isTruncated = tail.more;
   }
-  return { bytes: Buffer.concat(found), more, writtenAt };
+  return { bytes: Buffer.concat(chunks), more: isTruncated, writtenAt: modifiedAt };
 }
 
 /** Null for one that was rotated away since it was listed. */
-async function endOfFile(file: string, most: number): Promise<(End & { writtenAt: number }) | null> {
+async function readFileTail(
+  file: string,
+  maxBytes: number,
+): Promise<(LogTail & { writtenAt: number }) | null> {
   try {
     const { size, mtimeMs } = await stat(file);
     const handle = await open(file, "r");
     try {
-      const from = Math.max(0, size - most);
-      const { buffer, bytesRead } = await handle.read(Buffer.alloc(size - from), 0, size - from, from);
+      const offset = Math.max(0, size - maxBytes);
+      const { buffer, bytesRead } = await handle.read(Buffer.alloc(size - offset), 0, size - offset, offset);
       const bytes = buffer.subarray(0, bytesRead);
       // Half a line at its beginning might be half a secret, which nobody would know.
-      const whole = from === 0 ? bytes : bytes.subarray(bytes.indexOf(10) + 1 || bytes.length);
-      return { bytes: whole, more: from > 0, writtenAt: mtimeMs };
+      const completeLines = offset === 0 ? bytes : bytes.subarray(bytes.indexOf(10) + 1 || bytes.length);
+      return { bytes: completeLines, more: offset > 0, writtenAt: mtimeMs };
     } finally {
       await handle.close();
     }
   } catch (error) {
-    if (errorCode(error) === "ENOENT") return null;
+    if (getErrorCode(error) === "ENOENT") return null;
     throw error;
   }
 }
 
 /** Lines of ours and of libraries that have no time of their own and hold nothing of a user. */
-const HARMLESS = [
+const SAFE_LINE_PATTERNS = [
   /^\*\*\* FATAL CONFIG FILE ERROR/,
   /^Reading the configuration file/,
   /^>>> '/,
@@ -90,12 +96,12 @@ const HARMLESS = [
 ];
 
 /** Parts of a crash report that tell of the server and not of what clients sent. */
-const KEPT_SECTIONS =
+const SAFE_SECTION_HEADER =
   /^------ (?:STACK TRACE|INFO OUTPUT|MODULES INFO OUTPUT|CONFIG DEBUG OUTPUT|FAST MEMORY TEST)/;
-const ANY_SECTION = /^------ .* ------$/;
+const SECTION_HEADER = /^------ .* ------$/;
 
 /** In lines with a time, from which on they quote somebody. */
-const QUOTES = [
+const CLIENT_DATA_PATTERNS = [
   /(client->argv\[\d+\]: ).*/,
   /(Object raw string content: ).*/,
   /(Query buffer during protocol error: ).*/,
@@ -106,10 +112,10 @@ const QUOTES = [
   /(after processing the command ').*?(?=')/,
 ];
 
-interface LogText {
+interface SanitizedLog {
   text: string;
   /** Lines of which nothing is in it, because they may hold users' data. */
-  leftOut: number;
+  omittedLines: number;
 }
 
 /**
@@ -117,50 +123,57 @@ interface LogText {
  *
  * @param since wall clock ms: lines of an earlier time are not wanted; `shift` is added to the times that lines have
  */
-export function logText(
+export function sanitizeLog(
   lines: readonly string[],
-  { node, server }: { node: NodeId; server: boolean },
+  { node, isServer }: { node: NodeId; isServer: boolean },
   since: number,
-  shift = 0,
-): LogText {
-  const recent = lines.slice(firstSince(lines, node, since, shift));
-  return server ? withoutUsersData(recent, node) : { text: recent.map(ended).join(""), leftOut: 0 };
+  clockOffsetMs = 0,
+): SanitizedLog {
+  const recent = lines.slice(findFirstLineSince(lines, node, since, clockOffsetMs));
+  return isServer
+    ? removeUserData(recent, node)
+    : { text: recent.map(appendNewline).join(""), omittedLines: 0 };
 }
 
-function firstSince(lines: readonly string[], node: string, since: number, shift: number): number {
+function findFirstLineSince(
+  lines: readonly string[],
+  node: string,
+  since: number,
+  clockOffsetMs: number,
+): number {
   if (since === -Infinity) return 0;
-  const at = lines.findIndex((line) => (timeOf(node, line) ?? -Infinity) + shift >= since);
-  return at === -1 ? lines.length : at;
+  const index = lines.findIndex((line) => (parseLineTime(node, line) ?? -Infinity) + clockOffsetMs >= since);
+  return index === -1 ? lines.length : index;
 }
 
 /** Go programs have `time=2026-11-27T19:05:00.123Z level=…`, or `ts=`, or `t=`. */
-function timeOf(node: string, line: string): number | null {
-  const own = parseLogLine(node, line, null).time;
-  if (own !== null) return own;
+function parseLineTime(node: string, line: string): number | null {
+  const parsedTime = parseLogLine(node, line, null).time;
+  if (parsedTime !== null) return parsedTime;
   const stamp = /^(?:ts|time|t)="?(\d{4}-\d\d-\d\dT[^\s"]+)/.exec(line)?.[1];
   const time = Date.parse(stamp ?? "");
   return Number.isNaN(time) ? null : time;
 }
 
-function withoutUsersData(lines: readonly string[], node: string): LogText {
-  const out: string[] = [];
-  let inside = false;
-  let leftOut = 0;
+function removeUserData(lines: readonly string[], node: string): SanitizedLog {
+  const kept: string[] = [];
+  let inSafeSection = false;
+  let omittedLines = 0;
   for (const line of lines) {
     const { stamped } = parseLogLine(node, line, null);
-    if (stamped || ANY_SECTION.test(line)) inside = !stamped && KEPT_SECTIONS.test(line);
-    if (stamped) out.push(withoutQuotes(line));
-    else if (inside || HARMLESS.some((pattern) => pattern.test(line))) out.push(line);
-    else leftOut += line.trim() === "" ? 0 : 1;
+    if (stamped || SECTION_HEADER.test(line)) inSafeSection = !stamped && SAFE_SECTION_HEADER.test(line);
+    if (stamped) kept.push(maskClientData(line));
+    else if (inSafeSection || SAFE_LINE_PATTERNS.some((pattern) => pattern.test(line))) kept.push(line);
+    else omittedLines += line.trim() === "" ? 0 : 1;
   }
-  return { text: out.map(ended).join(""), leftOut };
+  return { text: kept.map(appendNewline).join(""), omittedLines };
 }
 
-function withoutQuotes(line: string): string {
-  const pattern = QUOTES.find((each) => each.test(line));
+function maskClientData(line: string): string {
+  const pattern = CLIENT_DATA_PATTERNS.find((each) => each.test(line));
   return pattern === undefined ? line : line.replace(pattern, "$1[left out]");
 }
 
-function ended(line: string): string {
+function appendNewline(line: string): string {
   return `${line}\n`;
 }

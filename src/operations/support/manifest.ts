@@ -1,8 +1,8 @@
-import type { Missing, Part } from "./part.ts";
-import { REDACTED, RULES, type Replaced } from "./redact.ts";
+import type { MissingBundleFile, BundleFile } from "./part.ts";
+import { REDACTED, REDACTION_RULES, type RedactionCounts } from "./redact.ts";
 
 /** MANIFEST.json of a support bundle. Fields are added, never renamed or removed, within one `schema`. */
-export interface BundleManifest {
+export interface SupportBundleManifest {
   schema: 1;
   cluster: string;
   /** ISO 8601, UTC. */
@@ -10,8 +10,8 @@ export interface BundleManifest {
   /** From when on logs and history are in it; null without --since. ISO 8601, UTC. */
   since: string | null;
   vedette: string;
-  parts: BundledPart[];
-  missing: Missing[];
+  parts: ManifestEntry[];
+  missing: MissingBundleFile[];
   redaction: {
     /** The text that stands in the place of a secret. */
     marker: string;
@@ -20,26 +20,26 @@ export interface BundleManifest {
     /** So many of them are shorter than 8 characters, and were replaced only where they stand by themselves. */
     short: number;
     /** Places whose secrets are not known, since they could not be read: they were looked for by their looks alone. */
-    unread: Missing[];
+    unread: MissingBundleFile[];
     /** The kinds of secrets that were looked for by their looks. */
     looks: string[];
-    replaced: Replaced;
+    replaced: RedactionCounts;
     /** The data that was never meant to be in the bundle. */
     leftOut: readonly string[];
   };
 }
 
-export interface BundledPart {
+export interface ManifestEntry {
   name: string;
   what: string;
   bytes: number;
   /** How often something was replaced in it. */
-  replaced: Replaced;
+  replaced: RedactionCounts;
   /** The content that was cut off or left out of the part; null when nothing was. */
   cut: string | null;
 }
 
-const LEFT_OUT = [
+const EXCLUDED_DATA = [
   "keys, values and channels: of slow commands there are names and sizes, of refused ones their names",
   "commands that clients send: MONITOR is not asked, and lines of logs that may quote them are left out",
   "backups, dumps and append-only files",
@@ -47,42 +47,49 @@ const LEFT_OUT = [
   "environment variables, and the names of machines that are in no configuration",
 ];
 
-export function bundleManifest(
-  about: Pick<BundleManifest, "cluster" | "madeAt" | "since" | "vedette">,
-  parts: readonly BundledPart[],
-  missing: readonly Missing[],
-  known: Pick<BundleManifest["redaction"], "searched" | "short" | "unread">,
-): BundleManifest {
-  const total = (of: keyof Replaced) => parts.reduce((sum, { replaced }) => sum + replaced[of], 0);
+export function createBundleManifest(
+  metadata: Pick<SupportBundleManifest, "cluster" | "madeAt" | "since" | "vedette">,
+  parts: readonly ManifestEntry[],
+  missing: readonly MissingBundleFile[],
+  secretSummary: Pick<SupportBundleManifest["redaction"], "searched" | "short" | "unread">,
+): SupportBundleManifest {
+  const sumRedactions = (kind: keyof RedactionCounts) =>
+    parts.reduce((sum, { replaced }) => sum + replaced[kind], 0);
   return {
     schema: 1,
-    ...about,
+    ...metadata,
     parts: [...parts],
     missing: [...missing],
     redaction: {
       marker: REDACTED,
-      ...known,
-      looks: RULES.map(({ what }) => what),
-      replaced: { known: total("known"), looks: total("looks") },
-      leftOut: LEFT_OUT,
+      ...secretSummary,
+      looks: REDACTION_RULES.map(({ description }) => description),
+      replaced: { known: sumRedactions("known"), looks: sumRedactions("looks") },
+      leftOut: EXCLUDED_DATA,
     },
   };
 }
 
-export function bundledPart({ name, what, cut }: Part, bytes: number, replaced: Replaced): BundledPart {
+export function createManifestEntry(
+  { name, what, cut }: BundleFile,
+  bytes: number,
+  replaced: RedactionCounts,
+): ManifestEntry {
   return { name, what, bytes, replaced, cut: cut ?? null };
 }
 
 /** The information still in a bundle that its sender may not want others to know. */
-export const CHECK_BEFORE_SENDING: readonly string[] = [
+export const BUNDLE_PRIVACY_WARNINGS: readonly string[] = [
   "addresses, ports, paths, and the names of the cluster, its users and its clients are in it",
   "logs have what scripts write with redis.log(), and what others than Vedette's own programs print",
   "nothing replaces a look: grep for names and words that nobody else may read",
 ];
 
 /** README.txt: for whoever is handed the bundle. */
-export function readmePart(about: Pick<BundleManifest, "cluster" | "madeAt" | "vedette">): Part {
-  const content = `Support bundle of the Redis cluster ${about.cluster}, made ${about.madeAt} by Vedette ${about.vedette}.
+export function createBundleReadme(
+  metadata: Pick<SupportBundleManifest, "cluster" | "madeAt" | "vedette">,
+): BundleFile {
+  const content = `Support bundle of the Redis cluster ${metadata.cluster}, made ${metadata.madeAt} by Vedette ${metadata.vedette}.
 
 Where to look first
   doctor.json         what is not as it should be and why, how bad it is and what to do
@@ -110,6 +117,6 @@ What is not in here
   What is in here was looked through by a program. Treat it as confidential all the same.
 
 Before you send it
-${CHECK_BEFORE_SENDING.map((each) => `  - ${each}\n`).join("")}`;
+${BUNDLE_PRIVACY_WARNINGS.map((each) => `  - ${each}\n`).join("")}`;
   return { name: "README.txt", what: "for whoever is handed this", content };
 }

@@ -1,7 +1,7 @@
-import { explain } from "../../errors.ts";
+import { describeError } from "../../errors.ts";
 
 /** One file of a support bundle. */
-export interface Part {
+export interface BundleFile {
   /** Path within the bundle, with `/`. */
   name: string;
   /** For MANIFEST.json: what it holds. */
@@ -12,44 +12,50 @@ export interface Part {
 }
 
 /** A part that could not be collected. That is an observation, never a failure. */
-export interface Missing {
+export interface MissingBundleFile {
   /** The file, or the folder, that it would have been. */
   part: string;
   why: string;
 }
 
-export interface Gathered {
-  parts: Part[];
-  missing: Missing[];
+export interface CollectedFiles {
+  parts: BundleFile[];
+  missing: MissingBundleFile[];
 }
 
-export function jsonPart(name: string, what: string, value: unknown): Part {
-  return { name, what, content: `${JSON.stringify(value, null, 2)}\n` };
+export function createJsonBundleFile(name: string, description: string, value: unknown): BundleFile {
+  return { name, what: description, content: `${JSON.stringify(value, null, 2)}\n` };
 }
 
-export function only(...parts: Part[]): Gathered {
-  return { parts, missing: [] };
+export function toCollectedFiles(...files: BundleFile[]): CollectedFiles {
+  return { parts: files, missing: [] };
 }
 
-export function lacking(part: string, why: string): Gathered {
-  return { parts: [], missing: [{ part, why }] };
+export function toMissingResult(path: string, reason: string): CollectedFiles {
+  return { parts: [], missing: [{ part: path, why: reason }] };
 }
 
 /** The gathered parts; when gathering fails as a whole, why `part` is missing. */
-export async function orLacking(part: string, gather: () => Promise<Gathered>): Promise<Gathered> {
+export async function collectOrReportMissing(
+  path: string,
+  collect: () => Promise<CollectedFiles>,
+): Promise<CollectedFiles> {
   try {
-    return await gather();
+    return await collect();
   } catch (error) {
-    return lacking(part, explain(error));
+    return toMissingResult(path, describeError(error));
   }
 }
 
-export function joined(all: readonly Gathered[]): Gathered {
-  return { parts: all.flatMap(({ parts }) => parts), missing: all.flatMap(({ missing }) => missing) };
+export function mergeCollectedFiles(results: readonly CollectedFiles[]): CollectedFiles {
+  return {
+    parts: results.flatMap(({ parts: files }) => files),
+    missing: results.flatMap(({ missing }) => missing),
+  };
 }
 
 /** `vedette-support-mymaster-20261127T190500Z`: the folder within the archive, and its name before `.tar.gz`. */
-export function bundleName(cluster: string, now: number): string {
-  const stamp = new Date(now).toISOString().replaceAll(/[-:]|\.\d+/g, "");
-  return `vedette-support-${cluster.replaceAll(/[^A-Za-z0-9._-]/g, "_")}-${stamp}`;
+export function formatBundleName(cluster: string, now: number): string {
+  const timestamp = new Date(now).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  return `vedette-support-${cluster.replaceAll(/[^A-Za-z0-9._-]/g, "_")}-${timestamp}`;
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { formsOf } from "./known-secrets.ts";
-import { isShort, REDACTED, redactor } from "./redact.ts";
+import { listSecretEncodings } from "./known-secrets.ts";
+import { isShortSecret, REDACTED, createRedactor } from "./redact.ts";
 
 const SECRET = "9f8e7d6c5b4a39281706f5e4d3c2b1a0";
 const HASH = "5e884898da28047151d0e56f8dc6292773603d0d6aabbdd62a11ef721d1542d8";
@@ -11,39 +11,42 @@ const KEY = [
   "-----END EC PRIVATE KEY-----",
 ];
 
-const without = (text: string, secrets: readonly string[] = []) => redactor(secrets)(text).bytes.toString();
+const redact = (text: string, secrets: readonly string[] = []) =>
+  createRedactor(secrets)(text).bytes.toString();
 
 describe("what is known", () => {
   it("is replaced wherever it stands, in every form", () => {
     const secret = "pa&ss/wo+rd=1";
-    for (const form of formsOf(secret))
-      expect(without(`a ${form} b${form}c`, formsOf(secret)), form).toBe(`a ${REDACTED} b${REDACTED}c`);
+    for (const encoded of listSecretEncodings(secret))
+      expect(redact(`a ${encoded} b${encoded}c`, listSecretEncodings(secret)), encoded).toBe(
+        `a ${REDACTED} b${REDACTED}c`,
+      );
   });
 
   it("is replaced as a whole when one secret begins with another", () => {
-    expect(without(`x ${SECRET}-longer y`, [SECRET, `${SECRET}-longer`])).toBe(`x ${REDACTED} y`);
+    expect(redact(`x ${SECRET}-longer y`, [SECRET, `${SECRET}-longer`])).toBe(`x ${REDACTED} y`);
   });
 
   it("is replaced only by itself when it is short, so that names survive", () => {
-    expect(isShort("redis")).toBe(true);
-    expect(without('redis-master redis_exporter "redis" redis, x=redis', ["redis"])).toBe(
+    expect(isShortSecret("redis")).toBe(true);
+    expect(redact('redis-master redis_exporter "redis" redis, x=redis', ["redis"])).toBe(
       `redis-master redis_exporter "${REDACTED}" ${REDACTED}, x=${REDACTED}`,
     );
   });
 
   it("may have letters that mean something in a pattern, and others than ASCII", () => {
     for (const secret of ["a.b*c(d)[e]$^|", "pässwörter", "密码密码密码"])
-      expect(without(`x${secret}y axbbc`, [secret])).toBe(`x${REDACTED}y axbbc`);
+      expect(redact(`x${secret}y axbbc`, [secret])).toBe(`x${REDACTED}y axbbc`);
   });
 
   it("leaves bytes that are no text alone", () => {
     const bytes = Buffer.from([0xff, 0xfe, 0x00, 0x0a, 0x80, 0x0d, 0x0a, 0xc3]);
-    expect(redactor([SECRET])(bytes).bytes).toEqual(bytes);
+    expect(createRedactor([SECRET])(bytes).bytes).toEqual(bytes);
   });
 
   it("is counted", () => {
     const text = `${SECRET} ${SECRET}\nrequirepass x\n${KEY.join("\n")}\n`;
-    expect(redactor([SECRET])(text).replaced).toEqual({ known: 2, looks: 2 });
+    expect(createRedactor([SECRET])(text).replaced).toEqual({ known: 2, looks: 2 });
   });
 });
 
@@ -69,11 +72,11 @@ describe("what looks like a secret", () => {
     ['{"api_key":"abc","a":1}', `{"api_key":"${REDACTED}","a":1}`],
     [`cert: "${KEY.join(String.raw`\n`)}", next`, `cert: "${REDACTED}", next`],
     [`  "${"Ab3+".repeat(16)}",`, `  "${REDACTED}",`],
-  ])("%s", (line, expected) => expect(without(line)).toBe(expected));
+  ])("%s", (line, expected) => expect(redact(line)).toBe(expected));
 
   it("is a private key over many lines, up to its end or that of the text", () => {
-    expect(without(["before", ...KEY, "after", ""].join("\n"))).toBe(`before\n${REDACTED}\nafter\n`);
-    expect(without(["before", ...KEY.slice(0, -1), ""].join("\n"))).toBe(`before\n${REDACTED}`);
+    expect(redact(["before", ...KEY, "after", ""].join("\n"))).toBe(`before\n${REDACTED}\nafter\n`);
+    expect(redact(["before", ...KEY.slice(0, -1), ""].join("\n"))).toBe(`before\n${REDACTED}`);
   });
 
   it.each([
@@ -89,5 +92,5 @@ describe("what looks like a secret", () => {
     "user default off ~* &* +@all",
     "tls-key-file /srv/app/tls/redis-master.key",
     "-----BEGIN CERTIFICATE-----",
-  ])("is not: %s", (line) => expect(without(line)).toBe(line));
+  ])("is not: %s", (line) => expect(redact(line)).toBe(line));
 });

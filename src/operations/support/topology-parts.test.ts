@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { commentedTopology } from "../../topology/commented.ts";
-import { parseTopologyText } from "../../topology/document.ts";
-import { topologyAsWritten } from "./topology-parts.ts";
+import { renderConfigTemplate } from "../../topology/commented.ts";
+import { parseYamlDocument } from "../../topology/document.ts";
+import { redactTopologyText } from "./topology-parts.ts";
 
 it("keeps every line and loses secrets and comments", () => {
   const text = `# old password: hunter2
@@ -18,8 +18,8 @@ monitoring:
     webhook: 'https://example.com/hunter2'
     slack: { channel: "#redis", urlFile: ./slack }
 `;
-  const written = topologyAsWritten(text);
-  expect(written).toBe(`#
+  const redacted = redactTopologyText(text);
+  expect(redacted).toBe(`#
 name: mymaster #
 redis:
   config:
@@ -34,16 +34,16 @@ monitoring:
 });
 
 it("says the same as before to who reads it", () => {
-  const text = commentedTopology();
-  const written = topologyAsWritten(text);
-  expect(written).not.toMatch(/#[^\n]/);
-  const values = (yaml: string) => parseTopologyText(yaml, "vedette.yaml").value;
-  expect(values(written)).toEqual(values(text));
-  expect(written.split("\n").length).toBe(text.split("\n").length);
+  const text = renderConfigTemplate();
+  const redacted = redactTopologyText(text);
+  expect(redacted).not.toMatch(/#[^\n]/);
+  const parseValues = (yaml: string) => parseYamlDocument(yaml, "vedette.yaml").value;
+  expect(parseValues(redacted)).toEqual(parseValues(text));
+  expect(redacted.split("\n").length).toBe(text.split("\n").length);
 });
 
 it("follows an alias to the secret that it stands for", () => {
   const text =
     "redis: { config: { proc-title-template: &x hunter2 } }\nmonitoring: { alertmanager: { webhook: *x } }\n";
-  expect(topologyAsWritten(text)).not.toContain("hunter2");
+  expect(redactTopologyText(text)).not.toContain("hunter2");
 });

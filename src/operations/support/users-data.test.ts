@@ -1,21 +1,34 @@
 import { describe, expect, it } from "vitest";
-import { NOW, seedCluster } from "../../../test/kit/cluster.ts";
-import { examination } from "../../../test/kit/examination.ts";
-import { diagnose } from "../../cluster/doctor/diagnose.ts";
-import { connections, refusals, slowCommands, usersIn, withoutUsersData } from "./users-data.ts";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { createClusterDiagnostics } from "../../../test/kit/examination.ts";
+import { diagnoseCluster } from "../../cluster/doctor/diagnose.ts";
+import {
+  redactClientList,
+  redactAclLog,
+  redactSlowlog,
+  parseAclUserNames,
+  redactDiagnostics,
+} from "./users-data.ts";
 
 describe("slow commands", () => {
-  const entry = (...command: string[]) => [7, 1_700_000_000, 12_345, command, "10.0.0.9:5000", "web"];
+  const createSlowlogEntry = (...command: string[]) => [
+    7,
+    1_700_000_000,
+    12_345,
+    command,
+    "10.0.0.9:5000",
+    "web",
+  ];
 
   it("are names and sizes", () => {
-    const [set, config] = slowCommands([
-      entry("SET", "user:42:email", `${"x".repeat(128)}... (872 more bytes)`),
-      entry("CONFIG", "SET", "requirepass", "hunter2"),
+    const [set, config] = redactSlowlog([
+      createSlowlogEntry("SET", "user:42:email", `${"x".repeat(128)}... (872 more bytes)`),
+      createSlowlogEntry("CONFIG", "SET", "requirepass", "hunter2"),
     ]);
     expect(set).toEqual({
       id: 7,
       time: 1_700_000_000_000,
-      micros: 12_345,
+      durationMicros: 12_345,
       command: "SET",
       arguments: 3,
       argumentBytes: [3, 13, 1000],
@@ -27,10 +40,10 @@ describe("slow commands", () => {
   });
 
   it("count arguments that the server does not show, and name no word that is no command", () => {
-    expect(slowCommands([entry("MGET", "a", "... (30 more arguments)")])).toMatchObject([
+    expect(redactSlowlog([createSlowlogEntry("MGET", "a", "... (30 more arguments)")])).toMatchObject([
       { command: "MGET", arguments: 32, argumentBytes: [4, 1] },
     ]);
-    expect(slowCommands([entry("my secret words", "x"), entry()])).toMatchObject([
+    expect(redactSlowlog([createSlowlogEntry("my secret words", "x"), createSlowlogEntry()])).toMatchObject([
       { command: "(15 bytes)" },
       { command: "(0 bytes)", arguments: 0 },
     ]);
@@ -40,7 +53,7 @@ describe("slow commands", () => {
 it("clients are what is needed of them", () => {
   const line =
     "id=3 addr=127.0.0.1:1 laddr=127.0.0.1:2 fd=8 name=web age=9 idle=0 flags=N db=0 cmd=get user=app argv-mem=10 secret=x";
-  expect(connections(`${line}\n`)).toEqual([
+  expect(redactClientList(`${line}\n`)).toEqual([
     {
       id: "3",
       addr: "127.0.0.1:1",
@@ -55,12 +68,12 @@ it("clients are what is needed of them", () => {
       "argv-mem": "10",
     },
   ]);
-  expect(connections(null)).toEqual([]);
+  expect(redactClientList(null)).toEqual([]);
 });
 
 describe("refusals", () => {
-  const users = usersIn(["user default off", "user app on #abc ~*", "nonsense"]);
-  const entry = (reason: string, object: string, username: string) => [
+  const users = parseAclUserNames(["user default off", "user app on #abc ~*", "nonsense"]);
+  const createAclLogEntry = (reason: string, object: string, username: string) => [
     "count",
     1,
     "reason",
@@ -79,59 +92,61 @@ describe("refusals", () => {
 
   it("name commands and users, and neither keys nor what somebody typed for a name", () => {
     expect(users).toEqual(["default", "app"]);
-    const shown = refusals(
+    const redacted = redactAclLog(
       [
-        entry("command", "config|set", "app"),
-        entry("key", "user:42", "app"),
-        entry("channel", "news", "app"),
-        entry("auth", "AUTH", "hunter2"),
+        createAclLogEntry("command", "config|set", "app"),
+        createAclLogEntry("key", "user:42", "app"),
+        createAclLogEntry("channel", "news", "app"),
+        createAclLogEntry("auth", "AUTH", "hunter2"),
       ],
       users,
     );
-    expect(shown.map(({ object, username }) => [object, username])).toEqual([
+    expect(redacted.map(({ object, username }) => [object, username])).toEqual([
       ["config|set", "app"],
       ["(7 bytes)", "app"],
       ["(4 bytes)", "app"],
       ["AUTH", "(no user of this server)"],
     ]);
-    expect(shown[0]).toMatchObject({
+    expect(redacted[0]).toMatchObject({
       count: "1",
       "age-seconds": "1.5",
       client: { addr: "10.0.0.9:1", user: "app" },
     });
-    expect(JSON.stringify(shown)).not.toMatch(/hunter2|user:42|news/);
+    expect(JSON.stringify(redacted)).not.toMatch(/hunter2|user:42|news/);
   });
 });
 
 it("the doctor finds the same without names of keys and what was typed for the name of a user", () => {
-  const built = seedCluster();
-  const { topology, snapshot } = built;
-  const refusal = { count: 1, time: NOW, client: "10.0.0.9:1" };
-  const seen = examination(built, {
+  const cluster = buildDefaultCluster();
+  const { topology, snapshot } = cluster;
+  const denial = { count: 1, time: FIXTURE_NOW, client: "10.0.0.9:1" };
+  const diagnostics = createClusterDiagnostics(cluster, {
     "redis-master": {
       bigKeys: { sampled: 1, found: [{ database: 0, key: "user:42:cart", bytes: 2e7 }] },
       slow: [
-        { time: NOW, ms: 400, command: "KEYS" },
-        { time: NOW, ms: 500, command: "HUNTER2 SECRET" },
+        { time: FIXTURE_NOW, ms: 400, command: "KEYS" },
+        { time: FIXTURE_NOW, ms: 500, command: "HUNTER2 SECRET" },
       ],
       refusals: [
-        { ...refusal, reason: "key", what: "user:42:cart", user: "app" },
-        { ...refusal, reason: "auth", what: "AUTH", user: "hunter2" },
-        { ...refusal, reason: "command", what: "config|set", user: "app" },
+        { ...denial, reason: "key", what: "user:42:cart", user: "app" },
+        { ...denial, reason: "auth", what: "AUTH", user: "hunter2" },
+        { ...denial, reason: "command", what: "config|set", user: "app" },
       ],
     },
   });
-  const safe = withoutUsersData(seen, topology);
-  const found = diagnose(topology, snapshot, safe);
-  expect(found.map(({ code }) => code)).toEqual(diagnose(topology, snapshot, seen).map(({ code }) => code));
-  expect(found.map(({ code }) => code)).toEqual(
+  const redacted = redactDiagnostics(diagnostics, topology);
+  const doctorFindings = diagnoseCluster(topology, snapshot, redacted);
+  expect(doctorFindings.map(({ code }) => code)).toEqual(
+    diagnoseCluster(topology, snapshot, diagnostics).map(({ code }) => code),
+  );
+  expect(doctorFindings.map(({ code }) => code)).toEqual(
     expect.arrayContaining(["BIG_KEYS", "SLOW_COMMANDS", "LOGINS_REFUSED"]),
   );
-  expect(JSON.stringify([safe, found])).not.toMatch(/user:42|hunter2/i);
-  expect(safe.nodes[0]?.refusals.map(({ what, user }) => [what, user])).toEqual([
+  expect(JSON.stringify([redacted, doctorFindings])).not.toMatch(/user:42|hunter2/i);
+  expect(redacted.nodes[0]?.refusals.map(({ what, user }) => [what, user])).toEqual([
     ["(12 bytes)", "app"],
     ["AUTH", "somebody of another name"],
     ["config|set", "app"],
   ]);
-  expect(safe.nodes[0]?.slow.map(({ command }) => command)).toEqual(["KEYS", "(14 bytes)"]);
+  expect(redacted.nodes[0]?.slow.map(({ command }) => command)).toEqual(["KEYS", "(14 bytes)"]);
 });

@@ -1,6 +1,6 @@
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../clock.ts";
+import { pollUntil } from "../../clock.ts";
 import { FakeRedis } from "../../../test/kit/fake-redis.ts";
 import { sentinelConnector } from "./sentinel-connector.ts";
 import type { SentinelSettings } from "./settings.ts";
@@ -11,37 +11,39 @@ interface Address {
 }
 
 /** The state from which the fakes answer; a test changes it as it goes. */
-interface World {
+interface FakeClusterState {
   roles: Map<string, "master" | "slave">;
-  named: { master: Address; epoch: number; promoting?: Address }[];
+  sentinelViews: { master: Address; epoch: number; promoting?: Address }[];
   /** Connections of each Sentinel, of a hundred. */
   clients: number;
 }
 
-const NAME = "mymaster";
-const SOON = { deadlineMs: 5_000, everyMs: 5 };
-let world: World;
+const MASTER_NAME = "mymaster";
+const POLL_OPTIONS = { timeoutMs: 5_000, intervalMs: 5 };
+let state: FakeClusterState;
 let nodes: FakeRedis[];
 let sentinels: FakeRedis[];
 let redis: Redis;
 /** Of the first Sentinel: who is master. */
-let asked: number;
-const [A, B] = [() => address(0), () => address(1)];
+let masterQueryCount: number;
+const [addressA, addressB] = [() => getNodeAddress(0), () => getNodeAddress(1)];
 
 beforeEach(async () => {
-  world = { roles: new Map([["0", "master"]]), named: [], clients: 1 };
-  asked = 0;
-  nodes = await Promise.all([0, 1].map((at) => FakeRedis.start((command) => node(String(at), command))));
+  state = { roles: new Map([["0", "master"]]), sentinelViews: [], clients: 1 };
+  masterQueryCount = 0;
+  nodes = await Promise.all(
+    [0, 1].map((index) => FakeRedis.start((command) => replyAsNode(String(index), command))),
+  );
   sentinels = await Promise.all(
-    [0, 1, 2].map((at) =>
-      FakeRedis.start((command, [what = ""]) =>
+    [0, 1, 2].map((index) =>
+      FakeRedis.start((command, [subcommand = ""]) =>
         command === "INFO"
-          ? `# Clients\r\nconnected_clients:${world.clients}\r\nmaxclients:100\r\n`
-          : sentinel(at, what),
+          ? `# Clients\r\nconnected_clients:${state.clients}\r\nmaxclients:100\r\n`
+          : replyAsSentinel(index, subcommand),
       ),
     ),
   );
-  world.named = sentinels.map(() => ({ master: A(), epoch: 1 }));
+  state.sentinelViews = sentinels.map(() => ({ master: addressA(), epoch: 1 }));
 });
 
 afterEach(async () => {
@@ -49,152 +51,168 @@ afterEach(async () => {
   await Promise.all([...nodes, ...sentinels].map((each) => each.stop()));
 });
 
-function address(at: number): Address {
-  const found = nodes[at]?.address;
-  if (found === undefined) throw new Error(`no node ${at}`);
-  return found;
+function getNodeAddress(index: number): Address {
+  const nodeAddress = nodes[index]?.address;
+  if (nodeAddress === undefined) throw new Error(`no node ${index}`);
+  return nodeAddress;
 }
 
-function node(id: string, command: string) {
-  const role = world.roles.get(id) ?? "slave";
+function replyAsNode(id: string, command: string) {
+  const role = state.roles.get(id) ?? "slave";
   if (command === "ROLE") return [role, 0, []];
   return command === "INFO" ? `role:${role}\r\nloading:0\r\n` : command === "GET" ? id : "OK";
 }
 
-function sentinel(at: number, what: string) {
-  const { master, epoch, promoting } = world.named[at] ?? { master: A(), epoch: 0 };
-  const place = ({ host, port }: Address) => ["ip", host, "port", String(port)];
-  if (what === "MASTER" && at === 0) asked++;
-  if (what === "MASTER") return ["name", NAME, ...place(master), "config-epoch", String(epoch)];
-  if (what === "REPLICAS")
-    return promoting === undefined ? [] : [[...place(promoting), "flags", "slave,promoted"]];
+function replyAsSentinel(index: number, subcommand: string) {
+  const { master, epoch, promoting } = state.sentinelViews[index] ?? { master: addressA(), epoch: 0 };
+  const toAddressFields = ({ host, port }: Address) => ["ip", host, "port", String(port)];
+  if (subcommand === "MASTER" && index === 0) masterQueryCount++;
+  if (subcommand === "MASTER")
+    return ["name", MASTER_NAME, ...toAddressFields(master), "config-epoch", String(epoch)];
+  if (subcommand === "REPLICAS")
+    return promoting === undefined ? [] : [[...toAddressFields(promoting), "flags", "slave,promoted"]];
   return [master.host, String(master.port)];
 }
 
-function client(more: Partial<SentinelSettings> = {}): Redis {
+function createClient(overrides: Partial<SentinelSettings> = {}): Redis {
   const connector = sentinelConnector({
     sentinels: sentinels.map((each) => each.address),
-    name: NAME,
+    name: MASTER_NAME,
     recheckMs: 50,
-    ...more,
+    ...overrides,
   });
   redis = new Redis({ ...connector, protocol: 2 });
   redis.on("error", () => {});
   return redis;
 }
 
-function onNode(at: number): Promise<boolean | null> {
-  return until(async () => (await redis.get("who")) === String(at), SOON);
+function waitUntilOnNode(index: number): Promise<boolean | null> {
+  return pollUntil(async () => (await redis.get("who")) === String(index), POLL_OPTIONS);
 }
 
-async function chosen(at: Address): Promise<void> {
-  expect(await until(async () => sentinels.every((each) => each.listeners > 0), SOON)).toBe(true);
-  const who = `slave ${at.host}:${at.port} ${at.host} ${at.port} @ ${NAME} ${A().host} ${A().port}`;
-  sentinels[0]?.publish("+failover-state-wait-promotion", who);
+async function publishPromotion(replica: Address): Promise<void> {
+  expect(await pollUntil(async () => sentinels.every((each) => each.subscriberCount > 0), POLL_OPTIONS)).toBe(
+    true,
+  );
+  const message = `slave ${replica.host}:${replica.port} ${replica.host} ${replica.port} @ ${MASTER_NAME} ${addressA().host} ${addressA().port}`;
+  sentinels[0]?.publish("+failover-state-wait-promotion", message);
 }
 
 describe("the connector", () => {
   it("goes where the highest epoch is, though two of three tell otherwise", async () => {
-    world.named[2] = { master: B(), epoch: 2 };
-    world.roles.set("1", "master");
-    client();
+    state.sentinelViews[2] = { master: addressB(), epoch: 2 };
+    state.roles.set("1", "master");
+    createClient();
     expect(await redis.get("who")).toBe("1");
   });
 
   it("does not use a node that is no master, whoever names it", async () => {
-    world.roles.set("0", "slave");
-    client();
-    const answer = redis.get("who");
-    expect(await until(async () => sentinels.every((each) => each.listeners > 0), SOON)).toBe(true);
-    world.roles.set("1", "master");
-    world.named = world.named.map(() => ({ master: B(), epoch: 2 }));
-    expect(await answer).toBe("1");
+    state.roles.set("0", "slave");
+    createClient();
+    const reply = redis.get("who");
+    expect(
+      await pollUntil(async () => sentinels.every((each) => each.subscriberCount > 0), POLL_OPTIONS),
+    ).toBe(true);
+    state.roles.set("1", "master");
+    state.sentinelViews = state.sentinelViews.map(() => ({ master: addressB(), epoch: 2 }));
+    expect(await reply).toBe("1");
   });
 
   it("waits for the chosen replica to be master, and moves then", async () => {
-    client();
+    createClient();
     expect(await redis.get("who")).toBe("0");
-    await chosen(B());
-    const answer = redis.get("who");
-    world.named = world.named.map(() => ({ master: B(), epoch: 2 }));
-    world.roles.set("1", "master");
-    await answer;
-    expect(await onNode(1)).toBe(true);
+    await publishPromotion(addressB());
+    const reply = redis.get("who");
+    state.sentinelViews = state.sentinelViews.map(() => ({ master: addressB(), epoch: 2 }));
+    state.roles.set("1", "master");
+    await reply;
+    expect(await waitUntilOnNode(1)).toBe(true);
   });
 
   it("moves back when the Sentinels go on naming the other, and it is master", async () => {
-    client();
+    createClient();
     expect(await redis.get("who")).toBe("0");
-    world.roles.set("1", "master");
-    await chosen(B());
-    expect(await onNode(1)).toBe(true);
-    expect(await onNode(0)).toBe(true);
+    state.roles.set("1", "master");
+    await publishPromotion(addressB());
+    expect(await waitUntilOnNode(1)).toBe(true);
+    expect(await waitUntilOnNode(0)).toBe(true);
   });
 
   it("stays while a Sentinel is promoting its node, until the others have heard", async () => {
-    client();
+    createClient();
     expect(await redis.get("who")).toBe("0");
-    world.roles.set("1", "master");
-    world.named[0] = { master: A(), epoch: 1, promoting: B() };
-    await chosen(B());
-    expect(await onNode(1)).toBe(true);
-    let moved = 0;
-    redis.on("close", () => moved++);
+    state.roles.set("1", "master");
+    state.sentinelViews[0] = { master: addressA(), epoch: 1, promoting: addressB() };
+    await publishPromotion(addressB());
+    expect(await waitUntilOnNode(1)).toBe(true);
+    let closeCount = 0;
+    redis.on("close", () => closeCount++);
     // allow-sleep: several rechecks must pass without a move
     await new Promise((resolve) => setTimeout(resolve, 400));
-    expect(moved).toBe(0);
+    expect(closeCount).toBe(0);
     expect(await redis.get("who")).toBe("1");
   });
 
   it("leaves a replica that is never promoted", async () => {
-    client();
+    createClient();
     expect(await redis.get("who")).toBe("0");
-    await chosen(B());
-    expect(await onNode(0)).toBe(true);
+    await publishPromotion(addressB());
+    expect(await waitUntilOnNode(0)).toBe(true);
   });
 
   it("reaches nodes through a map of addresses", async () => {
-    world.named = world.named.map(() => ({ master: { host: "172.17.0.2", port: 6379 }, epoch: 1 }));
-    client({ natMap: { "172.17.0.2:6379": A() } });
+    state.sentinelViews = state.sentinelViews.map(() => ({
+      master: { host: "172.17.0.2", port: 6379 },
+      epoch: 1,
+    }));
+    createClient({ natMap: { "172.17.0.2:6379": addressA() } });
     expect(await redis.get("who")).toBe("0");
   });
 
   it("shares its subscriptions and questions with the others of its process", async () => {
-    const others = [1, 2, 3, 4].map(() => client());
-    client();
+    const others = [1, 2, 3, 4].map(() => createClient());
+    createClient();
     await Promise.all([...others, redis].map((each) => each.get("who")));
-    const listeners = () => sentinels.map((each) => each.listeners);
-    expect(await until(async () => listeners().every((count) => count > 0), SOON)).toBe(true);
-    expect(listeners()).toEqual([1, 1, 1]);
-    expect(asked).toBeLessThan(others.length); // one question, and another should it be time to ask again
+    const countListeners = () => sentinels.map((each) => each.subscriberCount);
+    expect(await pollUntil(async () => countListeners().every((count) => count > 0), POLL_OPTIONS)).toBe(
+      true,
+    );
+    expect(countListeners()).toEqual([1, 1, 1]);
+    expect(masterQueryCount).toBeLessThan(others.length); // one question, and another should it be time to ask again
     for (const other of others) other.disconnect();
-    world.roles.set("1", "master");
-    await chosen(B());
-    expect(await onNode(1)).toBe(true);
+    state.roles.set("1", "master");
+    await publishPromotion(addressB());
+    expect(await waitUntilOnNode(1)).toBe(true);
   });
 
   it("subscribes to no Sentinel that needs its room, and finds the next master by asking", async () => {
-    world.clients = 76;
-    client();
+    state.clients = 76;
+    createClient();
     expect(await redis.get("who")).toBe("0");
-    world.roles = new Map([["1", "master"]]);
-    world.named = world.named.map(() => ({ master: B(), epoch: 2 }));
-    expect(await onNode(1)).toBe(true);
-    expect(sentinels.map((each) => each.listeners)).toEqual([0, 0, 0]);
-    world.clients = 75;
-    expect(await until(async () => sentinels.every((each) => each.listeners === 1), SOON)).toBe(true);
+    state.roles = new Map([["1", "master"]]);
+    state.sentinelViews = state.sentinelViews.map(() => ({ master: addressB(), epoch: 2 }));
+    expect(await waitUntilOnNode(1)).toBe(true);
+    expect(sentinels.map((each) => each.subscriberCount)).toEqual([0, 0, 0]);
+    state.clients = 75;
+    expect(
+      await pollUntil(async () => sentinels.every((each) => each.subscriberCount === 1), POLL_OPTIONS),
+    ).toBe(true);
   });
 
   it("ends its subscriptions with the client, by disconnect and by quit", async () => {
-    for (const end of ["disconnect", "quit"] as const) {
-      client();
+    for (const method of ["disconnect", "quit"] as const) {
+      createClient();
       await redis.get("who");
-      expect(await until(async () => sentinels.every((each) => each.listeners > 0), SOON)).toBe(true);
-      const ended = new Promise((resolve) => redis.once("end", resolve));
-      if (end === "disconnect") redis.disconnect();
+      expect(
+        await pollUntil(async () => sentinels.every((each) => each.subscriberCount > 0), POLL_OPTIONS),
+      ).toBe(true);
+      const closed = new Promise((resolve) => redis.once("end", resolve));
+      if (method === "disconnect") redis.disconnect();
       else await redis.quit();
-      await ended;
-      expect(await until(async () => sentinels.every((each) => each.listeners === 0), SOON)).toBe(true);
+      await closed;
+      expect(
+        await pollUntil(async () => sentinels.every((each) => each.subscriberCount === 0), POLL_OPTIONS),
+      ).toBe(true);
     }
   });
 });

@@ -1,31 +1,46 @@
 import { Socket } from "node:net";
 import { AbstractConnector } from "ioredis";
 import { systemClock } from "../../clock.ts";
-import { explain, VedetteError } from "../../errors.ts";
+import { describeError, VedetteError } from "../../errors.ts";
 import type { EventAddress, SentinelEvent } from "../events.ts";
-import { askSentinels, sentinelOptions, beingPromoted, chooseMaster, isConfirmed } from "./opinion.ts";
-import { scattered } from "./back-off.ts";
-import { askRole, openSocket } from "./node-role.ts";
-import { reactionTo } from "./reaction.ts";
-import { nodeAccess, reachable, type NodeAccess, type SentinelSettings } from "./settings.ts";
-import { lineTo, type Listener, type SentinelLine } from "./sentinel-line.ts";
-import { sameAddress } from "../../topology/names.ts";
+import {
+  querySentinelViews,
+  listSentinelConnectOptions,
+  findPromotingReplica,
+  chooseMasterByEpoch,
+  isConfirmedByMajority,
+} from "./opinion.ts";
+import { addJitter } from "./back-off.ts";
+import { queryNodeRole, openNodeSocket } from "./node-role.ts";
+import { getEventReaction } from "./reaction.ts";
+import {
+  parseNodeConnectSettings,
+  applyNatMap,
+  type NodeConnectSettings,
+  type SentinelSettings,
+} from "./settings.ts";
+import {
+  getSentinelSubscription,
+  type SentinelEventListener,
+  type SentinelSubscription,
+} from "./sentinel-line.ts";
+import { isSameAddress } from "../../topology/names.ts";
 
 /** A search that lasts longer hands back to ioredis, so that its retries are counted and its commands can expire: ms. */
-const PATIENCE_MS = 2_000;
+const SEARCH_TIMEOUT_MS = 2_000;
 /** A replica is promoted within one of Sentinel's ticks of being chosen; later the Sentinels are asked again: ms. */
-const CHOSEN_FOR_MS = 1_500;
+const EXPECTED_MASTER_TTL_MS = 1_500;
 /** Between two looks at a replica that is being promoted, and between two rounds of questions to the Sentinels: ms. */
-const LOOK_MS = 10;
-const ASK_MS = 250;
+const ROLE_POLL_INTERVAL_MS = 10;
+const SENTINEL_POLL_INTERVAL_MS = 250;
 /** Sentinels tell of a failover that was asked for within some 0.2 s: ms. */
-const LET_OTHERS_MS = 200;
+const MAX_QUERY_DELAY_MS = 200;
 /** How many times as long the word of a majority counts that would tell of a change: a line that is dead looks silent. */
-const SURE_FOR = 10;
+const CONFIRMATION_TTL_INTERVALS = 10;
 /** How long the subscriptions outlive a connection that ended, so that the next one misses no event: ms. */
-const LINGER_MS = 1_000;
+const SUBSCRIPTION_LINGER_MS = 1_000;
 
-interface Found {
+interface MasterConnection {
   /** As the Sentinels know it. */
   address: EventAddress;
   socket: Socket;
@@ -37,37 +52,37 @@ interface Found {
  * `connect` never rejects: ioredis goes to its status `end` for good then. A search without success gives a socket
  * that is closed already, which ioredis takes for a connection that was lost, and tries again.
  */
-export class FollowingConnector extends AbstractConnector {
-  private readonly access: NodeAccess;
+export class FailoverConnector extends AbstractConnector {
+  private readonly access: NodeConnectSettings;
   private readonly timeoutMs: number;
   /** One to each Sentinel while we listen. */
-  private lines: readonly SentinelLine[] = [];
-  private readonly listener: Listener = {
-    onEvent: (event) => this.hear(event),
-    onBack: () => void this.recheck(),
+  private subscriptions: readonly SentinelSubscription[] = [];
+  private readonly listener: SentinelEventListener = {
+    onEvent: (event) => this.handleEvent(event),
+    onResubscribe: () => void this.recheck(),
   };
-  private lingering: NodeJS.Timeout | undefined;
-  private rechecking: NodeJS.Timeout | undefined;
+  private lingerTimer: NodeJS.Timeout | undefined;
+  private recheckTimer: NodeJS.Timeout | undefined;
   /** The search under way. */
   private search: AbortController | null = null;
   /** The node of the open connection, as the Sentinels know it. */
-  private current: EventAddress | null = null;
+  private currentMaster: EventAddress | null = null;
   private wasConnected = false;
   /** When the Sentinels were asked last whether it was right: monotonic, ms. */
-  private askedAt = -Infinity;
+  private lastRecheckAt = -Infinity;
   /** Whether a majority has said that this node is the master. */
-  private confirmed = false;
+  private isMasterConfirmed = false;
   /** Not before this moment (monotonic, ms) do Sentinels that name another node count against `current`. */
   private trustedUntil = 0;
   /** The node that an event named. It is believed for a while, until it answers as master. */
-  private chosen: { address: EventAddress; until: number } | null = null;
+  private expectedMaster: { address: EventAddress; expiresAt: number } | null = null;
   private wake: () => void = () => {};
 
   constructor(
     private readonly settings: SentinelSettings,
     options: unknown,
   ) {
-    const access = nodeAccess(options);
+    const access = parseNodeConnectSettings(options);
     super(access.disconnectTimeoutMs);
     this.access = access;
     this.timeoutMs = settings.timeoutMs ?? 1_000;
@@ -83,16 +98,16 @@ export class FollowingConnector extends AbstractConnector {
     this.search = search;
     this.connecting = true;
     delete this.firstError;
-    this.listen();
+    this.subscribe();
     // All else that waits here keeps no process alive, but somebody awaits this connection.
-    const alive = setInterval(() => {}, PATIENCE_MS);
+    const keepAliveTimer = setInterval(() => {}, SEARCH_TIMEOUT_MS);
     try {
-      return await this.find(search.signal);
+      return await this.findMaster(search.signal);
     } finally {
-      clearInterval(alive);
+      clearInterval(keepAliveTimer);
       this.connecting = false;
       if (this.search === search) this.search = null;
-      if (this.current === null) this.linger();
+      if (this.currentMaster === null) this.scheduleUnsubscribe();
     }
   }
 
@@ -100,34 +115,42 @@ export class FollowingConnector extends AbstractConnector {
   override disconnect(): void {
     this.search?.abort();
     this.wake();
-    this.unlisten();
+    this.unsubscribe();
     // The parent's timer would wait for a `close` that has been.
     if (this.stream !== undefined && !this.stream.destroyed) super.disconnect();
   }
 
-  private async find(signal: AbortSignal): Promise<Socket> {
-    const end = systemClock.monotonic() + PATIENCE_MS;
-    let why = "none yet";
-    await this.letOthersAsk(signal);
-    while (!signal.aborted && systemClock.monotonic() < end) {
-      const news = new Promise<null>((resolve) => {
+  private async findMaster(signal: AbortSignal): Promise<Socket> {
+    const deadline = systemClock.monotonic() + SEARCH_TIMEOUT_MS;
+    let lastFailure = "none yet";
+    await this.delayFirstQuery(signal);
+    while (!signal.aborted && systemClock.monotonic() < deadline) {
+      const woken = new Promise<null>((resolve) => {
         this.wake = () => resolve(null);
       });
-      const attempt = this.attempt().catch((error: unknown) => explain(error));
-      const found = await Promise.race([attempt, news]);
-      if (found === null) {
-        void attempt.then((late) => typeof late === "string" || late.socket.destroy());
-      } else if (typeof found === "string") {
-        why = found;
-        await Promise.race([news, systemClock.sleep(this.expected() === null ? scattered(ASK_MS) : LOOK_MS)]);
-      } else if (signal.aborted || !sameAddress(this.expected() ?? found.address, found.address)) {
-        found.socket.destroy();
+      const attempt = this.tryConnect().catch((error: unknown) => describeError(error));
+      const result = await Promise.race([attempt, woken]);
+      if (result === null) {
+        void attempt.then((lateResult) => typeof lateResult === "string" || lateResult.socket.destroy());
+      } else if (typeof result === "string") {
+        lastFailure = result;
+        await Promise.race([
+          woken,
+          systemClock.sleep(
+            this.getExpectedMaster() === null ? addJitter(SENTINEL_POLL_INTERVAL_MS) : ROLE_POLL_INTERVAL_MS,
+          ),
+        ]);
+      } else if (
+        signal.aborted ||
+        !isSameAddress(this.getExpectedMaster() ?? result.address, result.address)
+      ) {
+        result.socket.destroy();
       } else {
-        return this.adopt(found);
+        return this.useConnection(result);
       }
     }
     if (!signal.aborted) {
-      this.firstError = new VedetteError(`looking for the master ${this.settings.name}: ${why}`);
+      this.firstError = new VedetteError(`looking for the master ${this.settings.name}: ${lastFailure}`);
     }
     return new Socket().destroy();
   }
@@ -136,134 +159,148 @@ export class FollowingConnector extends AbstractConnector {
    * Thousands of clients may lose the same master in the same moment. Those that will be told of the next one leave room in
    * the Sentinels to whoever has to ask, the one who asks for the failover among them.
    */
-  private async letOthersAsk(signal: AbortSignal): Promise<void> {
-    if (!this.wasConnected || !this.hearsEnough() || this.expected() !== null || signal.aborted) return;
-    const news = new Promise<void>((resolve) => {
+  private async delayFirstQuery(signal: AbortSignal): Promise<void> {
+    if (
+      !this.wasConnected ||
+      !this.isSubscribedToMajority() ||
+      this.getExpectedMaster() !== null ||
+      signal.aborted
+    )
+      return;
+    const woken = new Promise<void>((resolve) => {
       this.wake = resolve;
     });
-    await Promise.race([news, systemClock.sleep(Math.random() * LET_OTHERS_MS)]);
+    await Promise.race([woken, systemClock.sleep(Math.random() * MAX_QUERY_DELAY_MS)]);
   }
 
   /** A connection to the master, or why there is none. */
-  private async attempt(): Promise<Found | string> {
-    const named = this.expected() === null ? await this.whoIsMaster() : null;
-    if (typeof named === "string") return named;
-    const address = this.expected() ?? named;
+  private async tryConnect(): Promise<MasterConnection | string> {
+    const reportedMaster = this.getExpectedMaster() === null ? await this.queryMasterAddress() : null;
+    if (typeof reportedMaster === "string") return reportedMaster;
+    const address = this.getExpectedMaster() ?? reportedMaster;
     if (address === null) return "no Sentinel names one";
-    const place = reachable(address, this.settings.natMap);
-    const role = await askRole(place, this.access, this.timeoutMs);
-    const asNamed = role === "hidden" && sameAddress(address, named);
-    if (role !== "master" && !asNamed) return `${place.host}:${place.port} is not master yet`;
-    return { address, socket: await openSocket(place, this.access, this.timeoutMs) };
+    const target = applyNatMap(address, this.settings.natMap);
+    const role = await queryNodeRole(target, this.access, this.timeoutMs);
+    const isTrustedWithoutRole = role === "hidden" && isSameAddress(address, reportedMaster);
+    if (role !== "master" && !isTrustedWithoutRole) return `${target.host}:${target.port} is not master yet`;
+    return { address, socket: await openNodeSocket(target, this.access, this.timeoutMs) };
   }
 
-  private async whoIsMaster(): Promise<EventAddress | string | null> {
-    const { opinions, failures } = await askSentinels(this.settings);
-    const promoted = beingPromoted(opinions);
-    if (promoted !== null) this.expect(promoted);
-    return opinions.length === 0 ? failures.join("; ") : chooseMaster(opinions);
+  private async queryMasterAddress(): Promise<EventAddress | string | null> {
+    const { opinions: views, failures } = await querySentinelViews(this.settings);
+    const promoted = findPromotingReplica(views);
+    if (promoted !== null) this.expectMaster(promoted);
+    return views.length === 0 ? failures.join("; ") : chooseMasterByEpoch(views);
   }
 
-  private adopt({ socket, address }: Found): Socket {
+  private useConnection({ socket, address }: MasterConnection): Socket {
     this.stream = socket;
-    this.current = address;
+    this.currentMaster = address;
     this.wasConnected = true;
-    this.confirmed = false;
+    this.isMasterConfirmed = false;
     const { recheckMs = 3_000 } = this.settings;
     this.trustedUntil = systemClock.monotonic() + recheckMs;
-    this.recheckLater();
+    this.scheduleRecheck();
     socket.once("error", (error) => {
       this.firstError = error;
     });
     socket.once("close", () => {
       if (this.stream !== socket) return;
-      this.current = null;
-      clearTimeout(this.rechecking);
-      if (this.search === null) this.linger();
+      this.currentMaster = null;
+      clearTimeout(this.recheckTimer);
+      if (this.search === null) this.scheduleUnsubscribe();
     });
     return socket;
   }
 
   // --- What the Sentinels tell ---
 
-  private listen(): void {
-    clearTimeout(this.lingering);
-    if (this.lines.length > 0) return;
-    this.lines = sentinelOptions(this.settings).map(lineTo);
-    for (const line of this.lines) line.join(this.listener);
+  private subscribe(): void {
+    clearTimeout(this.lingerTimer);
+    if (this.subscriptions.length > 0) return;
+    this.subscriptions = listSentinelConnectOptions(this.settings).map(getSentinelSubscription);
+    for (const subscription of this.subscriptions) subscription.addListener(this.listener);
   }
 
-  private unlisten(): void {
-    clearTimeout(this.lingering);
-    clearTimeout(this.rechecking);
-    for (const line of this.lines) line.leave(this.listener);
-    this.lines = [];
+  private unsubscribe(): void {
+    clearTimeout(this.lingerTimer);
+    clearTimeout(this.recheckTimer);
+    for (const subscription of this.subscriptions) subscription.removeListener(this.listener);
+    this.subscriptions = [];
   }
 
-  private linger(): void {
-    clearTimeout(this.lingering);
-    this.lingering = setTimeout(() => this.unlisten(), LINGER_MS).unref();
+  private scheduleUnsubscribe(): void {
+    clearTimeout(this.lingerTimer);
+    this.lingerTimer = setTimeout(() => this.unsubscribe(), SUBSCRIPTION_LINGER_MS).unref();
   }
 
-  private hear(event: SentinelEvent): void {
-    const reaction = reactionTo(event, this.settings.name);
+  private handleEvent(event: SentinelEvent): void {
+    const reaction = getEventReaction(event, this.settings.name);
     if (reaction === null) return;
-    if (reaction.do === "await") this.expect(reaction.replica);
-    else if (reaction.do === "move") this.expect(reaction.master);
-    else if (reaction.do === "forget") this.chosen = null;
+    if (reaction.do === "await") this.expectMaster(reaction.replica);
+    else if (reaction.do === "move") this.expectMaster(reaction.master);
+    else if (reaction.do === "forget") this.expectedMaster = null;
     else void this.recheck();
   }
 
   /** Believes that this node is, or is about to be, master; any other is left at once. */
-  private expect(address: EventAddress): void {
-    const before = this.expected();
-    this.chosen = { address, until: systemClock.monotonic() + CHOSEN_FOR_MS };
-    if (this.current !== null && !sameAddress(this.current, address)) this.drop();
-    if (!sameAddress(before, address)) this.wake();
+  private expectMaster(address: EventAddress): void {
+    const previous = this.getExpectedMaster();
+    this.expectedMaster = { address, expiresAt: systemClock.monotonic() + EXPECTED_MASTER_TTL_MS };
+    if (this.currentMaster !== null && !isSameAddress(this.currentMaster, address)) this.dropConnection();
+    if (!isSameAddress(previous, address)) this.wake();
   }
 
-  private expected(): EventAddress | null {
-    return this.chosen !== null && systemClock.monotonic() < this.chosen.until ? this.chosen.address : null;
+  private getExpectedMaster(): EventAddress | null {
+    return this.expectedMaster !== null && systemClock.monotonic() < this.expectedMaster.expiresAt
+      ? this.expectedMaster.address
+      : null;
   }
 
   /** Not politely: a hung master would keep a half-closed connection, and the commands in it, for ever. */
-  private drop(): void {
-    this.current = null;
+  private dropConnection(): void {
+    this.currentMaster = null;
     this.stream.destroy();
   }
 
   // --- Whether it was right ---
 
-  private recheckLater(): void {
-    clearTimeout(this.rechecking);
+  private scheduleRecheck(): void {
+    clearTimeout(this.recheckTimer);
     const { recheckMs = 3_000 } = this.settings;
-    const sure = () =>
-      this.confirmed && this.hearsEnough() && systemClock.monotonic() < this.askedAt + SURE_FOR * recheckMs;
-    const look = () => (sure() ? this.recheckLater() : void this.recheck());
-    this.rechecking = setTimeout(look, recheckMs).unref();
+    const isStillConfirmed = () =>
+      this.isMasterConfirmed &&
+      this.isSubscribedToMajority() &&
+      systemClock.monotonic() < this.lastRecheckAt + CONFIRMATION_TTL_INTERVALS * recheckMs;
+    const onTimer = () => (isStillConfirmed() ? this.scheduleRecheck() : void this.recheck());
+    this.recheckTimer = setTimeout(onTimer, recheckMs).unref();
   }
 
   /** Whether whatever a majority decides is told to us; a full Sentinel takes no subscription. */
-  private hearsEnough(): boolean {
-    return this.lines.filter(({ hears }) => hears).length > this.lines.length / 2;
+  private isSubscribedToMajority(): boolean {
+    return this.subscriptions.filter(({ isActive }) => isActive).length > this.subscriptions.length / 2;
   }
 
   /** Asks whether the connection still goes to the master. */
   private async recheck(): Promise<void> {
-    const { current } = this;
-    if (current === null) return this.wake();
-    this.askedAt = systemClock.monotonic();
-    const { opinions } = await askSentinels(this.settings);
-    if (this.current !== current) return;
-    this.confirmed = isConfirmed(current, opinions, this.settings.sentinels.length);
-    this.recheckLater();
-    if (this.confirmed) return;
-    const named = chooseMaster(opinions);
-    if (named === null || sameAddress(named, current) || sameAddress(beingPromoted(opinions), current))
+    const { currentMaster } = this;
+    if (currentMaster === null) return this.wake();
+    this.lastRecheckAt = systemClock.monotonic();
+    const { opinions: views } = await querySentinelViews(this.settings);
+    if (this.currentMaster !== currentMaster) return;
+    this.isMasterConfirmed = isConfirmedByMajority(currentMaster, views, this.settings.sentinels.length);
+    this.scheduleRecheck();
+    if (this.isMasterConfirmed) return;
+    const reportedMaster = chooseMasterByEpoch(views);
+    if (
+      reportedMaster === null ||
+      isSameAddress(reportedMaster, currentMaster) ||
+      isSameAddress(findPromotingReplica(views), currentMaster)
+    )
       return;
     if (systemClock.monotonic() < this.trustedUntil) return;
-    const place = reachable(named, this.settings.natMap);
-    const role = await askRole(place, this.access, this.timeoutMs).catch(() => null);
-    if (this.current === current && role === "master") this.expect(named);
+    const target = applyNatMap(reportedMaster, this.settings.natMap);
+    const role = await queryNodeRole(target, this.access, this.timeoutMs).catch(() => null);
+    if (this.currentMaster === currentMaster && role === "master") this.expectMaster(reportedMaster);
   }
 }

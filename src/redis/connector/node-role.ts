@@ -3,33 +3,37 @@ import { connect as connectTls } from "node:tls";
 import { withConnection } from "../client.ts";
 import type { EventAddress } from "../events.ts";
 import { RedisError } from "../redis-error.ts";
-import type { NodeAccess } from "./settings.ts";
-import { SharedQuestions } from "./shared-questions.ts";
+import type { NodeConnectSettings } from "./settings.ts";
+import { RequestCoalescer } from "./shared-questions.ts";
 
 /**
  * The role that a node reports for itself. `hidden` when it answers but may not tell (an ACL without ROLE, a wrong password): then
  * only the Sentinels' word is left, and ioredis reports what is wrong with the credentials.
  */
-export type Role = "master" | "replica" | "hidden";
+export type ReportedRole = "master" | "replica" | "hidden";
 
-interface Look {
+interface RoleQuery {
   address: EventAddress;
-  access: NodeAccess;
-  deadlineMs: number;
+  access: NodeConnectSettings;
+  timeoutMs: number;
 }
 
 /** Clients look again every few milliseconds until the chosen replica is master. */
-const looks = new SharedQuestions(look, "under-way");
+const roleQueries = new RequestCoalescer(fetchRole, "under-way");
 
 /** Throws RedisError when the node does not answer. */
-export function askRole(address: EventAddress, access: NodeAccess, deadlineMs: number): Promise<Role> {
-  return looks.ask({ address, access, deadlineMs });
+export function queryNodeRole(
+  address: EventAddress,
+  access: NodeConnectSettings,
+  timeoutMs: number,
+): Promise<ReportedRole> {
+  return roleQueries.request({ address, access, timeoutMs });
 }
 
-async function look({ address, access, deadlineMs }: Look): Promise<Role> {
+async function fetchRole({ address, access, timeoutMs }: RoleQuery): Promise<ReportedRole> {
   const { username, password, tls } = access;
   try {
-    const options = { ...address, username, password, tls, deadlineMs, background: true };
+    const options = { ...address, username, password, tls, timeoutMs, background: true };
     const reply = await withConnection(options, (node) => node.call("ROLE"));
     return Array.isArray(reply) && String(reply[0]) === "master" ? "master" : "replica";
   } catch (error) {
@@ -40,15 +44,19 @@ async function look({ address, access, deadlineMs }: Look): Promise<Role> {
 }
 
 /** A socket that is connected, through TLS if there is any. Rejects with the system's error or after the deadline. */
-export function openSocket(address: EventAddress, access: NodeAccess, deadlineMs: number): Promise<Socket> {
+export function openNodeSocket(
+  address: EventAddress,
+  access: NodeConnectSettings,
+  timeoutMs: number,
+): Promise<Socket> {
   const { host, port } = address;
   const socket =
     access.tls === null ? connectPlain({ host, port }) : connectTls({ ...access.tls, host, port });
   return new Promise((resolve, reject) => {
     // Stays for good: an error between now and the moment in which ioredis listens must not be uncaught.
     socket.on("error", reject);
-    socket.setTimeout(deadlineMs, () => {
-      socket.destroy(new Error(`connecting to ${host}:${port} timed out after ${deadlineMs} ms`));
+    socket.setTimeout(timeoutMs, () => {
+      socket.destroy(new Error(`connecting to ${host}:${port} timed out after ${timeoutMs} ms`));
     });
     socket.once(access.tls === null ? "connect" : "secureConnect", () => {
       socket.setTimeout(0);

@@ -1,20 +1,20 @@
 import type { EventAddress } from "../events.ts";
 import {
-  parseAddress,
-  parseMaster,
-  parseReplicas,
+  parseMasterAddress,
+  parseSentinelMaster,
+  parseSentinelReplicas,
   type SentinelMaster,
   type SentinelReplica,
 } from "../sentinel-replies.ts";
 import type { SentinelSettings } from "./settings.ts";
 import { systemClock } from "../../clock.ts";
-import { explain } from "../../errors.ts";
+import { describeError } from "../../errors.ts";
 import { withConnection, type ConnectOptions } from "../client.ts";
-import { SharedQuestions } from "./shared-questions.ts";
-import { sameAddress } from "../../topology/names.ts";
+import { RequestCoalescer } from "./shared-questions.ts";
+import { isSameAddress } from "../../topology/names.ts";
 
 /** The answer of one Sentinel. */
-export interface Opinion {
+export interface SentinelMasterView {
   master: EventAddress;
   /** -1 when it did not tell. */
   epoch: number;
@@ -23,14 +23,15 @@ export interface Opinion {
 }
 
 /** One Sentinel's three replies as an opinion; null when it names no master. */
-export function toOpinion(
+export function toSentinelMasterView(
   master: SentinelMaster | null,
-  named: EventAddress | null,
+  addressByName: EventAddress | null,
   replicas: readonly SentinelReplica[],
-): Opinion | null {
-  const own = master?.host && master.port !== null ? { host: master.host, port: master.port } : null;
+): SentinelMasterView | null {
+  const monitoredAddress =
+    master?.host && master.port !== null ? { host: master.host, port: master.port } : null;
   // GET-MASTER-ADDR-BY-NAME is ahead: a leader gives the promoted replica there while the other still shows the old.
-  const address = named ?? own;
+  const address = addressByName ?? monitoredAddress;
   if (address === null) return null;
   const promoted = replicas.find(({ flags }) => flags.includes("promoted"));
   return {
@@ -44,36 +45,41 @@ export function toOpinion(
  * The master according to the Sentinels: the highest config epoch wins, since a Sentinel that was away tells an older
  * decision in good faith. Among equals the most votes win, then the order in which the Sentinels are listed.
  */
-export function chooseMaster(opinions: readonly Opinion[]): EventAddress | null {
-  const newest = Math.max(...opinions.map(({ epoch }) => epoch));
-  const latest = opinions.filter(({ epoch }) => epoch === newest);
-  const votes = (one: Opinion) => latest.filter((other) => sameAddress(other.master, one.master)).length;
-  const most = Math.max(...latest.map(votes));
-  return latest.find((one) => votes(one) === most)?.master ?? null;
+export function chooseMasterByEpoch(views: readonly SentinelMasterView[]): EventAddress | null {
+  const highestEpoch = Math.max(...views.map(({ epoch }) => epoch));
+  const latest = views.filter(({ epoch }) => epoch === highestEpoch);
+  const countVotes = (view: SentinelMasterView) =>
+    latest.filter((other) => isSameAddress(other.master, view.master)).length;
+  const maxVotes = Math.max(...latest.map(countVotes));
+  return latest.find((view) => countVotes(view) === maxVotes)?.master ?? null;
 }
 
 /** The replica that a leading Sentinel promotes right now. */
-export function beingPromoted(opinions: readonly Opinion[]): EventAddress | null {
-  return opinions.find(({ promoting }) => promoting !== null)?.promoting ?? null;
+export function findPromotingReplica(views: readonly SentinelMasterView[]): EventAddress | null {
+  return views.find(({ promoting }) => promoting !== null)?.promoting ?? null;
 }
 
 /** Whether more than half of all `count` Sentinels name this address at the newest epoch that anyone tells. */
-export function isConfirmed(address: EventAddress, opinions: readonly Opinion[], count: number): boolean {
-  const newest = Math.max(...opinions.map(({ epoch }) => epoch));
-  const agreeing = opinions.filter((one) => one.epoch === newest && sameAddress(one.master, address));
-  return agreeing.length > count / 2;
+export function isConfirmedByMajority(
+  address: EventAddress,
+  views: readonly SentinelMasterView[],
+  sentinelCount: number,
+): boolean {
+  const highestEpoch = Math.max(...views.map(({ epoch }) => epoch));
+  const agreeing = views.filter((view) => view.epoch === highestEpoch && isSameAddress(view.master, address));
+  return agreeing.length > sentinelCount / 2;
 }
 
 /** Once a majority has answered, the others get this much longer: ms. A hung one must not delay, a fresh one count. */
 const GRACE_MS = 30;
 
 /** The Sentinels' answers, and why some gave none. */
-export interface Answers {
-  opinions: Opinion[];
+export interface SentinelQueryResults {
+  opinions: SentinelMasterView[];
   failures: string[];
 }
 
-export function sentinelOptions(settings: SentinelSettings): ConnectOptions[] {
+export function listSentinelConnectOptions(settings: SentinelSettings): ConnectOptions[] {
   const { sentinelTls, sentinelUsername, sentinelPassword, timeoutMs = 1_000 } = settings;
   return settings.sentinels.map(({ host, port = 26_379 }) => ({
     host,
@@ -82,48 +88,52 @@ export function sentinelOptions(settings: SentinelSettings): ConnectOptions[] {
     password: sentinelPassword ?? null,
     tls: sentinelTls === true ? {} : sentinelTls || null,
     background: true,
-    deadlineMs: timeoutMs,
+    timeoutMs,
   }));
 }
 
 /** Asks all Sentinels at once. Resolves when all have answered or failed, or soon after a majority has answered. */
-export async function askSentinels(settings: SentinelSettings): Promise<Answers> {
-  const answers: Answers = { opinions: [], failures: [] };
-  const all = sentinelOptions(settings);
+export async function querySentinelViews(settings: SentinelSettings): Promise<SentinelQueryResults> {
+  const results: SentinelQueryResults = { opinions: [], failures: [] };
+  const targets = listSentinelConnectOptions(settings);
   await new Promise<void>((resolve) => {
-    const heard = async (options: ConnectOptions) => {
+    const collectView = async (options: ConnectOptions) => {
       try {
-        const opinion = await questions.ask({ options, name: settings.name });
-        if (opinion !== null) answers.opinions.push(opinion);
-        else answers.failures.push(`${options.host}:${options.port} knows no master ${settings.name}`);
+        const view = await sentinelQueries.request({ options, name: settings.name });
+        if (view !== null) results.opinions.push(view);
+        else results.failures.push(`${options.host}:${options.port} knows no master ${settings.name}`);
       } catch (error) {
-        answers.failures.push(explain(error));
+        results.failures.push(describeError(error));
       }
-      if (answers.opinions.length + answers.failures.length === all.length) resolve();
-      else if (answers.opinions.length > all.length / 2) void systemClock.sleep(GRACE_MS).then(resolve);
+      if (results.opinions.length + results.failures.length === targets.length) resolve();
+      else if (results.opinions.length > targets.length / 2) void systemClock.sleep(GRACE_MS).then(resolve);
     };
-    for (const options of all) void heard(options);
+    for (const options of targets) void collectView(options);
   });
-  return { opinions: [...answers.opinions], failures: [...answers.failures] };
+  return { opinions: [...results.opinions], failures: [...results.failures] };
 }
 
-interface Question {
+interface SentinelQuery {
   options: ConnectOptions;
   name: string;
 }
 
 /** A caller that asks later may know more, and asks anew. */
-const questions = new SharedQuestions(askOne, "at-once");
+const sentinelQueries = new RequestCoalescer(fetchSentinelView, "at-once");
 
-function askOne({ options, name }: Question): Promise<Opinion | null> {
+function fetchSentinelView({ options, name }: SentinelQuery): Promise<SentinelMasterView | null> {
   return withConnection(options, async (sentinel) => {
-    const [master, address, replicas] = await sentinel.callAll([
+    const [master, address, replicas] = await sentinel.callPipelined([
       ["SENTINEL", "MASTER", name],
       ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
       ["SENTINEL", "REPLICAS", name],
     ]);
-    const opinion = toOpinion(parseMaster(master), parseAddress(address), parseReplicas(replicas));
-    if (opinion === null && master instanceof Error) throw master;
-    return opinion;
+    const view = toSentinelMasterView(
+      parseSentinelMaster(master),
+      parseMasterAddress(address),
+      parseSentinelReplicas(replicas),
+    );
+    if (view === null && master instanceof Error) throw master;
+    return view;
   });
 }

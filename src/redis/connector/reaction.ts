@@ -1,7 +1,7 @@
 import type { EventAddress, SentinelEvent } from "../events.ts";
 
 /** The meaning of a Sentinel's event for a client. */
-export type Reaction =
+export type SentinelEventReaction =
   /** Sentinel has chosen this replica: the old master's days are over, watch it become master. */
   | { do: "await"; replica: EventAddress }
   /** Sentinel names this master. */
@@ -18,7 +18,7 @@ export type Reaction =
  * leaves the old master then has its last writes replicated; who waits for `+switch-master`, 0.9 s after the
  * promotion, goes on writing what a live old master will lose.
  */
-export const CHANNELS = [
+export const FAILOVER_EVENT_CHANNELS = [
   "+failover-state-send-slaveof-noone",
   "+failover-state-wait-promotion",
   "+promoted-slave",
@@ -29,9 +29,10 @@ export const CHANNELS = [
 ] as const;
 
 /** The reaction to an event, if it is about the master of this name. */
-export function reactionTo(event: SentinelEvent, name: string): Reaction | null {
-  if (event.kind === "switch-master") return event.name === name ? { do: "move", master: event.to } : null;
-  if (event.kind !== "instance" || event.master.name !== name) return null;
+export function getEventReaction(event: SentinelEvent, masterName: string): SentinelEventReaction | null {
+  if (event.kind === "switch-master")
+    return event.name === masterName ? { do: "move", master: event.to } : null;
+  if (event.kind !== "instance" || event.master.name !== masterName) return null;
   switch (event.channel) {
     case "+failover-state-send-slaveof-noone":
     case "+failover-state-wait-promotion":

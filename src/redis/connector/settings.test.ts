@@ -1,31 +1,33 @@
 import { Redis } from "ioredis";
 import { describe, expect, it } from "vitest";
 import { sentinelConnector } from "./sentinel-connector.ts";
-import { nodeAccess, reachable } from "./settings.ts";
+import { parseNodeConnectSettings, applyNatMap } from "./settings.ts";
 
 describe("how nodes are reached", () => {
   it("follows ioredis' own options", () => {
     const access = { username: null, password: null, tls: null, disconnectTimeoutMs: 2_000 };
-    expect(nodeAccess({})).toEqual(access);
-    expect(nodeAccess(undefined)).toEqual(access);
-    expect(nodeAccess({ password: "", username: undefined })).toEqual(access);
-    expect(nodeAccess({ username: "app", password: "x", tls: { ca: "c" }, disconnectTimeout: 5 })).toEqual({
+    expect(parseNodeConnectSettings({})).toEqual(access);
+    expect(parseNodeConnectSettings(undefined)).toEqual(access);
+    expect(parseNodeConnectSettings({ password: "", username: undefined })).toEqual(access);
+    expect(
+      parseNodeConnectSettings({ username: "app", password: "x", tls: { ca: "c" }, disconnectTimeout: 5 }),
+    ).toEqual({
       username: "app",
       password: "x",
       tls: { ca: "c" },
       disconnectTimeoutMs: 5,
     });
-    expect(nodeAccess({ tls: true }).tls).toEqual({});
+    expect(parseNodeConnectSettings({ tls: true }).tls).toEqual({});
   });
 
   it("goes through a map of addresses", () => {
     const inner = { host: "172.17.0.2", port: 6379 };
     const outer = { host: "127.0.0.1", port: 7001 };
-    expect(reachable(inner, undefined)).toEqual(inner);
-    expect(reachable(inner, { "172.17.0.2:6379": outer })).toEqual(outer);
-    expect(reachable(inner, { "172.17.0.3:6379": outer })).toEqual(inner);
-    expect(reachable(inner, (address) => (address === "172.17.0.2:6379" ? outer : null))).toEqual(outer);
-    expect(reachable(inner, () => undefined)).toEqual(inner);
+    expect(applyNatMap(inner, undefined)).toEqual(inner);
+    expect(applyNatMap(inner, { "172.17.0.2:6379": outer })).toEqual(outer);
+    expect(applyNatMap(inner, { "172.17.0.3:6379": outer })).toEqual(inner);
+    expect(applyNatMap(inner, (address) => (address === "172.17.0.2:6379" ? outer : null))).toEqual(outer);
+    expect(applyNatMap(inner, () => undefined)).toEqual(inner);
   });
 });
 
@@ -41,9 +43,9 @@ describe("sentinelConnector", () => {
       ...sentinelConnector({ sentinels, name: "mymaster" }),
       maxRetriesPerRequest: 0,
     });
-    const told = new Promise<Error>((resolve) => redis.once("error", resolve));
+    const firstError = new Promise<Error>((resolve) => redis.once("error", resolve));
     const write = redis.set("k", "v").catch((error: unknown) => error);
-    expect((await told).message).toMatch(
+    expect((await firstError).message).toMatch(
       /looking for the master mymaster: .*127\.0\.0\.1:1: connection refused/,
     );
     expect(await write).toMatchObject({ name: "MaxRetriesPerRequestError" });
@@ -55,11 +57,11 @@ describe("sentinelConnector", () => {
     const sentinels = [{ host: "127.0.0.1", port: 1 }];
     const redis = new Redis(sentinelConnector({ sentinels, name: "mymaster" }));
     redis.on("error", () => {});
-    const again = new Promise((resolve) => redis.once("reconnecting", resolve));
+    const reconnecting = new Promise((resolve) => redis.once("reconnecting", resolve));
     redis.disconnect(true);
-    await again;
-    const ended = new Promise((resolve) => redis.once("end", resolve));
+    await reconnecting;
+    const closed = new Promise((resolve) => redis.once("end", resolve));
     redis.once("connecting", () => redis.disconnect());
-    await ended;
+    await closed;
   });
 });

@@ -24,7 +24,7 @@ export type NatMap =
   | ((address: string) => { host: string; port: number } | null | undefined);
 
 /** How nodes are reached, from the options of the Redis instance. */
-export interface NodeAccess {
+export interface NodeConnectSettings {
   username: string | null;
   password: string | null;
   tls: ConnectionOptions | null;
@@ -34,10 +34,10 @@ export interface NodeAccess {
 const DISCONNECT_TIMEOUT_MS = 2_000;
 
 /** The options that ioredis hands to a connector are those of its user, with its defaults filled in. */
-export function nodeAccess(options: unknown): NodeAccess {
-  const given: Record<string, unknown> =
+export function parseNodeConnectSettings(options: unknown): NodeConnectSettings {
+  const fields: Record<string, unknown> =
     typeof options === "object" && options !== null ? { ...options } : {};
-  const { username, password, tls, disconnectTimeout } = given;
+  const { username, password, tls, disconnectTimeout } = fields;
   return {
     username: typeof username === "string" && username !== "" ? username : null,
     password: typeof password === "string" && password !== "" ? password : null,
@@ -47,7 +47,7 @@ export function nodeAccess(options: unknown): NodeAccess {
 }
 
 /** Where this client finds the node that the Sentinels know under `address`. */
-export function reachable(address: EventAddress, natMap: NatMap | undefined): EventAddress {
+export function applyNatMap(address: EventAddress, natMap: NatMap | undefined): EventAddress {
   const key = `${address.host}:${address.port}`;
   const mapped = typeof natMap === "function" ? natMap(key) : natMap?.[key];
   return mapped ?? address;

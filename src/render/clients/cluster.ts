@@ -1,7 +1,12 @@
 import type { Topology } from "../../topology/model.ts";
-import { describeSource, secretFile, tlsFilesOf, type SecretSource } from "../../topology/security.ts";
-import { usersSecret } from "../kubernetes/objects.ts";
-import { shellWord } from "../shell-word.ts";
+import {
+  describeSecretSource,
+  getSecretFilePath,
+  getTlsFiles,
+  type SecretSource,
+} from "../../topology/security.ts";
+import { getUsersSecretName } from "../kubernetes/objects.ts";
+import { shellQuoteIfNeeded } from "../shell-word.ts";
 
 /** A place that clients connect to. */
 export interface Address {
@@ -10,7 +15,7 @@ export interface Address {
 }
 
 /** All that a client must be told, whatever its language. */
-export interface ClientCluster {
+export interface ClientConnectionConfig {
   /** The master's name for Sentinel. */
   name: string;
   /** Where the client reaches the Sentinels. */
@@ -20,13 +25,13 @@ export interface ClientCluster {
   /** Each address that Sentinels tell of nodes and each other, with the one to use in its place; empty where that is the same. */
   nat: { told: Address; use: Address }[];
   /** The same at nodes and Sentinels; null where nobody asks. */
-  auth: Login | null;
+  auth: ClientCredentials | null;
   /** Absolute paths on this machine, or with `secret` the name in that Secret of Kubernetes; null for plain text. */
   tls: { ca: string; client: { cert: string; key: string } | null; secret?: string } | null;
-  patience: Patience;
+  timeouts: ClientTimeouts;
 }
 
-export interface Login {
+export interface ClientCredentials {
   /** Null where there is one password for all. */
   username: string | null;
   /** The environment variable that holds the password. */
@@ -38,7 +43,7 @@ export interface Login {
 }
 
 /** How long a client waits before it does something about it: ms. */
-export interface Patience {
+export interface ClientTimeouts {
   /** For a connection. */
   connect: number;
   /** For an answer; what is silent for longer is frozen or unreachable. */
@@ -48,67 +53,70 @@ export interface Patience {
 }
 
 /** Where somebody stands decides which addresses to give him. */
-export type Standpoint = Pick<ClientCluster, "sentinels" | "master" | "nat">;
+export type ClientAddresses = Pick<ClientConnectionConfig, "sentinels" | "master" | "nat">;
 
 const PASSWORD_VARIABLE = "REDIS_PASSWORD";
-const CONNECT_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 1_000;
 /** A slow command takes so long on a busy server, and would not be cut off by a client that waits a tenth of it. */
-const LONGEST_ANSWER_MS = 2_000;
+const MAX_REPLY_TIMEOUT_MS = 2_000;
 /** From the verdict of the Sentinels to a new master that takes writes, with a margin. */
 const PROMOTION_MS = 5_000;
 
-export function clientCluster(topology: Topology, standpoint: Standpoint): ClientCluster {
+export function buildClientConnectionConfig(
+  topology: Topology,
+  addresses: ClientAddresses,
+): ClientConnectionConfig {
   const { downAfterMs } = topology.sentinel;
   return {
     name: topology.name,
-    ...standpoint,
-    auth: loginOf(topology),
-    tls: tlsOf(topology),
-    patience: {
-      connect: CONNECT_MS,
-      answer: Math.min(LONGEST_ANSWER_MS, Math.max(CONNECT_MS, downAfterMs)),
+    ...addresses,
+    auth: getClientCredentials(topology),
+    tls: getClientTlsFiles(topology),
+    timeouts: {
+      connect: CONNECT_TIMEOUT_MS,
+      answer: Math.min(MAX_REPLY_TIMEOUT_MS, Math.max(CONNECT_TIMEOUT_MS, downAfterMs)),
       failover: downAfterMs + PROMOTION_MS,
     },
   };
 }
 
 /** The standpoint that the topology alone gives, for a cluster that has just begun. */
-export function standpointOf(topology: Topology): Standpoint {
+export function getInitialClientAddresses(topology: Topology): ClientAddresses {
   const nodes = [...topology.redis.nodes, ...topology.sentinel.nodes];
-  const elsewhere = nodes.some(({ host, port, reach }) => host !== reach.host || port !== reach.port);
+  const needsNat = nodes.some(({ host, port, reach }) => host !== reach.host || port !== reach.port);
   return {
     sentinels: topology.sentinel.nodes.map(({ reach }) => reach),
     master: topology.redis.nodes[0].reach,
-    nat: elsewhere ? nodes.map(({ host, port, reach }) => ({ told: { host, port }, use: reach })) : [],
+    nat: needsNat ? nodes.map(({ host, port, reach }) => ({ told: { host, port }, use: reach })) : [],
   };
 }
 
-function loginOf(topology: Topology): Login | null {
+function getClientCredentials(topology: Topology): ClientCredentials | null {
   const { security, runtime } = topology;
   const { auth, password, application } = security;
   if (auth === "off" || password === null) return null;
   const username = auth === "acl" ? application.name : null;
   if (runtime === "kubernetes") {
-    const secret = usersSecret(topology);
+    const secret = getUsersSecretName(topology);
     const command = `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`;
     return { username, variable: PASSWORD_VARIABLE, from: `the Secret ${secret}`, command };
   }
   return {
     username,
     variable: password.from === "environment" ? password.name : PASSWORD_VARIABLE,
-    from: secretFile(password) ?? describeSource(password),
-    command: commandOf(password),
+    from: getSecretFilePath(password) ?? describeSecretSource(password),
+    command: buildPasswordCommand(password),
   };
 }
 
-function commandOf(password: SecretSource): string | null {
+function buildPasswordCommand(password: SecretSource): string | null {
   if (password.from === "environment") return null;
-  return password.from === "command" ? password.command : `cat ${shellWord(password.path)}`;
+  return password.from === "command" ? password.command : `cat ${shellQuoteIfNeeded(password.path)}`;
 }
 
-function tlsOf({ security: { tls } }: Topology): ClientCluster["tls"] {
+function getClientTlsFiles({ security: { tls } }: Topology): ClientConnectionConfig["tls"] {
   if (tls === null) return null;
   if (tls.secret !== undefined) return { ca: "ca.crt", client: null, secret: tls.secret.name };
-  const { ca, cert, key } = tlsFilesOf(tls, "client");
+  const { ca, cert, key } = getTlsFiles(tls, "client");
   return { ca, client: tls.clients === "required" ? { cert, key } : null };
 }

@@ -1,38 +1,43 @@
-import { authority } from "../../topology/names.ts";
-import { lines, needs, quoted, retriesFor } from "./code.ts";
-import type { ClientCluster } from "./cluster.ts";
+import { formatHostPort } from "../../topology/names.ts";
+import {
+  joinSnippetLines,
+  renderPrerequisiteComment,
+  toStringLiteral,
+  countRetriesForDuration,
+} from "./code.ts";
+import type { ClientConnectionConfig } from "./cluster.ts";
 
-export function goRedis(cluster: ClientCluster): string {
-  const { name, sentinels, patience, tls, nat, auth } = cluster;
-  const mapped = nat.length > 0;
-  return lines(
+export function renderGoRedisSnippet(cluster: ClientConnectionConfig): string {
+  const { name, sentinels, timeouts, tls, nat, auth } = cluster;
+  const hasNat = nat.length > 0;
+  return joinSnippetLines(
     "package main",
     "",
     "import (",
-    imports(cluster).map((each) => `\t${quoted(each)}`),
+    listImports(cluster).map((each) => `\t${toStringLiteral(each)}`),
     "",
     '\t"github.com/redis/go-redis/v9"',
     ")",
     "",
-    needs(cluster, "//"),
-    mapped ? translation(nat) : null,
-    tls === null ? null : tlsConfig(tls),
+    renderPrerequisiteComment(cluster, "//"),
+    hasNat ? renderNatMap(nat) : null,
+    tls === null ? null : renderTlsConfig(tls),
     "func options() *redis.FailoverOptions {",
     tls === null ? null : "\tencrypted := tlsConfig()",
-    mapped ? dialer(cluster) : null,
+    hasNat ? renderDialer(cluster) : null,
     "\treturn &redis.FailoverOptions{",
-    `\t\tMasterName:    ${quoted(name)},`,
-    `\t\tSentinelAddrs: []string{${sentinels.map((each) => quoted(authority(each))).join(", ")}},`,
+    `\t\tMasterName:    ${toStringLiteral(name)},`,
+    `\t\tSentinelAddrs: []string{${sentinels.map((each) => toStringLiteral(formatHostPort(each))).join(", ")}},`,
     "",
-    auth === null ? null : [...loginLines(auth), ""],
+    auth === null ? null : [...renderAuthOptions(auth), ""],
     tls === null ? null : ["\t\tTLSConfig: encrypted,", ""],
-    mapped ? ["\t\tDialer: dial,", ""] : null,
-    `\t\tDialTimeout:  ${duration(patience.connect)},`,
-    `\t\tReadTimeout:  ${duration(patience.answer)},`,
-    `\t\tWriteTimeout: ${duration(patience.answer)},`,
+    hasNat ? ["\t\tDialer: dial,", ""] : null,
+    `\t\tDialTimeout:  ${formatGoDuration(timeouts.connect)},`,
+    `\t\tReadTimeout:  ${formatGoDuration(timeouts.answer)},`,
+    `\t\tWriteTimeout: ${formatGoDuration(timeouts.answer)},`,
     "",
     "\t\t// Tries again for longer than a failover takes; a command may be executed twice.",
-    `\t\tMaxRetries:      ${retriesFor(patience.failover)},`,
+    `\t\tMaxRetries:      ${countRetriesForDuration(timeouts.failover)},`,
     "\t\tMinRetryBackoff: 100 * time.Millisecond,",
     "\t\tMaxRetryBackoff: time.Second,",
     "\t}",
@@ -51,7 +56,7 @@ export function goRedis(cluster: ClientCluster): string {
   );
 }
 
-function imports({ tls, nat, auth }: ClientCluster): string[] {
+function listImports({ tls, nat, auth }: ClientConnectionConfig): string[] {
   return [
     ...(nat.length === 0 ? [] : ["context"]),
     ...(tls === null ? [] : ["crypto/tls", "crypto/x509"]),
@@ -61,21 +66,24 @@ function imports({ tls, nat, auth }: ClientCluster): string[] {
   ];
 }
 
-function loginLines({ username, variable }: NonNullable<ClientCluster["auth"]>): string[] {
-  const password = `os.Getenv(${quoted(variable)})`;
+function renderAuthOptions({ username, variable }: NonNullable<ClientConnectionConfig["auth"]>): string[] {
+  const password = `os.Getenv(${toStringLiteral(variable)})`;
   return [
-    ...(username === null ? [] : [`\t\tUsername:         ${quoted(username)},`]),
+    ...(username === null ? [] : [`\t\tUsername:         ${toStringLiteral(username)},`]),
     `\t\tPassword:         ${password},`,
-    ...(username === null ? [] : [`\t\tSentinelUsername: ${quoted(username)},`]),
+    ...(username === null ? [] : [`\t\tSentinelUsername: ${toStringLiteral(username)},`]),
     `\t\tSentinelPassword: ${password},`,
   ];
 }
 
-function tlsConfig({ ca, client }: NonNullable<ClientCluster["tls"]>): string {
-  const pair = client === null ? "" : `tls.LoadX509KeyPair(${quoted(client.cert)}, ${quoted(client.key)})`;
-  return lines(
+function renderTlsConfig({ ca, client }: NonNullable<ClientConnectionConfig["tls"]>): string {
+  const loadKeyPair =
+    client === null
+      ? ""
+      : `tls.LoadX509KeyPair(${toStringLiteral(client.cert)}, ${toStringLiteral(client.key)})`;
+  return joinSnippetLines(
     "func tlsConfig() *tls.Config {",
-    `\tpem, err := os.ReadFile(${quoted(ca)})`,
+    `\tpem, err := os.ReadFile(${toStringLiteral(ca)})`,
     "\tif err != nil {",
     "\t\tpanic(err)",
     "\t}",
@@ -84,7 +92,7 @@ function tlsConfig({ ca, client }: NonNullable<ClientCluster["tls"]>): string {
     client === null
       ? "\treturn &tls.Config{RootCAs: authority}"
       : [
-          `\tpair, err := ${pair}`,
+          `\tpair, err := ${loadKeyPair}`,
           "\tif err != nil {",
           "\t\tpanic(err)",
           "\t}",
@@ -95,23 +103,25 @@ function tlsConfig({ ca, client }: NonNullable<ClientCluster["tls"]>): string {
   );
 }
 
-function translation(nat: ClientCluster["nat"]): string {
-  const keys = nat.map(({ told }) => `${quoted(authority(told))}:`);
+function renderNatMap(nat: ClientConnectionConfig["nat"]): string {
+  const keys = nat.map(({ told: advertised }) => `${toStringLiteral(formatHostPort(advertised))}:`);
   // As gofmt has it.
   const width = Math.max(...keys.map((key) => key.length));
-  return lines(
+  return joinSnippetLines(
     "// From the address that Sentinels tell to the one to use from here.",
     "var nat = map[string]string{",
-    nat.map(({ use }, at) => `\t${(keys[at] ?? "").padEnd(width)} ${quoted(authority(use))},`),
+    nat.map(
+      ({ use }, index) => `\t${(keys[index] ?? "").padEnd(width)} ${toStringLiteral(formatHostPort(use))},`,
+    ),
     "}",
     "",
   );
 }
 
 /** A dialer of one's own must encrypt by itself. */
-function dialer({ tls, patience }: ClientCluster): string {
-  return lines(
-    `\tplain := &net.Dialer{Timeout: ${duration(patience.connect)}}`,
+function renderDialer({ tls, timeouts }: ClientConnectionConfig): string {
+  return joinSnippetLines(
+    `\tplain := &net.Dialer{Timeout: ${formatGoDuration(timeouts.connect)}}`,
     tls === null ? null : "\tdialer := &tls.Dialer{NetDialer: plain, Config: encrypted}",
     "\tdial := func(ctx context.Context, network, told string) (net.Conn, error) {",
     "\t\tat, mapped := nat[told]",
@@ -123,6 +133,6 @@ function dialer({ tls, patience }: ClientCluster): string {
   );
 }
 
-function duration(ms: number): string {
+function formatGoDuration(ms: number): string {
   return ms % 1_000 === 0 ? `${ms / 1_000} * time.Second` : `${ms} * time.Millisecond`;
 }

@@ -1,27 +1,34 @@
-import { indented, lines, needs, present, quoted, toldKey } from "./code.ts";
-import type { Address, ClientCluster } from "./cluster.ts";
+import {
+  indentLines,
+  joinSnippetLines,
+  renderPrerequisiteComment,
+  flattenLines,
+  toStringLiteral,
+  formatNatMapKey,
+} from "./code.ts";
+import type { Address, ClientConnectionConfig } from "./cluster.ts";
 
-export function ioredis(cluster: ClientCluster): string {
-  const { name, sentinels, patience } = cluster;
-  return lines(
+export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
+  const { name, sentinels, timeouts } = cluster;
+  return joinSnippetLines(
     cluster.tls === null ? null : 'import { readFileSync } from "node:fs";',
     'import { Redis } from "ioredis";',
     "",
-    needs(cluster, "//"),
-    javascriptTls(cluster),
+    renderPrerequisiteComment(cluster, "//"),
+    renderTlsOptions(cluster),
     "const cluster = {",
-    `  name: ${quoted(name)},`,
-    `  sentinels: ${addresses(sentinels)},`,
-    loginLines(cluster),
-    loginLines(cluster, "sentinelUsername", "sentinelPassword"),
+    `  name: ${toStringLiteral(name)},`,
+    `  sentinels: ${renderAddressArray(sentinels)},`,
+    renderAuthOptions(cluster),
+    renderAuthOptions(cluster, "sentinelUsername", "sentinelPassword"),
     cluster.tls === null ? null : ["  tls,", "  sentinelTLS: tls,", "  enableTLSForSentinelMode: true,"],
-    natLines("natMap", cluster),
-    `  connectTimeout: ${patience.connect},`,
-    `  sentinelCommandTimeout: ${patience.connect},`,
+    renderNatProperty("natMap", cluster),
+    `  connectTimeout: ${timeouts.connect},`,
+    `  sentinelCommandTimeout: ${timeouts.connect},`,
     "  // A frozen master keeps its sockets open: whoever gets no answer for so long connects anew.",
-    `  socketTimeout: ${patience.answer},`,
+    `  socketTimeout: ${timeouts.answer},`,
     "  // How long a command may wait for its answer, a failover included.",
-    `  commandTimeout: ${patience.failover},`,
+    `  commandTimeout: ${timeouts.failover},`,
     "  retryStrategy: (times) => Math.min(times * 50, 1000),",
     "  // 2: the command is sent again to the new master.",
     '  reconnectOnError: (error) => (error.message.startsWith("READONLY") ? 2 : false),',
@@ -36,34 +43,34 @@ export function ioredis(cluster: ClientCluster): string {
   );
 }
 
-export function nodeRedis(cluster: ClientCluster): string {
-  const { name, sentinels, patience } = cluster;
-  return lines(
+export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string {
+  const { name, sentinels, timeouts } = cluster;
+  return joinSnippetLines(
     cluster.tls === null ? null : 'import { readFileSync } from "node:fs";',
     'import { createSentinel } from "redis";',
     "",
-    needs(cluster, "//"),
-    javascriptTls(cluster),
+    renderPrerequisiteComment(cluster, "//"),
+    renderTlsOptions(cluster),
     "// The same for nodes and Sentinels.",
     "const connection = {",
-    loginLines(cluster),
+    renderAuthOptions(cluster),
     "  socket: {",
-    `    connectTimeout: ${patience.connect},`,
+    `    connectTimeout: ${timeouts.connect},`,
     "    // A frozen server keeps its sockets open: what is silent for so long, pings included, is left.",
-    `    socketTimeout: ${patience.answer},`,
+    `    socketTimeout: ${timeouts.answer},`,
     "    reconnectStrategy: (retries) => Math.min(50 + retries * 50, 1000),",
     cluster.tls === null ? null : ["    tls: true,", "    ...tls,"],
     "  },",
-    `  pingInterval: ${patience.answer / 2},`,
+    `  pingInterval: ${timeouts.answer / 2},`,
     "};",
     "const cluster = {",
-    `  name: ${quoted(name)},`,
-    `  sentinelRootNodes: ${addresses(sentinels)},`,
-    natLines("nodeAddressMap", cluster),
+    `  name: ${toStringLiteral(name)},`,
+    `  sentinelRootNodes: ${renderAddressArray(sentinels)},`,
+    renderNatProperty("nodeAddressMap", cluster),
     "  nodeClientOptions: connection,",
     "  sentinelClientOptions: connection,",
     "  // It listens to a Sentinel, and asks as well so often.",
-    `  scanInterval: ${patience.failover},`,
+    `  scanInterval: ${timeouts.failover},`,
     "};",
     "",
     "const redis = createSentinel(cluster);",
@@ -77,38 +84,43 @@ export function nodeRedis(cluster: ClientCluster): string {
 }
 
 /** As an array of JavaScript, indented as a property of an object. */
-function addresses(all: readonly Address[]): string {
-  const each = all.map(({ host, port }) => `    { host: ${quoted(host)}, port: ${port} },`);
-  return ["[", ...each, "  ]"].join("\n");
+function renderAddressArray(addresses: readonly Address[]): string {
+  const items = addresses.map(({ host, port }) => `    { host: ${toStringLiteral(host)}, port: ${port} },`);
+  return ["[", ...items, "  ]"].join("\n");
 }
 
 /** `const tls = {…}`, for nodes and Sentinels. */
-function javascriptTls({ tls }: ClientCluster): string | null {
+function renderTlsOptions({ tls }: ClientConnectionConfig): string | null {
   if (tls === null) return null;
   const files = Object.entries({
     ca: tls.ca,
     ...(tls.client && { cert: tls.client.cert, key: tls.client.key }),
   });
-  return lines(
+  return joinSnippetLines(
     "const tls = {",
-    files.map(([what, path]) => `  ${what}: readFileSync(${quoted(path)}),`),
+    files.map(([option, path]) => `  ${option}: readFileSync(${toStringLiteral(path)}),`),
     "};",
   );
 }
 
 /** The property of that name: from what Sentinels tell to what is to be used. */
-function natLines(property: string, { nat }: ClientCluster): string | null {
+function renderNatProperty(property: string, { nat }: ClientConnectionConfig): string | null {
   if (nat.length === 0) return null;
-  const each = nat.map(
-    ({ told, use }) => `${quoted(toldKey(told))}: { host: ${quoted(use.host)}, port: ${use.port} },`,
+  const entries = nat.map(
+    ({ told: advertised, use }) =>
+      `${toStringLiteral(formatNatMapKey(advertised))}: { host: ${toStringLiteral(use.host)}, port: ${use.port} },`,
   );
-  return indented(lines(`${property}: {`, indented(each.join("\n"), "  "), "},"), "  ");
+  return indentLines(joinSnippetLines(`${property}: {`, indentLines(entries.join("\n"), "  "), "},"), "  ");
 }
 
-function loginLines({ auth }: ClientCluster, user = "username", password = "password"): string[] {
+function renderAuthOptions(
+  { auth }: ClientConnectionConfig,
+  userKey = "username",
+  passwordKey = "password",
+): string[] {
   if (auth === null) return [];
-  return present(
-    auth.username === null ? null : `  ${user}: ${quoted(auth.username)},`,
-    `  ${password}: process.env.${auth.variable},`,
+  return flattenLines(
+    auth.username === null ? null : `  ${userKey}: ${toStringLiteral(auth.username)},`,
+    `  ${passwordKey}: process.env.${auth.variable},`,
   );
 }

@@ -1,40 +1,40 @@
-import { lines, needs, quoted, toldKey } from "./code.ts";
-import type { Address, ClientCluster } from "./cluster.ts";
+import { joinSnippetLines, renderPrerequisiteComment, toStringLiteral, formatNatMapKey } from "./code.ts";
+import type { Address, ClientConnectionConfig } from "./cluster.ts";
 
-export function jedis(cluster: ClientCluster): string {
-  const { name, sentinels, patience, tls, nat } = cluster;
+export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
+  const { name, sentinels, timeouts, tls, nat } = cluster;
   const mapper =
     nat.length === 0 ? "" : ".hostAndPortMapper(told -> NAT.getOrDefault(told.toString(), told))";
-  return lines(
-    imports(cluster).map((what) => `import ${what};`),
+  return joinSnippetLines(
+    listImports(cluster).map((className) => `import ${className};`),
     "",
-    needs(cluster, "//"),
+    renderPrerequisiteComment(cluster, "//"),
     "public final class Redis {",
-    nat.length === 0 ? null : translation(nat),
+    nat.length === 0 ? null : renderNatMap(nat),
     "  /** The same for nodes and Sentinels. */",
     "  private static DefaultJedisClientConfig.Builder connection() {",
     tls === null ? null : TLS_PARAMETERS,
     "    return DefaultJedisClientConfig.builder()",
-    loginLines(cluster),
-    `        .connectionTimeoutMillis(${patience.connect})`,
-    `        .socketTimeoutMillis(${patience.answer});`,
+    renderAccessCalls(cluster),
+    `        .connectionTimeoutMillis(${timeouts.connect})`,
+    `        .socketTimeoutMillis(${timeouts.answer});`,
     "  }",
     "",
     "  public static final RedisSentinelClient REDIS = RedisSentinelClient.builder()",
-    `      .masterName(${quoted(name)})`,
+    `      .masterName(${toStringLiteral(name)})`,
     "      .sentinels(Set.of(",
-    `${sentinels.map((each) => `          ${hostAndPort(each)}`).join(",\n")}))`,
+    `${sentinels.map((each) => `          ${renderHostAndPort(each)}`).join(",\n")}))`,
     `      .clientConfig(connection()${mapper}.build())`,
     "      .sentinelClientConfig(connection().build())",
     "      .build();",
     "",
-    patiently(patience.failover),
-    tls === null ? null : ["", trusting(tls)],
+    renderRetryHelper(timeouts.failover),
+    tls === null ? null : ["", renderSslSocketFactory(tls)],
     "}",
   );
 }
 
-function imports({ tls, nat }: ClientCluster): string[] {
+function listImports({ tls, nat }: ClientConnectionConfig): string[] {
   const files = ["java.io.InputStream", "java.nio.file.Files", "java.nio.file.Path"];
   const keys = ["java.security.KeyStore", "java.security.cert.CertificateFactory"];
   const ssl = ["SSLContext", "SSLParameters", "SSLSocketFactory", "TrustManagerFactory"];
@@ -57,23 +57,24 @@ const TLS_PARAMETERS = [
   '    names.setEndpointIdentificationAlgorithm("HTTPS"); // certificates are compared with the address',
 ];
 
-function hostAndPort({ host, port }: Address): string {
-  return `new HostAndPort(${quoted(host)}, ${port})`;
+function renderHostAndPort({ host, port }: Address): string {
+  return `new HostAndPort(${toStringLiteral(host)}, ${port})`;
 }
 
-function loginLines({ auth, tls }: ClientCluster): string[] {
+function renderAccessCalls({ auth, tls }: ClientConnectionConfig): string[] {
   return [
-    ...(auth?.username == null ? [] : [`        .user(${quoted(auth.username)})`]),
-    ...(auth === null ? [] : [`        .password(System.getenv(${quoted(auth.variable)}))`]),
+    ...(auth?.username == null ? [] : [`        .user(${toStringLiteral(auth.username)})`]),
+    ...(auth === null ? [] : [`        .password(System.getenv(${toStringLiteral(auth.variable)}))`]),
     ...(tls === null
       ? []
       : ["        .ssl(true)", "        .sslSocketFactory(trusting())", "        .sslParameters(names)"]),
   ];
 }
 
-function translation(nat: ClientCluster["nat"]): string[] {
+function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
   const entries = nat.map(
-    ({ told, use }) => `      Map.entry(${quoted(toldKey(told))}, ${hostAndPort(use)})`,
+    ({ told: advertised, use }) =>
+      `      Map.entry(${toStringLiteral(formatNatMapKey(advertised))}, ${renderHostAndPort(use)})`,
   );
   return [
     "  /** From the address that Sentinels tell to the one to use from here. */",
@@ -84,7 +85,7 @@ function translation(nat: ClientCluster["nat"]): string[] {
 }
 
 /** Jedis itself does not try again. */
-function patiently(ms: number): string {
+function renderRetryHelper(ms: number): string {
   return `  /** patiently(() -> REDIS.set("order:1", "paid")): waits for a failover; may be executed twice. */
   public static <T> T patiently(Supplier<T> command) throws InterruptedException {
     long end = System.nanoTime() + ${ms} * 1_000_000L;
@@ -101,21 +102,21 @@ function patiently(ms: number): string {
   }`;
 }
 
-function trusting({ ca, client }: NonNullable<ClientCluster["tls"]>): string {
-  const own =
+function renderSslSocketFactory({ ca, client }: NonNullable<ClientConnectionConfig["tls"]>): string {
+  const clientCertHint =
     client === null
       ? ""
       : `
       // Nodes ask for a certificate: give init, in the place of null, a KeyManager of the PKCS#12 file
       // that openssl pkcs12 -export -in ${client.cert} -inkey ${client.key} makes.`;
   return `  private static SSLSocketFactory trusting() {
-    try (InputStream pem = Files.newInputStream(Path.of(${quoted(ca)}))) {
+    try (InputStream pem = Files.newInputStream(Path.of(${toStringLiteral(ca)}))) {
       KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
       trusted.load(null, null);
       trusted.setCertificateEntry("redis", CertificateFactory.getInstance("X.509").generateCertificate(pem));
       TrustManagerFactory trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
       trust.init(trusted);
-      SSLContext tls = SSLContext.getInstance("TLS");${own}
+      SSLContext tls = SSLContext.getInstance("TLS");${clientCertHint}
       tls.init(null, trust.getTrustManagers(), null);
       return tls.getSocketFactory();
     } catch (Exception error) {

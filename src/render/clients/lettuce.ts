@@ -1,27 +1,33 @@
-import { lines, needs, present, quoted, toldKey } from "./code.ts";
-import type { ClientCluster, Login } from "./cluster.ts";
+import {
+  joinSnippetLines,
+  renderPrerequisiteComment,
+  flattenLines,
+  toStringLiteral,
+  formatNatMapKey,
+} from "./code.ts";
+import type { ClientConnectionConfig, ClientCredentials } from "./cluster.ts";
 
-export function lettuce(cluster: ClientCluster): string {
-  const { name, sentinels, patience, tls, nat } = cluster;
-  const mapped = nat.length > 0;
-  return lines(
-    imports(cluster).map((what) => `import ${what};`),
+export function renderLettuceSnippet(cluster: ClientConnectionConfig): string {
+  const { name, sentinels, timeouts, tls, nat } = cluster;
+  const hasNat = nat.length > 0;
+  return joinSnippetLines(
+    listImports(cluster).map((className) => `import ${className};`),
     "",
-    needs(cluster, "//"),
+    renderPrerequisiteComment(cluster, "//"),
     "public final class Redis {",
-    mapped ? translation(nat) : null,
-    `  private static final RedisClient CLIENT = RedisClient.create(${mapped ? "RESOURCES" : ""});`,
+    hasNat ? renderNatMap(nat) : null,
+    `  private static final RedisClient CLIENT = RedisClient.create(${hasNat ? "RESOURCES" : ""});`,
     "",
     "  static {",
     "    SocketOptions socket = SocketOptions.builder()",
-    `        .connectTimeout(Duration.ofMillis(${patience.connect}))`,
+    `        .connectTimeout(Duration.ofMillis(${timeouts.connect}))`,
     "        .keepAlive(true)",
     "        .build();",
     "    CLIENT.setOptions(ClientOptions.builder()",
     "        .socketOptions(socket)",
     "        // How long a command may wait for its answer, a failover included.",
-    `        .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(${patience.failover})))`,
-    tls === null ? null : sslOptions(tls),
+    `        .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(${timeouts.failover})))`,
+    tls === null ? null : renderSslOptions(tls),
     "        .build());",
     "  }",
     "",
@@ -29,15 +35,15 @@ export function lettuce(cluster: ClientCluster): string {
     "    return RedisURI.builder()",
     "        .withHost(host)",
     "        .withPort(port)",
-    login(cluster).map((each) => `        ${each}`),
+    renderAccessCalls(cluster).map((each) => `        ${each}`),
     "        .build();",
     "  }",
     "",
     "  private static StatefulRedisMasterReplicaConnection<String, String> connect(ReadFrom whom) {",
     "    RedisURI cluster = RedisURI.builder()",
-    `        .withSentinelMasterId(${quoted(name)})`,
-    sentinels.map(({ host, port }) => `        .withSentinel(sentinel(${quoted(host)}, ${port}))`),
-    login(cluster).map((each) => `        ${each}`),
+    `        .withSentinelMasterId(${toStringLiteral(name)})`,
+    sentinels.map(({ host, port }) => `        .withSentinel(sentinel(${toStringLiteral(host)}, ${port}))`),
+    renderAccessCalls(cluster).map((each) => `        ${each}`),
     "        .build();",
     "    StatefulRedisMasterReplicaConnection<String, String> connection =",
     "        MasterReplica.connect(CLIENT, StringCodec.UTF8, cluster);",
@@ -54,13 +60,13 @@ export function lettuce(cluster: ClientCluster): string {
   );
 }
 
-function imports({ tls, nat }: ClientCluster): string[] {
-  const mapped = nat.length > 0;
+function listImports({ tls, nat }: ClientConnectionConfig): string[] {
+  const hasNat = nat.length > 0;
   const resources = ["ClientResources", "DnsResolver", "MappingSocketAddressResolver"];
-  return present(
+  return flattenLines(
     tls === null ? null : "java.io.File",
     "java.time.Duration",
-    mapped ? "java.util.Map" : null,
+    hasNat ? "java.util.Map" : null,
     "io.lettuce.core.ClientOptions",
     "io.lettuce.core.ReadFrom",
     "io.lettuce.core.RedisClient",
@@ -69,46 +75,46 @@ function imports({ tls, nat }: ClientCluster): string[] {
     tls === null ? null : "io.lettuce.core.SslOptions",
     "io.lettuce.core.TimeoutOptions",
     "io.lettuce.core.codec.StringCodec",
-    mapped ? "io.lettuce.core.internal.HostAndPort" : null,
+    hasNat ? "io.lettuce.core.internal.HostAndPort" : null,
     "io.lettuce.core.masterreplica.MasterReplica",
     "io.lettuce.core.masterreplica.StatefulRedisMasterReplicaConnection",
-    mapped ? resources.map((each) => `io.lettuce.core.resource.${each}`) : null,
+    hasNat ? resources.map((each) => `io.lettuce.core.resource.${each}`) : null,
   );
 }
 
 /** Calls on a builder of a URI: the same for nodes and Sentinels. */
-function login({ auth, tls }: ClientCluster): string[] {
-  return present(auth === null ? null : authentication(auth), tls === null ? null : ".withSsl(true)");
+function renderAccessCalls({ auth, tls }: ClientConnectionConfig): string[] {
+  return flattenLines(auth === null ? null : renderAuthCall(auth), tls === null ? null : ".withSsl(true)");
 }
 
-function authentication({ username, variable }: Login): string {
-  const password = `(CharSequence) System.getenv(${quoted(variable)})`;
+function renderAuthCall({ username, variable }: ClientCredentials): string {
+  const password = `(CharSequence) System.getenv(${toStringLiteral(variable)})`;
   return username === null
     ? `.withPassword(${password})`
-    : `.withAuthentication(${quoted(username)}, ${password})`;
+    : `.withAuthentication(${toStringLiteral(username)}, ${password})`;
 }
 
-function sslOptions({ ca, client }: NonNullable<ClientCluster["tls"]>): string[] {
+function renderSslOptions({ ca, client }: NonNullable<ClientConnectionConfig["tls"]>): string[] {
   return [
     "        .sslOptions(SslOptions.builder()",
     "            .jdkSslProvider()",
-    `            .trustManager(new File(${quoted(ca)}))`,
+    `            .trustManager(new File(${toStringLiteral(ca)}))`,
     ...(client === null
       ? []
       : [
           "            .keyManager(",
-          `                new File(${quoted(client.cert)}),`,
-          `                new File(${quoted(client.key)}),`,
+          `                new File(${toStringLiteral(client.cert)}),`,
+          `                new File(${toStringLiteral(client.key)}),`,
           "                null)",
         ]),
     "            .build())",
   ];
 }
 
-function translation(nat: ClientCluster["nat"]): string[] {
+function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
   const entries = nat.map(
-    ({ told, use }) =>
-      `      Map.entry(${quoted(toldKey(told))}, HostAndPort.of(${quoted(use.host)}, ${use.port}))`,
+    ({ told: advertised, use }) =>
+      `      Map.entry(${toStringLiteral(formatNatMapKey(advertised))}, HostAndPort.of(${toStringLiteral(use.host)}, ${use.port}))`,
   );
   return [
     "  /** From the address that Sentinels tell to the one to use from here. */",

@@ -1,34 +1,41 @@
-import { indented, lines, needs, quoted, retriesFor, seconds } from "./code.ts";
-import type { Address, ClientCluster } from "./cluster.ts";
+import {
+  indentLines,
+  joinSnippetLines,
+  renderPrerequisiteComment,
+  toStringLiteral,
+  countRetriesForDuration,
+  formatAsSeconds,
+} from "./code.ts";
+import type { Address, ClientConnectionConfig } from "./cluster.ts";
 
-export function redisPy(cluster: ClientCluster): string {
-  const { name, sentinels, patience, nat } = cluster;
-  const mapped = nat.length > 0;
-  return lines(
+export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
+  const { name, sentinels, timeouts, nat } = cluster;
+  const hasNat = nat.length > 0;
+  return joinSnippetLines(
     cluster.auth === null ? null : ["import os", ""],
     "from redis.backoff import ExponentialBackoff",
     "from redis.retry import Retry",
     "from redis.sentinel import Sentinel",
     "",
-    needs(cluster, "#"),
+    renderPrerequisiteComment(cluster, "#"),
     "# The same for nodes and Sentinels.",
     "connection = {",
-    `    "socket_connect_timeout": ${seconds(patience.connect)},`,
-    `    "socket_timeout": ${seconds(patience.answer)},`,
-    loginLines(cluster),
+    `    "socket_connect_timeout": ${formatAsSeconds(timeouts.connect)},`,
+    `    "socket_timeout": ${formatAsSeconds(timeouts.answer)},`,
+    renderAccessOptions(cluster),
     "}",
-    mapped ? translation(nat) : null,
-    `sentinel = ${mapped ? "Translated" : "Sentinel"}(`,
-    `    [${sentinels.map(pair).join(", ")}],`,
+    hasNat ? renderNatSubclass(nat) : null,
+    `sentinel = ${hasNat ? "Translated" : "Sentinel"}(`,
+    `    [${sentinels.map(renderAddressTuple).join(", ")}],`,
     "    sentinel_kwargs=connection,",
     "    **connection,",
     ")",
-    `master = sentinel.master_for(${quoted(name)})`,
+    `master = sentinel.master_for(${toStringLiteral(name)})`,
     "# For reading alone, and what it reads may be old.",
-    `replica = sentinel.slave_for(${quoted(name)})`,
+    `replica = sentinel.slave_for(${toStringLiteral(name)})`,
     "",
-    `# Tries again for some ${seconds(patience.failover)} s: longer than a failover takes.`,
-    `failover = Retry(ExponentialBackoff(cap=1, base=0.05), ${retriesFor(patience.failover)})`,
+    `# Tries again for some ${formatAsSeconds(timeouts.failover)} s: longer than a failover takes.`,
+    `failover = Retry(ExponentialBackoff(cap=1, base=0.05), ${countRetriesForDuration(timeouts.failover)})`,
     "",
     "",
     "def patiently(command):",
@@ -37,28 +44,36 @@ export function redisPy(cluster: ClientCluster): string {
   );
 }
 
-function pair({ host, port }: Address): string {
-  return `(${quoted(host)}, ${port})`;
+function renderAddressTuple({ host, port }: Address): string {
+  return `(${toStringLiteral(host)}, ${port})`;
 }
 
-function loginLines({ auth, tls }: ClientCluster): string[] {
+function renderAccessOptions({ auth, tls }: ClientConnectionConfig): string[] {
   return [
-    ...(auth?.username == null ? [] : [`    "username": ${quoted(auth.username)},`]),
-    ...(auth === null ? [] : [`    "password": os.environ[${quoted(auth.variable)}],`]),
-    ...(tls === null ? [] : ['    "ssl": True,', `    "ssl_ca_certs": ${quoted(tls.ca)},`]),
+    ...(auth?.username == null ? [] : [`    "username": ${toStringLiteral(auth.username)},`]),
+    ...(auth === null ? [] : [`    "password": os.environ[${toStringLiteral(auth.variable)}],`]),
+    ...(tls === null ? [] : ['    "ssl": True,', `    "ssl_ca_certs": ${toStringLiteral(tls.ca)},`]),
     ...(tls?.client == null
       ? []
-      : [`    "ssl_certfile": ${quoted(tls.client.cert)},`, `    "ssl_keyfile": ${quoted(tls.client.key)},`]),
+      : [
+          `    "ssl_certfile": ${toStringLiteral(tls.client.cert)},`,
+          `    "ssl_keyfile": ${toStringLiteral(tls.client.key)},`,
+        ]),
   ];
 }
 
 /** redis-py has no map of its own. */
-function translation(nat: ClientCluster["nat"]): string {
-  return lines(
+function renderNatSubclass(nat: ClientConnectionConfig["nat"]): string {
+  return joinSnippetLines(
     "",
     "# From the address that Sentinels tell to the one to use from here.",
     "NAT = {",
-    indented(nat.map(({ told, use }) => `${pair(told)}: ${pair(use)},`).join("\n"), "    "),
+    indentLines(
+      nat
+        .map(({ told: advertised, use }) => `${renderAddressTuple(advertised)}: ${renderAddressTuple(use)},`)
+        .join("\n"),
+      "    ",
+    ),
     "}",
     "",
     "",

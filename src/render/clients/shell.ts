@@ -1,15 +1,15 @@
-import { lines, needs, seconds } from "./code.ts";
-import type { ClientCluster } from "./cluster.ts";
+import { joinSnippetLines, renderPrerequisiteComment, formatAsSeconds } from "./code.ts";
+import type { ClientConnectionConfig } from "./cluster.ts";
 import { shellQuote } from "../shell-word.ts";
-import { authority } from "../../topology/names.ts";
+import { formatHostPort } from "../../topology/names.ts";
 
-export function redisCli(cluster: ClientCluster): string {
-  const { name, sentinels, nat, patience, auth } = cluster;
-  const told = nat.length === 0 ? 'echo "$1 $2"' : 'translated "$1" "$2"';
-  return lines(
-    needs(cluster, "#"),
+export function renderRedisCliSnippet(cluster: ClientConnectionConfig): string {
+  const { name, sentinels, nat, timeouts, auth } = cluster;
+  const printAddress = nat.length === 0 ? 'echo "$1 $2"' : 'translated "$1" "$2"';
+  return joinSnippetLines(
+    renderPrerequisiteComment(cluster, "#"),
     auth === null ? null : `export REDISCLI_AUTH="$${auth.variable}"`,
-    `cli() { timeout ${seconds(patience.answer)} redis-cli ${[...ways(cluster), '"$@"'].join(" ")}; }`,
+    `cli() { timeout ${formatAsSeconds(timeouts.answer)} redis-cli ${[...listAccessArgs(cluster), '"$@"'].join(" ")}; }`,
     "",
     "# HOST PORT of the master, as the first Sentinel that answers has it.",
     "master_address() {",
@@ -19,16 +19,16 @@ export function redisCli(cluster: ClientCluster): string {
     auth === null
       ? null
       : '    case "$*" in *WRONGPASS*|*NOAUTH*) echo "the Sentinels refuse the password"; return 2 ;; esac',
-    `    [ $# -ne 2 ] || { ${told}; return 0; }`,
+    `    [ $# -ne 2 ] || { ${printAddress}; return 0; }`,
     "  done",
     "  return 1",
     "}",
-    nat.length === 0 ? null : translation(nat),
+    nat.length === 0 ? null : renderNatFunction(nat),
     "",
     "# redis SET order:1 paid: on the master; waits for a failover, and may be executed twice. What takes longer than the",
     "# timeout above (BLPOP) is not for it.",
     "redis() {",
-    `  end=$(($(date +%s) + ${Math.ceil(patience.failover / 1_000)}))`,
+    `  end=$(($(date +%s) + ${Math.ceil(timeouts.failover / 1_000)}))`,
     "  while :; do",
     "    said=",
     "    at=$(master_address) && found=0 || found=$?",
@@ -46,29 +46,31 @@ export function redisCli(cluster: ClientCluster): string {
   );
 }
 
-function ways({ auth, tls }: ClientCluster): string[] {
+function listAccessArgs({ auth, tls }: ClientConnectionConfig): string[] {
   return [
     ...(auth === null ? [] : ["--no-auth-warning"]),
-    ...(auth?.username == null ? [] : ["--user", quoted(auth.username)]),
-    ...(tls === null ? [] : ["--tls", "--cacert", quoted(tls.ca)]),
-    ...(tls?.client == null ? [] : ["--cert", quoted(tls.client.cert), "--key", quoted(tls.client.key)]),
+    ...(auth?.username == null ? [] : ["--user", quoteIfNeeded(auth.username)]),
+    ...(tls === null ? [] : ["--tls", "--cacert", quoteIfNeeded(tls.ca)]),
+    ...(tls?.client == null
+      ? []
+      : ["--cert", quoteIfNeeded(tls.client.cert), "--key", quoteIfNeeded(tls.client.key)]),
   ];
 }
 
 /** As a POSIX shell takes it; plain where that is the same. */
-function quoted(text: string): string {
+function quoteIfNeeded(text: string): string {
   return /^[\w./:@-]+$/.test(text) ? text : shellQuote(text);
 }
 
-function translation(nat: ClientCluster["nat"]): string {
-  return lines(
+function renderNatFunction(nat: ClientConnectionConfig["nat"]): string {
+  return joinSnippetLines(
     "",
     "# From the address that Sentinels tell to the one to use from here.",
     "translated() {",
     '  case "$1 $2" in',
     nat.map(
-      ({ told, use }) =>
-        `    ${quoted(`${told.host} ${told.port}`)}) echo ${quoted(`${use.host} ${use.port}`)} ;;`,
+      ({ told: advertised, use }) =>
+        `    ${quoteIfNeeded(`${advertised.host} ${advertised.port}`)}) echo ${quoteIfNeeded(`${use.host} ${use.port}`)} ;;`,
     ),
     '    *) echo "$1 $2" ;;',
     "  esac",
@@ -77,22 +79,22 @@ function translation(nat: ClientCluster["nat"]): string {
 }
 
 /** Lines of an environment file or a shell. */
-export function url(cluster: ClientCluster): string {
+export function renderUrlSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, master, auth, tls } = cluster;
-  const plus = tls === null ? "" : "s";
-  const login = auth === null ? "" : `${auth.username ?? ""}:\${${auth.variable}}@`;
-  return lines(
-    needs(cluster, "#"),
+  const tlsSuffix = tls === null ? "" : "s";
+  const credentials = auth === null ? "" : `${auth.username ?? ""}:\${${auth.variable}}@`;
+  return joinSnippetLines(
+    renderPrerequisiteComment(cluster, "#"),
     auth === null
       ? null
       : "# A password with other characters than letters and digits must be percent-encoded here.",
     "# For clients that know Sentinels by a URL, such as Lettuce.",
-    `REDIS_SENTINEL_URL="redis${plus}-sentinel://${login}${sentinels.map(authority).join(",")}/0#${name}"`,
+    `REDIS_SENTINEL_URL="redis${tlsSuffix}-sentinel://${credentials}${sentinels.map(formatHostPort).join(",")}/0#${name}"`,
     ...(master === null
       ? ["# No REDIS_URL: the Sentinels name no master now."]
       : [
           "# The master of this moment, for what runs once. It moves: no application may keep this address.",
-          `REDIS_URL="redis${plus}://${login}${authority(master)}/0"`,
+          `REDIS_URL="redis${tlsSuffix}://${credentials}${formatHostPort(master)}/0"`,
         ]),
   );
 }

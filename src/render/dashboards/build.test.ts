@@ -1,11 +1,11 @@
 import { parser } from "@prometheus-io/lezer-promql";
 import { describe, expect, it } from "vitest";
 import { loadTopology } from "../../topology/load.ts";
-import { alertRules } from "../alert-rules.ts";
-import { recordingRules } from "../recording-rules.ts";
-import { dashboards } from "./build.ts";
+import { buildAlertRules } from "../alert-rules.ts";
+import { buildRecordingRules } from "../recording-rules.ts";
+import { renderDashboards } from "./build.ts";
 
-interface Built {
+interface DashboardJson {
   uid: string;
   title: string;
   panels: {
@@ -20,11 +20,13 @@ interface Built {
   links: Record<string, unknown>[];
 }
 
-const BUILT = dashboards().map(({ file, json }) => [file, JSON.parse(json) as Built] as const);
+const RENDERED_DASHBOARDS = renderDashboards().map(
+  ({ file, json }) => [file, JSON.parse(json) as DashboardJson] as const,
+);
 
 describe("the dashboards", () => {
   it("keep their names: links and bookmarks are made of them", () => {
-    expect(BUILT.map(([file, { uid, title }]) => [uid, title, file])).toEqual([
+    expect(RENDERED_DASHBOARDS.map(([file, { uid, title }]) => [uid, title, file])).toEqual([
       ["vedette-overview", "Redis Cluster Monitoring", "redis-cluster.json"],
       ["vedette-node", "Redis Node", "redis-node.json"],
       ["vedette-sentinels", "Redis Sentinels", "redis-sentinels.json"],
@@ -32,16 +34,17 @@ describe("the dashboards", () => {
   });
 
   it("are the same each time, for people who compare versions", () => {
-    expect(dashboards()).toEqual(dashboards());
-    for (const { json } of dashboards()) expect(json).toBe(`${JSON.stringify(JSON.parse(json), null, 2)}\n`);
+    expect(renderDashboards()).toEqual(renderDashboards());
+    for (const { json } of renderDashboards())
+      expect(json).toBe(`${JSON.stringify(JSON.parse(json), null, 2)}\n`);
   });
 });
 
-describe.each(BUILT)("%s", (_, board) => {
+describe.each(RENDERED_DASHBOARDS)("%s", (_, dashboard) => {
   it("has panels of different names and numbers that do not overlap", () => {
     for (const key of ["title", "id"] as const)
-      expect(new Set(board.panels.map((panel) => panel[key])).size).toBe(board.panels.length);
-    const cells = board.panels.flatMap(({ gridPos: { x, y, w, h } }) => {
+      expect(new Set(dashboard.panels.map((panel) => panel[key])).size).toBe(dashboard.panels.length);
+    const cells = dashboard.panels.flatMap(({ gridPos: { x, y, w, h } }) => {
       expect(x + w).toBeLessThanOrEqual(24);
       return Array.from({ length: w * h }, (_, i) => `${x + (i % w)},${y + Math.floor(i / w)}`);
     });
@@ -49,15 +52,15 @@ describe.each(BUILT)("%s", (_, board) => {
   });
 
   it("tells the queries of a panel apart, and shows the present as the present", () => {
-    for (const { type, targets = [] } of board.panels) {
+    for (const { type, targets = [] } of dashboard.panels) {
       expect(new Set(targets.map(({ refId }) => refId)).size).toBe(targets.length);
-      const now = ["stat", "gauge", "table"].includes(type);
-      for (const { instant } of targets) expect([type, instant]).toEqual([type, now]);
+      const isInstantPanel = ["stat", "gauge", "table"].includes(type);
+      for (const { instant } of targets) expect([type, instant]).toEqual([type, isInstantPanel]);
     }
   });
 
   it("shows every move of the master", () => {
-    expect(board.annotations.list).toMatchObject([
+    expect(dashboard.annotations.list).toMatchObject([
       {
         enable: true,
         expr: 'vedette_last_move_timestamp_seconds{cluster="$cluster"} * 1000',
@@ -70,11 +73,11 @@ describe.each(BUILT)("%s", (_, board) => {
   });
 
   it("leads to the others in plain sight, and looks at the last hour", () => {
-    expect(board.links).toMatchObject([
+    expect(dashboard.links).toMatchObject([
       { type: "dashboards", tags: ["vedette"], includeVars: true, keepTime: true },
     ]);
-    expect(board.links[0]).not.toHaveProperty("placement");
-    expect(board).toMatchObject({
+    expect(dashboard.links[0]).not.toHaveProperty("placement");
+    expect(dashboard).toMatchObject({
       tags: ["redis", "vedette"],
       refresh: "15s",
       time: { from: "now-1h", to: "now" },
@@ -85,7 +88,7 @@ describe.each(BUILT)("%s", (_, board) => {
 
 describe("the variables", () => {
   it("choose a source, a cluster, and one node or several Sentinels", () => {
-    const [overview, node, sentinels] = BUILT.map(([, { templating }]) => templating.list);
+    const [overview, node, sentinels] = RENDERED_DASHBOARDS.map(([, { templating }]) => templating.list);
     expect(overview?.map(({ name, query }) => [name, query])).toEqual([
       ["datasource", "prometheus"],
       ["cluster", "label_values(redis_up, cluster)"],
@@ -109,7 +112,7 @@ describe("every rule", () => {
   const { topology } = loadTopology(null, "/srv/app");
   const { monitoring } = topology;
   if (monitoring === null) throw new Error("monitoring is on by default");
-  const rules = [...alertRules(topology, monitoring), ...recordingRules(monitoring)];
+  const rules = [...buildAlertRules(topology, monitoring), ...buildRecordingRules(monitoring)];
 
   it("asks what can be asked", () => {
     for (const { expr } of rules) {

@@ -31,51 +31,55 @@ import { PanelBuilder as StatBuilder } from "@grafana/grafana-foundation-sdk/sta
 import { PanelBuilder as StatesBuilder } from "@grafana/grafana-foundation-sdk/statetimeline";
 import { PanelBuilder as TableBuilder } from "@grafana/grafana-foundation-sdk/table";
 import { PanelBuilder as SeriesBuilder } from "@grafana/grafana-foundation-sdk/timeseries";
-import type { Mapping, Panel, PanelKind, Query, Threshold } from "./panel.ts";
+import type { PanelValueMapping, PanelDefinition, PanelKind, PanelQuery, PanelThreshold } from "./panel.ts";
 
-export const SOURCE: DataSourceRef = { type: "prometheus", uid: "${datasource}" };
+export const PROMETHEUS_DATA_SOURCE: DataSourceRef = { type: "prometheus", uid: "${datasource}" };
 
 /** The methods that the builders of all kinds have in common; the SDK has no type for it. */
-interface Common {
+interface CommonPanelBuilder {
   build(): GrafanaPanel;
   id(id: number): this;
   title(text: string): this;
   description(text: string): this;
   unit(unit: string): this;
   datasource(source: DataSourceRef): this;
-  gridPos(place: GridPos): this;
+  gridPos(position: GridPos): this;
   mappings(mappings: ValueMapping[]): this;
   thresholds(thresholds: ThresholdsConfigBuilder): this;
   noValue(text: string): this;
   withTarget(target: DataqueryBuilder): this;
 }
 
-const BUILDERS: Record<PanelKind, (panel: Panel) => Common> = {
-  stat: statOf,
-  gauge: gaugeOf,
-  timeseries: seriesOf,
-  stateTimeline: statesOf,
-  table: tableOf,
+const BUILDERS: Record<PanelKind, (panel: PanelDefinition) => CommonPanelBuilder> = {
+  stat: createStatBuilder,
+  gauge: createGaugeBuilder,
+  timeseries: createTimeSeriesBuilder,
+  stateTimeline: createStateTimelineBuilder,
+  table: createTableBuilder,
 };
 
-export function panelOf(panel: Panel, id: number, place: GridPos): Pick<Common, "build"> {
+export function createPanelBuilder(
+  panel: PanelDefinition,
+  id: number,
+  position: GridPos,
+): Pick<CommonPanelBuilder, "build"> {
   const builder = BUILDERS[panel.kind](panel)
     .id(id)
     .title(panel.title)
     .description(panel.description)
     .unit(panel.unit)
-    .datasource(SOURCE)
-    .gridPos(place)
-    .thresholds(thresholdsOf(panel.thresholds ?? [[null, "green"]]));
-  if (panel.mapping !== undefined) builder.mappings(mappingsOf(panel.mapping));
-  if (panel.idle !== undefined) builder.noValue(panel.idle);
-  panel.queries.forEach((query, i) => builder.withTarget(targetOf(query, i, panel.kind)));
+    .datasource(PROMETHEUS_DATA_SOURCE)
+    .gridPos(position)
+    .thresholds(toThresholdsConfig(panel.thresholds ?? [[null, "green"]]));
+  if (panel.mapping !== undefined) builder.mappings(toValueMappings(panel.mapping));
+  if (panel.noDataText !== undefined) builder.noValue(panel.noDataText);
+  panel.queries.forEach((query, i) => builder.withTarget(createQueryTarget(query, i, panel.kind)));
   return builder;
 }
 
-function targetOf({ expr, legend }: Query, i: number, kind: PanelKind): DataqueryBuilder {
+function createQueryTarget({ expr, legend }: PanelQuery, i: number, kind: PanelKind): DataqueryBuilder {
   const target = new DataqueryBuilder()
-    .datasource(SOURCE)
+    .datasource(PROMETHEUS_DATA_SOURCE)
     .refId(String.fromCodePoint(65 + i))
     .expr(expr);
   if (legend !== undefined) target.legendFormat(legend);
@@ -90,20 +94,23 @@ const TEXT_MODES = {
   value_and_name: BigValueTextMode.ValueAndName,
 } as const;
 
-function statOf({ show = "value" }: Panel): Common {
+function createStatBuilder({ textMode = "value" }: PanelDefinition): CommonPanelBuilder {
   return new StatBuilder()
-    .reduceOptions(lastValue())
-    .textMode(TEXT_MODES[show])
+    .reduceOptions(createLastValueReducer())
+    .textMode(TEXT_MODES[textMode])
     .colorMode(BigValueColorMode.Value)
     .graphMode(BigValueGraphMode.None);
 }
 
-function gaugeOf({ max }: Panel): Common {
-  const builder = new GaugeBuilder().reduceOptions(lastValue()).min(0).showThresholdMarkers(true);
+function createGaugeBuilder({ max }: PanelDefinition): CommonPanelBuilder {
+  const builder = new GaugeBuilder()
+    .reduceOptions(createLastValueReducer())
+    .min(0)
+    .showThresholdMarkers(true);
   return max === undefined ? builder : builder.max(max);
 }
 
-function seriesOf({ max }: Panel): Common {
+function createTimeSeriesBuilder({ max }: PanelDefinition): CommonPanelBuilder {
   const builder = new SeriesBuilder()
     .drawStyle(GraphDrawStyle.Line)
     .lineWidth(1)
@@ -111,24 +118,24 @@ function seriesOf({ max }: Panel): Common {
     .showPoints(VisibilityMode.Never)
     .axisSoftMin(0)
     .colorScheme(new FieldColorBuilder().mode(FieldColorModeId.PaletteClassicByName))
-    .legend(legendBelow())
+    .legend(createBottomLegend())
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Multi).sort(SortOrder.Descending));
   return max === undefined ? builder : builder.axisSoftMax(max);
 }
 
-function statesOf(): Common {
+function createStateTimelineBuilder(): CommonPanelBuilder {
   return new StatesBuilder()
     .mergeValues(true)
     .showValue(VisibilityMode.Auto)
     .alignValue(TimelineValueAlignment.Left)
     .rowHeight(0.8)
     .fillOpacity(80)
-    .legend(legendBelow())
+    .legend(createBottomLegend())
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Single));
 }
 
 /** Only the columns that tell something: every series has a time, a value and labels of the scrape as well. */
-function tableOf({ columns = {} }: Panel): Common {
+function createTableBuilder({ columns = {} }: PanelDefinition): CommonPanelBuilder {
   const names = Object.keys(columns);
   const indexByName = Object.fromEntries(names.map((name, i) => [name, i]));
   return new TableBuilder()
@@ -138,23 +145,23 @@ function tableOf({ columns = {} }: Panel): Common {
       options: { excludeByName: {}, indexByName, renameByName: columns },
     })
     .overrideByName("severity", [
-      { id: "mappings", value: mappingsOf(SEVERITIES) },
+      { id: "mappings", value: toValueMappings(SEVERITIES) },
       { id: "custom.cellOptions", value: { type: TableCellDisplayMode.ColorText } },
     ]);
 }
 
-const SEVERITIES: Mapping = {
+const SEVERITIES: PanelValueMapping = {
   critical: { text: "critical", color: "red" },
   error: { text: "error", color: "red" },
   warning: { text: "warning", color: "orange" },
   info: { text: "info", color: "blue" },
 };
 
-function lastValue(): ReduceDataOptionsBuilder {
+function createLastValueReducer(): ReduceDataOptionsBuilder {
   return new ReduceDataOptionsBuilder().calcs(["lastNotNull"]).values(false);
 }
 
-function legendBelow(): VizLegendOptionsBuilder {
+function createBottomLegend(): VizLegendOptionsBuilder {
   return new VizLegendOptionsBuilder()
     .showLegend(true)
     .displayMode(LegendDisplayMode.List)
@@ -162,12 +169,12 @@ function legendBelow(): VizLegendOptionsBuilder {
     .calcs([]);
 }
 
-function mappingsOf(mapping: Mapping): ValueMapping[] {
+function toValueMappings(mapping: PanelValueMapping): ValueMapping[] {
   const options = Object.entries(mapping).map(([value, result], index) => [value, { ...result, index }]);
   return [{ type: MappingType.ValueToText, options: Object.fromEntries(options) }];
 }
 
-function thresholdsOf(steps: readonly Threshold[]): ThresholdsConfigBuilder {
+function toThresholdsConfig(steps: readonly PanelThreshold[]): ThresholdsConfigBuilder {
   return new ThresholdsConfigBuilder()
     .mode(ThresholdsMode.Absolute)
     .steps(steps.map(([value, color]) => ({ value, color })));

@@ -1,14 +1,14 @@
 import { parser } from "@prometheus-io/lezer-promql";
 import { describe, expect, it } from "vitest";
-import { BOARDS, filledIn } from "./catalog.ts";
+import { DASHBOARD_DEFINITIONS, substituteDashboardVariables } from "./catalog.ts";
 
 const VALUES = { cluster: "shop", node: "redis-master", interval: "1m" };
-const PANELS = BOARDS.flatMap(({ title, panels }) =>
+const PANELS = DASHBOARD_DEFINITIONS.flatMap(({ title, panels }) =>
   panels.map((panel) => [title, panel.title, panel] as const),
 );
 
 /** Whether Prometheus' own grammar finds an error in it. */
-function isBroken(expr: string): boolean {
+function hasSyntaxError(expr: string): boolean {
   let broken = false;
   parser.parse(expr).iterate({
     enter: ({ type }) => {
@@ -23,7 +23,8 @@ describe.each(PANELS)("%s, %s", (_, __, panel) => {
 
   it("asks what can be asked", () => {
     expect(exprs.length).toBeGreaterThan(0);
-    for (const expr of exprs) expect([expr, isBroken(filledIn(expr, VALUES))]).toEqual([expr, false]);
+    for (const expr of exprs)
+      expect([expr, hasSyntaxError(substituteDashboardVariables(expr, VALUES))]).toEqual([expr, false]);
   });
 
   it("asks of the chosen cluster alone", () => {
@@ -54,29 +55,33 @@ describe.each(PANELS)("%s, %s", (_, __, panel) => {
 describe("a broken expression", () => {
   it.each(["sum by (cluster (up)", 'redis_up{job="redis"', "rate(redis_up[$__rate_interval])", "up or"])(
     "is found: %s",
-    (expr) => expect(isBroken(expr)).toBe(true),
+    (expr) => expect(hasSyntaxError(expr)).toBe(true),
   );
 });
 
 describe("filledIn", () => {
   it("puts in every form of a variable, and leaves what is none", () => {
     const selector = '{a="$cluster", b="${cluster}", c=~"$node", d=~"${node:regex}"}';
-    expect(filledIn(selector, VALUES)).toBe('{a="shop", b="shop", c=~"redis-master", d=~"redis-master"}');
-    expect(filledIn("[$__rate_interval] [$__interval] [$__range] $1", VALUES)).toBe("[1m] [1m] [1m] $1");
+    expect(substituteDashboardVariables(selector, VALUES)).toBe(
+      '{a="shop", b="shop", c=~"redis-master", d=~"redis-master"}',
+    );
+    expect(substituteDashboardVariables("[$__rate_interval] [$__interval] [$__range] $1", VALUES)).toBe(
+      "[1m] [1m] [1m] $1",
+    );
   });
 
   it("leaves no variable of Grafana's in any panel", () => {
     for (const [, , { queries }] of PANELS)
-      for (const { expr } of queries) expect(filledIn(expr, VALUES)).not.toMatch(/\$(?!1\b)/);
+      for (const { expr } of queries)
+        expect(substituteDashboardVariables(expr, VALUES)).not.toMatch(/\$(?!1\b)/);
   });
 });
 
 describe("the catalog", () => {
   it("has every panel once, and says of which a healthy cluster may have nothing", () => {
     expect(new Set(PANELS.map(([dashboard, title]) => `${dashboard}/${title}`)).size).toBe(PANELS.length);
-    expect(PANELS.filter(([, , { idle }]) => idle !== undefined).map(([, title]) => title)).toEqual([
-      "Duration of failovers",
-      "Pause of switchovers",
-    ]);
+    expect(
+      PANELS.filter(([, , { noDataText }]) => noDataText !== undefined).map(([, title]) => title),
+    ).toEqual(["Duration of failovers", "Pause of switchovers"]);
   });
 });

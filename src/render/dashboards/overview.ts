@@ -1,44 +1,52 @@
-import { MOVES, PERSISTENCE, REPLICATION } from "./safety.ts";
-import { query, series, stat, states, table, type Board, type Row } from "./panel.ts";
+import { FAILOVERS_AND_BACKUPS_ROW, CLUSTER_PERSISTENCE_ROW, CLUSTER_REPLICATION_ROW } from "./safety.ts";
 import {
-  AGREED,
-  CLUSTER,
-  DATA,
-  keysIn,
-  ofMaster,
-  orNone,
-  rate,
-  ROLE,
-  roleOf,
-  SENTINEL,
-  STEWARD,
+  createPanelQuery,
+  createTimeSeriesPanel,
+  createStatPanel,
+  createStateTimelinePanel,
+  createTablePanel,
+  type DashboardDefinition,
+  type DashboardRow,
+} from "./panel.ts";
+import {
+  QUORUM_STATUS_MAPPING,
+  CLUSTER_MATCHER,
+  REDIS_SELECTOR,
+  buildKeyCountExpr,
+  restrictToMaster,
+  withNoneRow,
+  buildRateExpr,
+  ROLE_MAPPING,
+  buildRoleExpr,
+  SENTINEL_SELECTOR,
+  SUPERVISOR_SELECTOR,
 } from "./selectors.ts";
 
-const FIRING = `ALERTS{alertstate="firing", ${CLUSTER}}`;
+const FIRING_ALERTS_EXPR = `ALERTS{alertstate="firing", ${CLUSTER_MATCHER}}`;
 
-const STATE: Row = {
+const STATE_ROW: DashboardRow = {
   title: "State",
   panels: [
-    stat({
+    createStatPanel({
       title: "Master",
       description:
         "The node that says it is master. None, or two for longer than a scrape, is an incident: `vedette status`.",
-      show: "name",
+      textMode: "name",
       width: 6,
-      queries: [query(`redis:is_master{${CLUSTER}} == 1`, "{{instance}}")],
+      queries: [createPanelQuery(`redis:is_master{${CLUSTER_MATCHER}} == 1`, "{{instance}}")],
     }),
-    stat({
+    createStatPanel({
       title: "Nodes up",
       description:
         "Redis nodes that answer, of those that Prometheus asks. If fewer answer: `vedette status`.",
-      show: "value_and_name",
+      textMode: "value_and_name",
       width: 5,
       queries: [
-        query(`sum by (cluster) (redis_up${DATA} or up${DATA} * 0)`, "up"),
-        query(`count by (cluster) (up${DATA})`, "of"),
+        createPanelQuery(`sum by (cluster) (redis_up${REDIS_SELECTOR} or up${REDIS_SELECTOR} * 0)`, "up"),
+        createPanelQuery(`count by (cluster) (up${REDIS_SELECTOR})`, "of"),
       ],
     }),
-    stat({
+    createStatPanel({
       title: "Replicas linked",
       description:
         "As the master counts them. With none a failover has nobody to promote; see which link is down below, then `vedette logs NODE`.",
@@ -46,21 +54,26 @@ const STATE: Row = {
         [null, "red"],
         [1, "green"],
       ],
-      queries: [query(`max by (cluster) (${ofMaster(`redis_connected_slaves${DATA}`)})`, "replicas")],
+      queries: [
+        createPanelQuery(
+          `max by (cluster) (${restrictToMaster(`redis_connected_slaves${REDIS_SELECTOR}`)})`,
+          "replicas",
+        ),
+      ],
     }),
-    stat({
+    createStatPanel({
       title: "Sentinel quorum",
       description:
         "Whether the Sentinels can agree on a failover. If not, nobody replaces a master that dies: bring Sentinels back with `vedette up`.",
-      mapping: AGREED,
+      mapping: QUORUM_STATUS_MAPPING,
       queries: [
-        query(
-          `max by (cluster) (min without (message) (redis_sentinel_master_ckquorum_status${SENTINEL}))`,
+        createPanelQuery(
+          `max by (cluster) (min without (message) (redis_sentinel_master_ckquorum_status${SENTINEL_SELECTOR}))`,
           "quorum",
         ),
       ],
     }),
-    stat({
+    createStatPanel({
       title: "Alerts",
       description: "How many fire. `vedette alerts` tells what each means and what to do.",
       width: 2,
@@ -68,137 +81,166 @@ const STATE: Row = {
         [null, "green"],
         [1, "red"],
       ],
-      queries: [query(`count by (cluster) (${FIRING}) or max by (cluster) (up{${CLUSTER}}) * 0`, "firing")],
+      queries: [
+        createPanelQuery(
+          `count by (cluster) (${FIRING_ALERTS_EXPR}) or max by (cluster) (up{${CLUSTER_MATCHER}}) * 0`,
+          "firing",
+        ),
+      ],
     }),
-    stat({
+    createStatPanel({
       title: "Failover",
       description:
         "Held: a person stopped failovers, so that a master that dies is not replaced. `vedette resume` lets them go on.",
       width: 3,
       mapping: { "0": { text: "ready", color: "green" }, "1": { text: "held", color: "orange" } },
-      queries: [query(`max by (cluster) (vedette_paused${STEWARD})`, "failover")],
+      queries: [createPanelQuery(`max by (cluster) (vedette_paused${SUPERVISOR_SELECTOR})`, "failover")],
     }),
-    states({
+    createStateTimelinePanel({
       title: "Who is master",
       description:
         "The role of each node over time; its name is an address and tells nothing of it. Two green lines at once, or none, is an incident: `vedette history`.",
-      mapping: ROLE,
+      mapping: ROLE_MAPPING,
       height: 7,
-      queries: [query(roleOf(CLUSTER), "{{instance}}")],
+      queries: [createPanelQuery(buildRoleExpr(CLUSTER_MATCHER), "{{instance}}")],
     }),
-    table({
+    createTablePanel({
       title: "Firing alerts",
       description:
         "What is wrong by the rules of Prometheus, now. docs/monitoring.md has what to do for each.",
       columns: { severity: "severity", alertname: "alert", instance: "node", replica: "replica" },
-      queries: [query(orNone(FIRING, "alertname", `up{${CLUSTER}}`))],
+      queries: [createPanelQuery(withNoneRow(FIRING_ALERTS_EXPR, "alertname", `up{${CLUSTER_MATCHER}}`))],
     }),
-    table({
+    createTablePanel({
       title: "Findings",
       description: "What is wrong by the steward, now. `vedette status` has each in words, and what to do.",
       columns: { severity: "severity", code: "finding", node: "node" },
-      queries: [query(orNone(`vedette_findings${STEWARD} > 0`, "code", `vedette_build_info${STEWARD}`))],
+      queries: [
+        createPanelQuery(
+          withNoneRow(
+            `vedette_findings${SUPERVISOR_SELECTOR} > 0`,
+            "code",
+            `vedette_build_info${SUPERVISOR_SELECTOR}`,
+          ),
+        ),
+      ],
     }),
   ],
 };
 
-const TRAFFIC: Row = {
+const TRAFFIC_ROW: DashboardRow = {
   title: "Traffic",
   panels: [
-    series({
+    createTimeSeriesPanel({
       title: "Commands of clients, whole cluster",
       description:
         "Per second, without what a master sends on to its replicas. A sudden fall means that clients cannot reach their master.",
       unit: "ops",
-      queries: [query(`cluster:redis_client_commands:rate1m{${CLUSTER}}`, "all nodes")],
+      queries: [createPanelQuery(`cluster:redis_client_commands:rate1m{${CLUSTER_MATCHER}}`, "all nodes")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Commands of clients, per node",
       description: "Writes go to the master alone; reads on one node only may overload it while others idle.",
       unit: "ops",
-      queries: [query(`redis:client_commands:rate1m{${CLUSTER}}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis:client_commands:rate1m{${CLUSTER_MATCHER}}`, "{{instance}}")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Hit rate",
       description:
         "Lookups that found their key, without a value while nothing is looked up. Low in a cache: it is too small, or keys expire too early.",
       unit: "percentunit",
       max: 1,
       width: 8,
-      queries: [query(`cluster:redis_keyspace_hits:ratio_rate5m{${CLUSTER}}`, "all nodes")],
+      queries: [
+        createPanelQuery(`cluster:redis_keyspace_hits:ratio_rate5m{${CLUSTER_MATCHER}}`, "all nodes"),
+      ],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Network in",
       description: "Bytes that nodes receive. On a replica it is mostly the master's stream.",
       unit: "Bps",
       width: 8,
-      queries: [query(rate("redis_net_input_bytes_total", DATA), "{{instance}}")],
+      queries: [
+        createPanelQuery(buildRateExpr("redis_net_input_bytes_total", REDIS_SELECTOR), "{{instance}}"),
+      ],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Network out",
       description:
         "Bytes that nodes send; the master's include its replicas' stream. A plateau may be the limit of the network card.",
       unit: "Bps",
       width: 8,
-      queries: [query(rate("redis_net_output_bytes_total", DATA), "{{instance}}")],
+      queries: [
+        createPanelQuery(buildRateExpr("redis_net_output_bytes_total", REDIS_SELECTOR), "{{instance}}"),
+      ],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Connected clients",
       description:
         "Sentinels are among them. A number that only grows is a leak in somebody's pool: `CLIENT LIST` tells whose.",
-      queries: [query(`redis_connected_clients${DATA}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis_connected_clients${REDIS_SELECTOR}`, "{{instance}}")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Evicted and expired keys",
       description: "Evictions are what a cache is for. In a store they are lost data: raise `maxmemory`.",
       unit: "ops",
       queries: [
-        query(rate("redis_evicted_keys_total", DATA), "{{instance}} evicted"),
-        query(rate("redis_expired_keys_total", DATA), "{{instance}} expired"),
+        createPanelQuery(buildRateExpr("redis_evicted_keys_total", REDIS_SELECTOR), "{{instance}} evicted"),
+        createPanelQuery(buildRateExpr("redis_expired_keys_total", REDIS_SELECTOR), "{{instance}} expired"),
       ],
     }),
   ],
 };
 
-const MEMORY: Row = {
+const MEMORY_ROW: DashboardRow = {
   title: "Memory and keys",
   panels: [
-    series({
+    createTimeSeriesPanel({
       title: "Memory",
       description:
         "What data and buffers take. A replica far above its master has clients that read too slowly.",
       unit: "bytes",
       width: 8,
-      queries: [query(`redis_memory_used_bytes${DATA}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis_memory_used_bytes${REDIS_SELECTOR}`, "{{instance}}")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Memory of maxmemory",
       description:
         "At 100 % keys are evicted or writes refused, as `maxmemory-policy` says: raise `maxmemory` before. Nodes without a limit have no line.",
       unit: "percentunit",
       max: 1,
       width: 8,
-      queries: [query(`redis:memory_used:ratio{${CLUSTER}}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis:memory_used:ratio{${CLUSTER_MATCHER}}`, "{{instance}}")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Keys per database",
       description:
         "Of the master, and how many of them have a lifetime. A fall to nothing is a FLUSHALL, or a master that started empty.",
       width: 8,
       queries: [
-        query(ofMaster(keysIn("redis_db_keys", CLUSTER)), "{{db}}"),
-        query(ofMaster(keysIn("redis_db_keys_expiring", CLUSTER)), "{{db}} with a lifetime"),
+        createPanelQuery(restrictToMaster(buildKeyCountExpr("redis_db_keys", CLUSTER_MATCHER)), "{{db}}"),
+        createPanelQuery(
+          restrictToMaster(buildKeyCountExpr("redis_db_keys_expiring", CLUSTER_MATCHER)),
+          "{{db}} with a lifetime",
+        ),
       ],
     }),
   ],
 };
 
 /** The whole cluster on one page. */
-export const OVERVIEW: Board = {
+export const OVERVIEW_DASHBOARD: DashboardDefinition = {
   uid: "vedette-overview",
   title: "Redis Cluster Monitoring",
   file: "redis-cluster.json",
   description: "The whole cluster: who is master, whether a failover could happen, and how it is used.",
-  choice: null,
-  rows: [STATE, REPLICATION, TRAFFIC, MEMORY, PERSISTENCE, MOVES],
+  nodeVariable: null,
+  rows: [
+    STATE_ROW,
+    CLUSTER_REPLICATION_ROW,
+    TRAFFIC_ROW,
+    MEMORY_ROW,
+    CLUSTER_PERSISTENCE_ROW,
+    FAILOVERS_AND_BACKUPS_ROW,
+  ],
 };

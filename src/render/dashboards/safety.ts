@@ -1,43 +1,68 @@
-import { query, series, stat, states, type Panel, type Row } from "./panel.ts";
-import { aofState, CLUSTER, DATA, NODE, OF_NODE, ofMaster, SAVED, STEWARD } from "./selectors.ts";
+import {
+  createPanelQuery,
+  createTimeSeriesPanel,
+  createStatPanel,
+  createStateTimelinePanel,
+  type PanelDefinition,
+  type DashboardRow,
+} from "./panel.ts";
+import {
+  buildAofStatusExpr,
+  CLUSTER_MATCHER,
+  REDIS_SELECTOR,
+  NODE_MATCHERS,
+  REDIS_NODE_SELECTOR,
+  restrictToMaster,
+  SAVE_STATUS_MAPPING,
+  SUPERVISOR_SELECTOR,
+} from "./selectors.ts";
 
 /** The rows that tell how safe the data is: of the whole cluster, and of one node. */
 
-export const REPLICATION: Row = {
+export const CLUSTER_REPLICATION_ROW: DashboardRow = {
   title: "Replication",
   panels: [
-    series({
+    createTimeSeriesPanel({
       title: "Replication lag in bytes",
       description:
         "How far each replica is behind; so much is lost should the master die now. If it grows, the network or the replica's disk is too slow.",
       unit: "bytes",
-      queries: [query(`redis:replication_lag_bytes{${CLUSTER}}`, "{{replica}}")],
+      queries: [createPanelQuery(`redis:replication_lag_bytes{${CLUSTER_MATCHER}}`, "{{replica}}")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Replication lag in seconds",
       description:
         "Since each replica last told how far it is, which it does every second. More means that it hangs: look at its machine.",
       unit: "s",
-      queries: [query(`redis:replication_lag_seconds{${CLUSTER}}`, "{{replica}}")],
+      queries: [createPanelQuery(`redis:replication_lag_seconds{${CLUSTER_MATCHER}}`, "{{replica}}")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Replication backlog",
       description:
         "The master's memory of its last writes. Who was away for no more than this catches up without a full copy; raise `repl-backlog-size` if full copies happen.",
       unit: "bytes",
       queries: [
-        query(ofMaster(`redis_replication_backlog_bytes${DATA}`), "{{instance}} size"),
-        query(ofMaster(`redis_repl_backlog_history_bytes${DATA}`), "{{instance}} filled"),
+        createPanelQuery(
+          restrictToMaster(`redis_replication_backlog_bytes${REDIS_SELECTOR}`),
+          "{{instance}} size",
+        ),
+        createPanelQuery(
+          restrictToMaster(`redis_repl_backlog_history_bytes${REDIS_SELECTOR}`),
+          "{{instance}} filled",
+        ),
       ],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Resynchronisations",
       description:
         "Full copies cost memory, disk and network; again and again they mean that the backlog is too small. Partial ones are cheap.",
       queries: [
-        query(`increase(redis_replica_resyncs_full${DATA}[$__rate_interval])`, "{{instance}} full"),
-        query(
-          `increase(redis_replica_partial_resync_accepted${DATA}[$__rate_interval])`,
+        createPanelQuery(
+          `increase(redis_replica_resyncs_full${REDIS_SELECTOR}[$__rate_interval])`,
+          "{{instance}} full",
+        ),
+        createPanelQuery(
+          `increase(redis_replica_partial_resync_accepted${REDIS_SELECTOR}[$__rate_interval])`,
           "{{instance}} partial",
         ),
       ],
@@ -45,99 +70,102 @@ export const REPLICATION: Row = {
   ],
 };
 
-export const PERSISTENCE: Row = {
+export const CLUSTER_PERSISTENCE_ROW: DashboardRow = {
   title: "Persistence",
   panels: [
-    saving(DATA, 8, { rdb: "{{instance}} RDB", aof: "{{instance}} AOF" }),
-    ...sinceLastSave(DATA, 6, { age: "{{instance}}", changes: "{{instance}}" }),
+    createSaveStatusPanel(REDIS_SELECTOR, 8, { rdb: "{{instance}} RDB", aof: "{{instance}} AOF" }),
+    ...createUnsavedDataPanels(REDIS_SELECTOR, 6, { age: "{{instance}}", changes: "{{instance}}" }),
   ],
 };
 
 /** -1: there is none, which is also worth knowing. */
-const BACKUP_AGE =
-  `(time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds${STEWARD}))` +
-  ` or max by (cluster) (vedette_build_info${STEWARD}) * 0 - 1`;
+const BACKUP_AGE_EXPR =
+  `(time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds${SUPERVISOR_SELECTOR}))` +
+  ` or max by (cluster) (vedette_build_info${SUPERVISOR_SELECTOR}) * 0 - 1`;
 
 /** Exact, which a quantile of the few moves that there are would not be. */
-const mean = (metric: string) =>
-  `sum by (cluster, phase) (${metric}_sum${STEWARD}) / (sum by (cluster, phase) (${metric}_count${STEWARD}) > 0)`;
+const buildMeanExpr = (metric: string) =>
+  `sum by (cluster, phase) (${metric}_sum${SUPERVISOR_SELECTOR}) / (sum by (cluster, phase) (${metric}_count${SUPERVISOR_SELECTOR}) > 0)`;
 
-const most = (metric: string) =>
-  `histogram_quantile(0.95, sum by (cluster, phase, le) (${metric}_bucket${STEWARD})` +
-  ` and on (cluster, phase) sum by (cluster, phase) (${metric}_count${STEWARD}) > 0)`;
+const buildP95Expr = (metric: string) =>
+  `histogram_quantile(0.95, sum by (cluster, phase, le) (${metric}_bucket${SUPERVISOR_SELECTOR})` +
+  ` and on (cluster, phase) sum by (cluster, phase) (${metric}_count${SUPERVISOR_SELECTOR}) > 0)`;
 
-export const MOVES: Row = {
+export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
   title: "Moves of the master, and backups",
   panels: [
-    stat({
+    createStatPanel({
       title: "Moves",
       description:
         "Since the steward started: failovers that nobody planned, and switchovers that somebody did. `vedette history` tells of each.",
-      show: "value_and_name",
+      textMode: "value_and_name",
       height: 8,
       queries: [
-        query(`max by (cluster) (vedette_failovers_total${STEWARD})`, "failovers"),
-        query(`max by (cluster) (vedette_switchovers_total${STEWARD})`, "switchovers"),
+        createPanelQuery(`max by (cluster) (vedette_failovers_total${SUPERVISOR_SELECTOR})`, "failovers"),
+        createPanelQuery(`max by (cluster) (vedette_switchovers_total${SUPERVISOR_SELECTOR})`, "switchovers"),
       ],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Duration of failovers",
       description:
         "From the fault to each phase, over all failovers since the steward started. Longer than before: docs/failover.md has what each phase waits for.",
       unit: "s",
       width: 8,
       queries: [
-        query(mean("vedette_failover_duration_seconds"), "{{phase}}, mean"),
-        query(most("vedette_failover_duration_seconds"), "{{phase}}, 95 % below"),
+        createPanelQuery(buildMeanExpr("vedette_failover_duration_seconds"), "{{phase}}, mean"),
+        createPanelQuery(buildP95Expr("vedette_failover_duration_seconds"), "{{phase}}, 95 % below"),
       ],
-      idle: "no failover since the steward started",
+      noDataText: "no failover since the steward started",
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Pause of switchovers",
       description:
         "How long writes were held back, over all switchovers since the steward started. Long ones wait for a replica that lags: see the lag.",
       unit: "s",
       width: 8,
       queries: [
-        query(mean("vedette_switchover_pause_seconds"), "mean"),
-        query(most("vedette_switchover_pause_seconds"), "95 % below"),
+        createPanelQuery(buildMeanExpr("vedette_switchover_pause_seconds"), "mean"),
+        createPanelQuery(buildP95Expr("vedette_switchover_pause_seconds"), "95 % below"),
       ],
-      idle: "no switchover since the steward started",
+      noDataText: "no switchover since the steward started",
     }),
-    stat({
+    createStatPanel({
       title: "Age of the last backup",
       description: "Of the newest one that could be read to its end. `vedette backup` makes one.",
       unit: "s",
       height: 8,
       mapping: { "-1": { text: "none yet", color: "orange" } },
-      queries: [query(BACKUP_AGE, "backup")],
+      queries: [createPanelQuery(BACKUP_AGE_EXPR, "backup")],
     }),
   ],
 };
 
-export const NODE_PERSISTENCE: Row = {
+export const NODE_PERSISTENCE_ROW: DashboardRow = {
   title: "Persistence",
   panels: [
-    saving(OF_NODE, 6, { rdb: "RDB", aof: "append-only file" }),
-    series({
+    createSaveStatusPanel(REDIS_NODE_SELECTOR, 6, { rdb: "RDB", aof: "append-only file" }),
+    createTimeSeriesPanel({
       title: "Last fork",
       description:
         "Nothing else runs while Redis forks to save. Above a second clients time out: less memory per node, or no huge pages.",
       unit: "s",
       height: 6,
-      queries: [query(`redis_latest_fork_seconds${OF_NODE}`, "fork")],
+      queries: [createPanelQuery(`redis_latest_fork_seconds${REDIS_NODE_SELECTOR}`, "fork")],
     }),
-    ...sinceLastSave(OF_NODE, 8, { age: "age", changes: "changes" }),
-    series({
+    ...createUnsavedDataPanels(REDIS_NODE_SELECTOR, 8, { age: "age", changes: "changes" }),
+    createTimeSeriesPanel({
       title: "Append-only file",
       description:
         "Its size, 0 when it is off, and what it was after the last rewrite. If it grows without end, rewrites fail: see Saving.",
       unit: "bytes",
       width: 8,
       queries: [
-        query(`redis_aof_current_size_bytes${OF_NODE} or redis_aof_enabled${OF_NODE} * 0`, "now"),
-        query(
-          `redis_aof_base_size_bytes${OF_NODE} or redis_aof_enabled${OF_NODE} * 0`,
+        createPanelQuery(
+          `redis_aof_current_size_bytes${REDIS_NODE_SELECTOR} or redis_aof_enabled${REDIS_NODE_SELECTOR} * 0`,
+          "now",
+        ),
+        createPanelQuery(
+          `redis_aof_base_size_bytes${REDIS_NODE_SELECTOR} or redis_aof_enabled${REDIS_NODE_SELECTOR} * 0`,
           "after the last rewrite",
         ),
       ],
@@ -146,23 +174,23 @@ export const NODE_PERSISTENCE: Row = {
 };
 
 /** A metric that only a replica reports, and 0 while the node is master. */
-const asReplica = (metric: string) =>
-  `max by (cluster, instance) (${metric}${OF_NODE}) or max by (cluster, instance) (redis:is_master{${NODE}} == 1) * 0`;
+const buildReplicaMetricExpr = (metric: string) =>
+  `max by (cluster, instance) (${metric}${REDIS_NODE_SELECTOR}) or max by (cluster, instance) (redis:is_master{${NODE_MATCHERS}} == 1) * 0`;
 
 /** 1 linked, 0 not, 2 while it is master itself. */
-const LINK =
-  `max by (cluster, instance) (redis_master_link_up${OF_NODE})` +
-  ` or max by (cluster, instance) (redis:is_master{${NODE}} == 1) + 1`;
+const LINK_STATE_EXPR =
+  `max by (cluster, instance) (redis_master_link_up${REDIS_NODE_SELECTOR})` +
+  ` or max by (cluster, instance) (redis:is_master{${NODE_MATCHERS}} == 1) + 1`;
 
 /** Of this node as the master's replica: the master's series have the node's name as `replica`. */
-const BEHIND =
-  `max by (cluster, replica) (redis:replication_lag_bytes{${CLUSTER}, replica=~"$node"})` +
-  ` or max by (cluster, replica) (label_replace(redis:is_master{${NODE}} == 1, "replica", "$1", "instance", "(.+)")) * 0`;
+const NODE_LAG_EXPR =
+  `max by (cluster, replica) (redis:replication_lag_bytes{${CLUSTER_MATCHER}, replica=~"$node"})` +
+  ` or max by (cluster, replica) (label_replace(redis:is_master{${NODE_MATCHERS}} == 1, "replica", "$1", "instance", "(.+)")) * 0`;
 
-export const NODE_REPLICATION: Row = {
+export const NODE_REPLICATION_ROW: DashboardRow = {
   title: "Replication",
   panels: [
-    states({
+    createStateTimelinePanel({
       title: "Link to the master",
       description:
         "A replica without its master serves old data and cannot be promoted: `vedette logs NODE` tells why it does not sync.",
@@ -172,81 +200,97 @@ export const NODE_REPLICATION: Row = {
         "0": { text: "broken", color: "red" },
       },
       height: 4,
-      queries: [query(LINK, "{{instance}}")],
+      queries: [createPanelQuery(LINK_STATE_EXPR, "{{instance}}")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Behind its master",
       description:
         "Bytes that this node has not got yet, 0 while it is master and nothing while its link is down. If it grows, network or disk is too slow.",
       unit: "bytes",
       width: 8,
-      queries: [query(BEHIND, "behind")],
+      queries: [createPanelQuery(NODE_LAG_EXPR, "behind")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Last heard of its master",
       description:
         "0 while it is master, -1 while its link is down. A master writes or pings every 10 seconds; more is a network that loses packets.",
       unit: "s",
       width: 8,
-      queries: [query(asReplica("redis_master_last_io_seconds_ago"), "ago")],
+      queries: [createPanelQuery(buildReplicaMetricExpr("redis_master_last_io_seconds_ago"), "ago")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Own replicas",
       description:
         "How many follow this node; a replica has none. On the master: `vedette status` if too few.",
       width: 8,
-      queries: [query(`redis_connected_slaves${OF_NODE}`, "replicas")],
+      queries: [createPanelQuery(`redis_connected_slaves${REDIS_NODE_SELECTOR}`, "replicas")],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Replication stream",
       description:
         "Bytes per second that the data changes by. With the size of the backlog it tells how long a replica may be away.",
       unit: "Bps",
-      queries: [query(`clamp_min(deriv(redis_master_repl_offset${OF_NODE}[$__rate_interval]), 0)`, "stream")],
+      queries: [
+        createPanelQuery(
+          `clamp_min(deriv(redis_master_repl_offset${REDIS_NODE_SELECTOR}[$__rate_interval]), 0)`,
+          "stream",
+        ),
+      ],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Backlog",
       description:
         "The last writes that it keeps. Who was away for no more than this catches up without a full copy: raise `repl-backlog-size` if full copies happen.",
       unit: "bytes",
       queries: [
-        query(`redis_replication_backlog_bytes${OF_NODE}`, "size"),
-        query(`redis_repl_backlog_history_bytes${OF_NODE}`, "filled"),
+        createPanelQuery(`redis_replication_backlog_bytes${REDIS_NODE_SELECTOR}`, "size"),
+        createPanelQuery(`redis_repl_backlog_history_bytes${REDIS_NODE_SELECTOR}`, "filled"),
       ],
     }),
   ],
 };
 
 /** Whether what Redis holds reaches the disk. `data` selects the nodes. */
-function saving(data: string, height: number, legends: { rdb: string; aof: string }): Panel {
-  return states({
+function createSaveStatusPanel(
+  selector: string,
+  height: number,
+  legends: { rdb: string; aof: string },
+): PanelDefinition {
+  return createStateTimelinePanel({
     title: "Saving",
     description:
       "Whether the last write to disk went well. Failing: a restart would lose what came after; look for a full disk, then `vedette logs NODE`.",
-    mapping: SAVED,
+    mapping: SAVE_STATUS_MAPPING,
     width: 12,
     height,
-    queries: [query(`redis_rdb_last_bgsave_status${data}`, legends.rdb), query(aofState(data), legends.aof)],
+    queries: [
+      createPanelQuery(`redis_rdb_last_bgsave_status${selector}`, legends.rdb),
+      createPanelQuery(buildAofStatusExpr(selector), legends.aof),
+    ],
   });
 }
 
 /** Panels on the data that a crash would lose without an append-only file. */
-function sinceLastSave(data: string, width: number, legends: { age: string; changes: string }): Panel[] {
+function createUnsavedDataPanels(
+  selector: string,
+  width: number,
+  legends: { age: string; changes: string },
+): PanelDefinition[] {
   return [
-    series({
+    createTimeSeriesPanel({
       title: "Age of the last save",
       description:
         "Of the RDB file. Without an append-only file a crash loses what came since; with one it is of no concern.",
       unit: "s",
       width,
-      queries: [query(`time() - redis_rdb_last_save_timestamp_seconds${data}`, legends.age)],
+      queries: [createPanelQuery(`time() - redis_rdb_last_save_timestamp_seconds${selector}`, legends.age)],
     }),
-    series({
+    createTimeSeriesPanel({
       title: "Changes since the last save",
       description:
         "Writes that are not in the RDB file. If it grows and never falls, saves fail or are off: see Saving.",
       width,
-      queries: [query(`redis_rdb_changes_since_last_save${data}`, legends.changes)],
+      queries: [createPanelQuery(`redis_rdb_changes_since_last_save${selector}`, legends.changes)],
     }),
   ];
 }

@@ -1,54 +1,60 @@
-import { ALERT_NAMES, ALERTS, type AlertName } from "../../topology/alerts.ts";
-import type { Monitoring } from "../../topology/monitoring.ts";
-import { RECIPES, REPLICAS_ONLY } from "../alert-rules.ts";
-import { asPrometheusHas } from "../prometheus.ts";
-import { promDuration, spansOf } from "../rule-spans.ts";
+import { ALERT_NAMES, ALERT_DEFAULTS, type AlertName } from "../../topology/alerts.ts";
+import type { MonitoringSettings } from "../../topology/monitoring.ts";
+import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../alert-rules.ts";
+import { toPrometheusAlertRule } from "../prometheus.ts";
+import { formatPromDuration, createRuleWindows } from "../rule-spans.ts";
 
 /** Content that is in a template of Helm under a condition alone: `if`, `with` and so on, without braces. */
-export class Under {
+export class HelmBlock {
   constructor(
     readonly condition: string,
-    readonly inside: unknown,
+    readonly content: unknown,
   ) {}
 }
 
 /** Expressions of Helm have texts in backquotes: they stand within quotes. */
-const expression = (text: string) => `{{ ${text} }}` as never;
+const toHelmExpression = (text: string) => `{{ ${text} }}` as never;
 
 /** The alerts as the chart's values have them, where a topology's would be. */
-export function chartAlerts(monitoring: Monitoring): Under[] {
+export function buildChartAlertRules(monitoring: MonitoringSettings): HelmBlock[] {
   return ALERT_NAMES.flatMap((alert) => {
     // A cache has no backup that anybody would miss.
-    const kinds = alert === "VedetteBackupOld" ? [true, false] : [true];
-    return kinds.map((keepsKeys) => {
+    const variants = alert === "VedetteBackupOld" ? [true, false] : [true];
+    return variants.map((retainsKeys) => {
       const conditions = [
         `not (has "${alert}" $v.silent)`,
-        ...(REPLICAS_ONLY.has(alert) ? ["gt (int $v.redis.count) 1"] : []),
-        ...(kinds.length === 1 ? [] : [keepsKeys ? "$v.keepsKeys" : "not $v.keepsKeys"]),
+        ...(REPLICATION_ALERTS.has(alert) ? ["gt (int $v.redis.count) 1"] : []),
+        ...(variants.length === 1 ? [] : [retainsKeys ? "$v.keepsKeys" : "not $v.keepsKeys"]),
       ];
-      const all = conditions.map((each) => `(${each})`).join(" ");
-      return new Under(
-        `if ${conditions.length > 1 ? `and ${all}` : all}`,
-        rule(monitoring, alert, keepsKeys),
+      const joined = conditions.map((each) => `(${each})`).join(" ");
+      return new HelmBlock(
+        `if ${conditions.length > 1 ? `and ${joined}` : joined}`,
+        buildChartRule(monitoring, alert, retainsKeys),
       );
     });
   });
 }
 
-function rule(monitoring: Monitoring, alert: AlertName, keepsKeys: boolean) {
-  const { expr, summary, description } = RECIPES[alert];
-  const { severity, forMs, threshold } = ALERTS[alert];
-  const said = (key: string, usual: string) => `dig \`${alert}\` \`${key}\` ${usual} $v.alerts`;
-  const facts = {
-    ...spansOf(monitoring),
-    threshold: expression(`toJson (${said("threshold", String(threshold ?? 0))})`),
-    span: `{{ with ${said("threshold", "0")} }}{{ int64 . }}s{{ else }}${promDuration((threshold ?? 0) * 1000)}{{ end }}`,
-    replicas: expression("max 1 (sub (int $v.redis.count) 1)"),
-    majority: expression("$v.majority"),
-    keepsKeys,
+function buildChartRule(monitoring: MonitoringSettings, alert: AlertName, retainsKeys: boolean) {
+  const { expr, summary, description } = ALERT_TEMPLATES[alert];
+  const { severity, forMs, threshold } = ALERT_DEFAULTS[alert];
+  const buildValueLookup = (key: string, fallback: string) =>
+    `dig \`${alert}\` \`${key}\` ${fallback} $v.alerts`;
+  const params = {
+    ...createRuleWindows(monitoring),
+    threshold: toHelmExpression(`toJson (${buildValueLookup("threshold", String(threshold ?? 0))})`),
+    thresholdDuration: `{{ with ${buildValueLookup("threshold", "0")} }}{{ int64 . }}s{{ else }}${formatPromDuration((threshold ?? 0) * 1000)}{{ end }}`,
+    replicas: toHelmExpression("max 1 (sub (int $v.redis.count) 1)"),
+    majority: toHelmExpression("$v.majority"),
+    retainsKeys,
   };
-  const made = { alert, expr: expr(facts), severity, for: null, summary, description };
-  const hold = said("for", forMs === 0 ? "``" : `\`${promDuration(forMs)}\``);
-  const { alert: name, expr: text, ...others } = asPrometheusHas(made, monitoring);
-  return { alert: name, expr: text, for: new Under(`with ${hold}`, expression(".")), ...others };
+  const alertRule = { alert, expr: expr(params), severity, for: null, summary, description };
+  const forLookup = buildValueLookup("for", forMs === 0 ? "``" : `\`${formatPromDuration(forMs)}\``);
+  const { alert: name, expr: text, ...others } = toPrometheusAlertRule(alertRule, monitoring);
+  return {
+    alert: name,
+    expr: text,
+    for: new HelmBlock(`with ${forLookup}`, toHelmExpression(".")),
+    ...others,
+  };
 }

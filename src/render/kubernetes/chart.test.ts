@@ -2,20 +2,22 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 import { parseTopology } from "../../topology/load.ts";
-import { chartFiles } from "./chart.ts";
-import { chartDefaults, valuesSchema } from "./chart-values.ts";
+import { renderChartFiles } from "./chart.ts";
+import { renderChartDefaults, buildChartValuesSchema } from "./chart-values.ts";
 
-const CHART = "../../../chart";
+const CHART_DIR = "../../../chart";
 
-function topologyOf(keys: Record<string, unknown>) {
+function createTopology(keys: Record<string, unknown>) {
   const text = stringify({ name: "cache", runtime: "kubernetes", ...keys });
   return parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
 }
 
 it("has templates made of what `vedette up` makes", async () => {
-  for (const [path, text] of chartFiles(topologyOf({ monitoring: "on" })))
-    await expect(text).toMatchFileSnapshot(`${CHART}/${path}`);
-  await expect(chartDefaults(topologyOf)).toMatchFileSnapshot(`${CHART}/templates/_defaults.tpl`);
+  for (const [path, text] of renderChartFiles(createTopology({ monitoring: "on" })))
+    await expect(text).toMatchFileSnapshot(`${CHART_DIR}/${path}`);
+  await expect(renderChartDefaults(createTopology)).toMatchFileSnapshot(
+    `${CHART_DIR}/templates/_defaults.tpl`,
+  );
 });
 
 it("is of this version", () => {
@@ -24,6 +26,6 @@ it("is of this version", () => {
 });
 
 it("says what its values may be", async () => {
-  const text = `${JSON.stringify(valuesSchema(), null, 2)}\n`;
-  await expect(text).toMatchFileSnapshot(`${CHART}/values.schema.json`);
+  const text = `${JSON.stringify(buildChartValuesSchema(), null, 2)}\n`;
+  await expect(text).toMatchFileSnapshot(`${CHART_DIR}/values.schema.json`);
 });

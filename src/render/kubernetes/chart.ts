@@ -1,16 +1,16 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { ConfigMap } from "kubernetes-types/core/v1.d.ts";
-import { TLS_INSIDE } from "../../topology/container-view.ts";
+import { CONTAINER_TLS_FILES } from "../../topology/container-view.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { Monitoring } from "../../topology/monitoring.ts";
+import type { MonitoringSettings } from "../../topology/monitoring.ts";
 import { ALERT_GROUP } from "../prometheus.ts";
-import { dashboards } from "../dashboards/build.ts";
-import { chartAlerts, Under } from "./chart-rules.ts";
-import { kubernetesObjects, PROGRAM_PARTS } from "./manifest.ts";
-import { EXPORTER } from "./monitoring.ts";
-import { FIGURES, type KubernetesObject } from "./objects.ts";
-import { NEWBORN_FILE, TOPOLOGY_FILE } from "./places.ts";
-import { TLS } from "./pod.ts";
+import { renderDashboards } from "../dashboards/build.ts";
+import { buildChartAlertRules, HelmBlock } from "./chart-rules.ts";
+import { buildKubernetesObjects, BUNDLE_PART_COUNT } from "./manifest.ts";
+import { EXPORTER_SIDECAR_NAME } from "./monitoring.ts";
+import { METRICS_PORT_NAME, type KubernetesObject } from "./objects.ts";
+import { BOOTSTRAP_FILE, TOPOLOGY_FILE } from "./places.ts";
+import { TLS_VOLUME_NAME } from "./pod.ts";
 
 /**
  * The templates of the Helm chart: what `vedette up` makes, with Helm's expressions in place of what a topology says. So nobody keeps a
@@ -20,23 +20,27 @@ import { TLS } from "./pod.ts";
  */
 
 /** A value that is not text in the objects, such as a number. */
-const code = (expression: string) => `{{ toJson ${expression} }}` as never;
+const toJsonExpression = (expression: string) => `{{ toJson ${expression} }}` as never;
 
 /** Stands for all keys of a mapping. */
-const ALL = "...";
+const MERGE_KEY = "...";
 
 /** A topology that says `$v` everywhere. */
-function inValues(topology: Topology): Topology {
+function toTemplateTopology(topology: Topology): Topology {
   const { redis, sentinel, docker, kubernetes, security } = topology;
   const secret = { name: "{{ $v.tlsSecret }}", from: "user" } as const;
   return {
     ...topology,
-    security: { ...security, tls: { clients: "off", own: TLS_INSIDE, dir: "", secret } },
+    security: { ...security, tls: { clients: "off", own: CONTAINER_TLS_FILES, dir: "", secret } },
     name: "{{ $v.name }}",
-    redis: { nodes: [{ ...redis.nodes[0], id: "redis-{{ $redis }}", port: code("$v.redis.port") }] },
+    redis: {
+      nodes: [{ ...redis.nodes[0], id: "redis-{{ $redis }}", port: toJsonExpression("$v.redis.port") }],
+    },
     sentinel: {
       ...sentinel,
-      nodes: [{ ...sentinel.nodes[0], id: "sentinel-{{ $sentinel }}", port: code("$v.sentinel.port") }],
+      nodes: [
+        { ...sentinel.nodes[0], id: "sentinel-{{ $sentinel }}", port: toJsonExpression("$v.sentinel.port") },
+      ],
     },
     docker: {
       ...docker,
@@ -51,15 +55,15 @@ function inValues(topology: Topology): Topology {
       usersSecret: "{{ $v.usersSecret }}",
       environmentSecret: "{{ $v.environmentSecret }}",
       networkPolicy: true,
-      resources: code("$v.resources"),
-      labels: { [ALL]: "$v.labels" },
-      pods: { [ALL]: "$v.pods" } as never,
+      resources: toJsonExpression("$v.resources"),
+      labels: { [MERGE_KEY]: "$v.labels" },
+      pods: { [MERGE_KEY]: "$v.pods" } as never,
     },
   };
 }
 
 /** The parts that are there only where the values say so, or once for each node. `named` stands for whatever has that name. */
-const UNDER: [RegExp, string][] = [
+const BLOCK_RULES: [RegExp, string][] = [
   [/\$v\.storageClass/, "if $v.storageClass"],
   [/\$v\.environmentSecret/, "if $v.environmentSecret"],
   [/^named tls$|^-tls-/, "if $v.tlsSecret"],
@@ -72,31 +76,36 @@ const UNDER: [RegExp, string][] = [
 ];
 
 /** Path in the chart → text. */
-export function chartFiles(topology: Topology): Map<string, string> {
-  const parts = Array.from({ length: PROGRAM_PARTS }, () => "");
-  const program = { parts, id: "", scripts: [] };
+export function renderChartFiles(topology: Topology): Map<string, string> {
+  const parts = Array.from({ length: BUNDLE_PART_COUNT }, () => "");
+  const bundle = { parts, id: "", scripts: [] };
   const files = new Map<string, string>();
-  for (const object of kubernetesObjects(inValues(topology), code("$v.file"), program, "{{ $v.budgets }}")) {
+  for (const object of buildKubernetesObjects(
+    toTemplateTopology(topology),
+    toJsonExpression("$v.file"),
+    bundle,
+    "{{ $v.budgets }}",
+  )) {
     if (/-vedette-\d+$/.test(object.metadata.name ?? "")) continue; // too large for a release
     const name = `templates/${object.kind.toLowerCase()}.yaml`;
-    files.set(name, (files.get(name) ?? HEAD) + template(object, topology));
+    files.set(name, (files.get(name) ?? TEMPLATE_HEADER) + renderObjectTemplate(object, topology));
   }
-  for (const { file, json } of dashboards())
-    files.set(`${DASHBOARDS}/${file}`, `${JSON.stringify(JSON.parse(json))}\n`);
+  for (const { file, json } of renderDashboards())
+    files.set(`${CHART_DASHBOARDS_DIR}/${file}`, `${JSON.stringify(JSON.parse(json))}\n`);
   return files;
 }
 
-const DASHBOARDS = "dashboards";
+const CHART_DASHBOARDS_DIR = "dashboards";
 
-const HEAD = `{{- /* Made from src/render/kubernetes by its tests: npx vitest run --project unit chart -u. */}}
+const TEMPLATE_HEADER = `{{- /* Made from src/render/kubernetes by its tests: npx vitest run --project unit chart -u. */}}
 {{- $v := include "vedette.values" . | fromJson }}
 `;
 
-function template(object: KubernetesObject, topology: Topology): string {
-  const condition = conditionOf(`${object.kind} ${object.metadata.name}`);
+function renderObjectTemplate(object: KubernetesObject, topology: Topology): string {
+  const condition = findBlockCondition(`${object.kind} ${object.metadata.name}`);
   const text = [
     "---",
-    ...entries(inTemplate(object, topology), "", condition === undefined ? [] : [condition]),
+    ...renderEntries(toTemplateObject(object, topology), "", condition === undefined ? [] : [condition]),
   ]
     .join("\n")
     .replaceAll(/\n *\{\{- end \}\}\n *\{\{- if not \$v\.vedetteImage \}\}/g, "") // one after the other
@@ -104,37 +113,39 @@ function template(object: KubernetesObject, topology: Topology): string {
   return condition === undefined ? `${text}\n` : `{{- ${condition} }}\n${text}\n{{- end }}\n`;
 }
 
-function conditionOf(text: string): string | undefined {
-  return UNDER.find(([marker]) => marker.test(text))?.[1];
+function findBlockCondition(text: string): string | undefined {
+  return BLOCK_RULES.find(([marker]) => marker.test(text))?.[1];
 }
 
 /** With expressions in place of what the renderer has worked out. */
-function inTemplate(object: KubernetesObject, { monitoring }: Topology): object {
+function toTemplateObject(object: KubernetesObject, { monitoring }: Topology): object {
   if (object.kind === "PrometheusRule" && monitoring !== null) return withAlerts(object, monitoring);
-  if (object.kind === "StatefulSet" || object.kind === "Deployment") return counted(object);
-  if (/\$(?:redis|sentinel)\b/.test(object.metadata.name ?? "")) return kept(object);
+  if (object.kind === "StatefulSet" || object.kind === "Deployment") return toTemplateWorkload(object);
+  if (/\$(?:redis|sentinel)\b/.test(object.metadata.name ?? "")) return withKeepPolicy(object);
   const { data } = object as ConfigMap;
   if (data?.[TOPOLOGY_FILE] !== undefined) {
-    const newborn = new Under('with include "vedette.newborn" $ | trim', "{{ . }}\n");
-    return { ...kept(object), data: { ...data, [NEWBORN_FILE]: newborn } };
+    const bootstrapMarker = new HelmBlock('with include "vedette.newborn" $ | trim', "{{ . }}\n");
+    return { ...withKeepPolicy(object), data: { ...data, [BOOTSTRAP_FILE]: bootstrapMarker } };
   }
   if (!/-dashboard-/.test(object.metadata.name ?? "") || data === undefined) return object;
   const files = Object.keys(data).map((file) => [
     file,
-    code(`(trim ($.Files.Get "${DASHBOARDS}/${file}"))`) as string,
+    toJsonExpression(`(trim ($.Files.Get "${CHART_DASHBOARDS_DIR}/${file}"))`) as string,
   ]);
   return { ...object, data: Object.fromEntries(files) as object };
 }
 
 /** The nodes' Services outlive a release as its disks do, for a certificate names their addresses; the next one is checked against its topology file. */
-function kept(object: KubernetesObject): object {
+function withKeepPolicy(object: KubernetesObject): object {
   return { ...object, metadata: { ...object.metadata, annotations: { "helm.sh/resource-policy": "keep" } } };
 }
 
-function withAlerts(object: KubernetesObject, monitoring: Monitoring): object {
+function withAlerts(object: KubernetesObject, monitoring: MonitoringSettings): object {
   const { spec, ...others } = object as PrometheusRule;
-  const alerts = chartAlerts(monitoring);
-  const groups = spec.groups.map((each) => (each.name === ALERT_GROUP ? { ...each, rules: alerts } : each));
+  const alerts = buildChartAlertRules(monitoring);
+  const groups = spec.groups.map((group) =>
+    group.name === ALERT_GROUP ? { ...group, rules: alerts } : group,
+  );
   return { ...others, spec: { groups } };
 }
 
@@ -143,9 +154,9 @@ interface PrometheusRule extends KubernetesObject {
 }
 
 /** With as many pods as there are nodes, and what follows from the nodes' directives. */
-function counted(object: KubernetesObject): object {
-  const { spec, ...set } = object as StatefulSet;
-  const component = set.metadata?.labels?.["app.kubernetes.io/component"] ?? "";
+function toTemplateWorkload(object: KubernetesObject): object {
+  const { spec, ...workload } = object as StatefulSet;
+  const component = workload.metadata?.labels?.["app.kubernetes.io/component"] ?? "";
   const hasNodes = component === "redis" || component === "sentinel";
   const metadata = spec?.template.metadata;
   const annotations = Object.keys(metadata?.annotations ?? {}).map((key) => [
@@ -154,15 +165,17 @@ function counted(object: KubernetesObject): object {
   ]);
   const pod = spec?.template.spec;
   return {
-    ...set,
+    ...workload,
     spec: {
       ...spec,
-      ...(hasNodes && { replicas: code(`$v.${component}.count`) }),
+      ...(hasNodes && { replicas: toJsonExpression(`$v.${component}.count`) }),
       template: {
         metadata: { ...metadata, annotations: Object.fromEntries(annotations) as unknown },
         spec: {
           ...pod,
-          ...(component === "redis" && { terminationGracePeriodSeconds: code("$v.secondsToEnd") }),
+          ...(component === "redis" && {
+            terminationGracePeriodSeconds: toJsonExpression("$v.secondsToEnd"),
+          }),
         },
       },
     },
@@ -174,28 +187,37 @@ function counted(object: KubernetesObject): object {
  *
  * @param held conditions further out
  */
-function entries(value: object, pad: string, held: readonly string[]): string[] {
-  return Object.entries(value).flatMap(([key, inside]: [string, unknown]) => {
-    if (inside === undefined) return [];
-    if (key === ALL && typeof inside === "string")
-      return [`{{- with ${inside} }}`, `{{- toYaml . | nindent ${pad.length} }}`, "{{- end }}"].map(
-        (line) => pad + line,
+function renderEntries(value: object, indent: string, activeConditions: readonly string[]): string[] {
+  return Object.entries(value).flatMap(([key, child]: [string, unknown]) => {
+    if (child === undefined) return [];
+    if (key === MERGE_KEY && typeof child === "string")
+      return [`{{- with ${child} }}`, `{{- toYaml . | nindent ${indent.length} }}`, "{{- end }}"].map(
+        (line) => indent + line,
       );
-    const given = inside instanceof Under ? inside.inside : inside;
-    const condition = inside instanceof Under ? inside.condition : conditionOf(onlyText(given));
+    const content = child instanceof HelmBlock ? child.content : child;
+    const condition =
+      child instanceof HelmBlock ? child.condition : findBlockCondition(getConditionMarker(content));
     const head = Array.isArray(value) ? "-" : `${key}:`;
     // A part that is there once for each node is an entry of a list, not the list.
-    const isList = Array.isArray(given) && condition?.startsWith("range") === true;
-    if (condition === undefined || isList || held.includes(condition)) return entry(head, given, pad, held);
-    const lines = entry(head, given, pad, [...held, condition]);
-    return [`${pad}{{- ${condition} }}`, ...lines, `${pad}{{- end }}`];
+    const isList = Array.isArray(content) && condition?.startsWith("range") === true;
+    if (condition === undefined || isList || activeConditions.includes(condition))
+      return renderEntry(head, content, indent, activeConditions);
+    const lines = renderEntry(head, content, indent, [...activeConditions, condition]);
+    return [`${indent}{{- ${condition} }}`, ...lines, `${indent}{{- end }}`];
   });
 }
 
-function entry(head: string, inside: unknown, pad: string, held: readonly string[]): string[] {
-  if (isLeaf(inside)) return [`${pad}${head} ${leaf(inside)}`];
-  const below = entries(inside, `${pad}  `, held);
-  return head === "-" ? [`${pad}- ${below[0]?.trimStart()}`, ...below.slice(1)] : [`${pad}${head}`, ...below];
+function renderEntry(
+  head: string,
+  child: unknown,
+  indent: string,
+  activeConditions: readonly string[],
+): string[] {
+  if (isLeaf(child)) return [`${indent}${head} ${renderLeaf(child)}`];
+  const childLines = renderEntries(child, `${indent}  `, activeConditions);
+  return head === "-"
+    ? [`${indent}- ${childLines[0]?.trimStart()}`, ...childLines.slice(1)]
+    : [`${indent}${head}`, ...childLines];
 }
 
 function isLeaf(value: unknown): value is string | number | boolean | null | undefined {
@@ -203,20 +225,21 @@ function isLeaf(value: unknown): value is string | number | boolean | null | und
 }
 
 /** Texts are in quotes: whatever comes in their place stays one. What Prometheus fills in later is no business of Helm's. */
-function leaf(value: unknown): string {
+function renderLeaf(value: unknown): string {
   if (typeof value === "string" && value.startsWith("{{ toJson ")) return value;
   return JSON.stringify(value).replaceAll(/\{\{(?= \$(?:labels|value)\b)/g, "{{`{{`}}");
 }
 
-function onlyText(value: unknown): string {
+function getConditionMarker(value: unknown): string {
   if (typeof value === "string") return value;
-  const inside: unknown[] = typeof value === "object" && value !== null ? Object.values(value) : [];
-  if ([TLS, EXPORTER, FIGURES].includes(String(inside[0]))) return `named ${String(inside[0])}`;
-  if (isForFigures(value)) return `named ${FIGURES}`;
-  return inside.length === 1 ? onlyText(inside[0]) : "";
+  const children: unknown[] = typeof value === "object" && value !== null ? Object.values(value) : [];
+  if ([TLS_VOLUME_NAME, EXPORTER_SIDECAR_NAME, METRICS_PORT_NAME].includes(String(children[0])))
+    return `named ${String(children[0])}`;
+  if (isMetricsIngressRule(value)) return `named ${METRICS_PORT_NAME}`;
+  return children.length === 1 ? getConditionMarker(children[0]) : "";
 }
 
 /** The one way into a cluster's pods that is open to whoever comes: to figures. */
-function isForFigures(value: unknown): boolean {
+function isMetricsIngressRule(value: unknown): boolean {
   return typeof value === "object" && value !== null && Object.keys(value).join() === "ports";
 }

@@ -1,29 +1,34 @@
 import type { Service } from "kubernetes-types/core/v1.d.ts";
 import type { NetworkPolicy } from "kubernetes-types/networking/v1.d.ts";
 import type { PodDisruptionBudget } from "kubernetes-types/policy/v1.d.ts";
-import { objectName } from "../../topology/kubernetes.ts";
+import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
-import { guide, guideRights, stewardRights, stewardSet } from "./steward.ts";
-import { monitors } from "./monitoring.ts";
-import { nodeServices, nodeSet } from "./nodes.ts";
 import {
-  configMap,
-  labelsOf,
-  metadata,
-  onPort,
-  ROLE,
-  service,
-  type Component,
+  renderRoleLabelerDeployment,
+  renderRoleLabelerRbac,
+  renderSupervisorRbac,
+  renderSupervisorStatefulSet,
+} from "./steward.ts";
+import { createMonitoringObjects } from "./monitoring.ts";
+import { renderNodeServices, renderNodeStatefulSet } from "./nodes.ts";
+import {
+  buildConfigMap,
+  getSelectorLabels,
+  buildObjectMetadata,
+  buildServicePorts,
+  ROLE_LABEL,
+  buildService,
+  type PodComponent,
   type KubernetesObject,
 } from "./objects.ts";
 import { TOPOLOGY_FILE } from "./places.ts";
-import { programParts } from "./pod.ts";
+import { listBundleConfigMapNames } from "./pod.ts";
 
 /** As many whatever its size, so that others can name them: one holds a megabyte. */
-export const PROGRAM_PARTS = 4;
+export const BUNDLE_PART_COUNT = 4;
 
 /** Vedette as it goes to the cluster: an archive in parts, each of which a ConfigMap holds. */
-export interface Program {
+export interface VedetteBundle {
   /** Base64. */
   parts: readonly string[];
   /** Changes with it. */
@@ -40,91 +45,98 @@ export interface Program {
  * @param budgets the version of PodDisruptionBudget that the server has: `policy/v1`, before 1.21 `policy/v1beta1`
  * @param more what pods find beside the topology file, by name
  */
-export function kubernetesObjects(
+export function buildKubernetesObjects(
   topology: Topology,
-  file: string,
-  program: Program,
-  budgets: string,
-  more: Readonly<Record<string, string>> = {},
+  configText: string,
+  bundle: VedetteBundle,
+  pdbApiVersion: string,
+  extraFiles: Readonly<Record<string, string>> = {},
 ): KubernetesObject[] {
-  const { parts, id, scripts } = program;
+  const { parts, id, scripts } = bundle;
   const count = parts.length;
   const objects = [
-    ...stewardRights(topology),
-    ...guideRights(topology),
-    configMap(metadata(topology, "topology"), { data: { [TOPOLOGY_FILE]: file, ...more } }),
-    ...programParts(topology, count).map((name, part) =>
-      configMap(
-        { ...metadata(topology, "vedette"), name },
+    ...renderSupervisorRbac(topology),
+    ...renderRoleLabelerRbac(topology),
+    buildConfigMap(buildObjectMetadata(topology, "topology"), {
+      data: { [TOPOLOGY_FILE]: configText, ...extraFiles },
+    }),
+    ...listBundleConfigMapNames(topology, count).map((name, part) =>
+      buildConfigMap(
+        { ...buildObjectMetadata(topology, "vedette"), name },
         { binaryData: { [`program-${part}`]: parts[part] ?? "" } },
       ),
     ),
-    ...nodeServices(topology),
-    ...sharedServices(topology),
-    ...(["redis", "sentinel"] as const).map((kind) => budget(topology, kind, budgets)),
-    ...(topology.kubernetes.networkPolicy ? [entrance(topology)] : []),
-    ...monitors(topology),
-    nodeSet(topology, "sentinel", count, scripts),
-    nodeSet(topology, "redis", count, scripts),
-    stewardSet(topology, count, id, file),
-    guide(topology, count, id, file),
+    ...renderNodeServices(topology),
+    ...createSharedServices(topology),
+    ...(["redis", "sentinel"] as const).map((kind) => createDisruptionBudget(topology, kind, pdbApiVersion)),
+    ...(topology.kubernetes.networkPolicy ? [createIngressPolicy(topology)] : []),
+    ...createMonitoringObjects(topology),
+    renderNodeStatefulSet(topology, "sentinel", count, scripts),
+    renderNodeStatefulSet(topology, "redis", count, scripts),
+    renderSupervisorStatefulSet(topology, count, id, configText),
+    renderRoleLabelerDeployment(topology, count, id, configText),
   ];
   return objects as KubernetesObject[];
 }
 
 /** The Services: the one that clients ask for the master, those that lead there and to replicas, and the one that StatefulSets have to have. */
-function sharedServices(topology: Topology): Service[] {
+function createSharedServices(topology: Topology): Service[] {
   const [{ port }] = topology.sentinel.nodes;
   const [redis] = topology.redis.nodes;
-  const byRole = (what: string, role: string) =>
-    service(metadata(topology, what, "redis"), {
-      selector: { ...labelsOf(topology, "redis"), [ROLE]: role },
-      ports: onPort("redis", redis.port),
+  const createRoleService = (suffix: string, role: string) =>
+    buildService(buildObjectMetadata(topology, suffix, "redis"), {
+      selector: { ...getSelectorLabels(topology, "redis"), [ROLE_LABEL]: role },
+      ports: buildServicePorts("redis", redis.port),
     });
   return [
-    byRole("master", "master"),
-    byRole("replicas", "replica"),
-    service(metadata(topology, "sentinel", "sentinel"), {
-      selector: labelsOf(topology, "sentinel"),
-      ports: onPort("sentinel", port),
+    createRoleService("master", "master"),
+    createRoleService("replicas", "replica"),
+    buildService(buildObjectMetadata(topology, "sentinel", "sentinel"), {
+      selector: getSelectorLabels(topology, "sentinel"),
+      ports: buildServicePorts("sentinel", port),
     }),
-    service(metadata(topology, "pods"), {
+    buildService(buildObjectMetadata(topology, "pods"), {
       clusterIP: "None",
       publishNotReadyAddresses: true,
-      selector: labelsOf(topology),
+      selector: getSelectorLabels(topology),
     }),
   ];
 }
 
 /** The pods that may come in: the cluster's own, and those that its clients' owners have marked. */
-function entrance(topology: Topology): NetworkPolicy {
+function createIngressPolicy(topology: Topology): NetworkPolicy {
   const [[redis], [sentinel]] = [topology.redis.nodes, topology.sentinel.nodes];
   const { monitoring } = topology;
-  const client = { [objectName(topology.name, "client")]: "true" };
-  const tcp = (...ports: number[]) => ports.map((port) => ({ port, protocol: "TCP" }));
+  const clientLabel = { [getKubernetesObjectName(topology.name, "client")]: "true" };
+  const toTcpPorts = (...ports: number[]) => ports.map((port) => ({ port, protocol: "TCP" }));
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
-    metadata: metadata(topology, "entrance"),
+    metadata: buildObjectMetadata(topology, "entrance"),
     spec: {
-      podSelector: { matchLabels: labelsOf(topology) },
+      podSelector: { matchLabels: getSelectorLabels(topology) },
       policyTypes: ["Ingress"],
       ingress: [
-        { from: [{ podSelector: { matchLabels: labelsOf(topology) } }] },
-        { from: [{ podSelector: { matchLabels: client } }], ports: tcp(redis.port, sentinel.port) },
+        { from: [{ podSelector: { matchLabels: getSelectorLabels(topology) } }] },
+        {
+          from: [{ podSelector: { matchLabels: clientLabel } }],
+          ports: toTcpPorts(redis.port, sentinel.port),
+        },
         // Nobody knows where Prometheus runs, and figures are no secrets.
-        ...(monitoring === null ? [] : [{ ports: tcp(monitoring.exporterPort, monitoring.stewardPort) }]),
+        ...(monitoring === null
+          ? []
+          : [{ ports: toTcpPorts(monitoring.exporterPort, monitoring.stewardPort) }]),
       ],
     },
   };
 }
 
 /** Machines are emptied one node at a time. */
-function budget(topology: Topology, kind: Component, apiVersion: string) {
+function createDisruptionBudget(topology: Topology, kind: PodComponent, apiVersion: string) {
   return {
     apiVersion, // before 1.21 another one, of the same shape
     kind: "PodDisruptionBudget",
-    metadata: metadata(topology, kind, kind),
-    spec: { maxUnavailable: 1, selector: { matchLabels: labelsOf(topology, kind) } },
+    metadata: buildObjectMetadata(topology, kind, kind),
+    spec: { maxUnavailable: 1, selector: { matchLabels: getSelectorLabels(topology, kind) } },
   } satisfies Omit<PodDisruptionBudget, "apiVersion"> & { apiVersion: string };
 }

@@ -5,33 +5,33 @@ import { join } from "node:path";
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { Container } from "kubernetes-types/core/v1.d.ts";
 import { expect, test } from "vitest";
-import { complaintsOf, KUBERNETES_TODAY } from "../../../test/kit/kubernetes-schemas.ts";
+import { findSchemaErrors, KUBERNETES_LATEST_MODELS } from "../../../test/kit/kubernetes-schemas.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { kubernetesObjects } from "./manifest.ts";
+import { buildKubernetesObjects } from "./manifest.ts";
 
-function objects(text: string) {
+function buildObjects(text: string) {
   const file = `name: cache\nruntime: kubernetes\n${text}`;
   const { topology } = parseTopology(file, "/srv/vedette.yaml", "vedette.yaml");
-  return kubernetesObjects(topology, file, { parts: [], id: "abc", scripts: [] }, "policy/v1");
+  return buildKubernetesObjects(topology, file, { parts: [], id: "abc", scripts: [] }, "policy/v1");
 }
 
-function beside(all: ReturnType<typeof objects>, component: string): Container[] {
-  const set = all.find(
+function getSidecars(objects: ReturnType<typeof buildObjects>, component: string): Container[] {
+  const statefulSet = objects.find(
     ({ kind, metadata }) => kind === "StatefulSet" && metadata.name === `cache-${component}`,
   );
-  return (set as StatefulSet).spec?.template.spec?.containers.slice(1) ?? [];
+  return (statefulSet as StatefulSet).spec?.template.spec?.containers.slice(1) ?? [];
 }
 
 test("nothing is made for a Prometheus unless it is asked for", () => {
-  const all = objects("");
-  expect(all.filter(({ kind }) => ["PodMonitor", "PrometheusRule"].includes(kind))).toEqual([]);
-  expect(beside(all, "redis")).toEqual([]);
+  const objects = buildObjects("");
+  expect(objects.filter(({ kind }) => ["PodMonitor", "PrometheusRule"].includes(kind))).toEqual([]);
+  expect(getSidecars(objects, "redis")).toEqual([]);
 });
 
 test("an exporter beside each node, and what Prometheus' operator and Grafana look for", async () => {
-  const all = objects("monitoring: on\nkubernetes: { networkPolicy: on }\n");
+  const objects = buildObjects("monitoring: on\nkubernetes: { networkPolicy: on }\n");
   for (const component of ["redis", "sentinel"]) {
-    const [exporter] = beside(all, component);
+    const [exporter] = getSidecars(objects, component);
     const port = component === "redis" ? 6379 : 26379;
     expect(exporter).toMatchObject({ name: "exporter", ports: [{ containerPort: 9121 }] });
     // The password is read there, and stands in no object.
@@ -39,13 +39,15 @@ test("an exporter beside each node, and what Prometheus' operator and Grafana lo
       new RegExp(`/run/secrets/exporter_password[^]*127\\.0\\.0\\.1:${port}"`),
     );
   }
-  const kinds = all.map(({ kind }) => kind);
+  const kinds = objects.map(({ kind }) => kind);
   expect(kinds).toEqual(expect.arrayContaining(["PodMonitor", "PrometheusRule"]));
-  expect(all.filter(({ metadata }) => metadata.labels?.["grafana_dashboard"] === "1").length).toBeGreaterThan(
-    2,
+  expect(
+    objects.filter(({ metadata }) => metadata.labels?.["grafana_dashboard"] === "1").length,
+  ).toBeGreaterThan(2);
+  const schemaErrors = await Promise.all(
+    objects.map((each) => findSchemaErrors(KUBERNETES_LATEST_MODELS, each)),
   );
-  const complaints = await Promise.all(all.map((each) => complaintsOf(KUBERNETES_TODAY, each)));
-  expect(complaints.flat()).toEqual([]);
+  expect(schemaErrors.flat()).toEqual([]);
 });
 
 test.each([
@@ -59,7 +61,7 @@ test.each([
   ["with the one password", "security: { auth: password }", { password: "x" }, "redis://:%78@127.0.0.1:6379"],
   ["by TLS", "security: on", { password: "x", ca: "" }, "rediss://exporter:%78@127.0.0.1:6379"],
 ])("the exporter asks its node %s", (_, text, files, address) => {
-  const [exporter] = beside(objects(`monitoring: on\n${text}\n`), "redis");
+  const [exporter] = getSidecars(buildObjects(`monitoring: on\n${text}\n`), "redis");
   const dir = mkdtempSync(join(tmpdir(), "vedette-exporter-"));
   for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content);
   const script = exporter?.command?.[2]

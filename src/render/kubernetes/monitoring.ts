@@ -1,51 +1,54 @@
 import type { ConfigMap, Container, Volume } from "kubernetes-types/core/v1.d.ts";
 import { parse } from "yaml";
-import { TLS_INSIDE } from "../../topology/container-view.ts";
-import { objectName } from "../../topology/kubernetes.ts";
+import { CONTAINER_TLS_FILES } from "../../topology/container-view.ts";
+import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
 import type { ClusterNode, Topology } from "../../topology/model.ts";
-import { EXPORTER_ADDRESS, exporterArgs } from "../companion-command.ts";
-import { encoded, EXPORTER_SECRET } from "../compose-companions.ts";
-import { dashboards } from "../dashboards/build.ts";
-import { renderRules } from "../prometheus.ts";
+import { EXPORTER_ADDRESS_ENV, buildExporterArgs } from "../companion-command.ts";
+import { buildUrlEncodeExpression, EXPORTER_SECRET } from "../compose-companions.ts";
+import { renderDashboards } from "../dashboards/build.ts";
+import { renderPrometheusRules } from "../prometheus.ts";
 import {
-  configMap,
-  labelsOf,
-  metadata,
-  passwordKeys,
-  usersSecret,
-  FIGURES,
+  buildConfigMap,
+  getSelectorLabels,
+  buildObjectMetadata,
+  listPasswordSecretKeys,
+  getUsersSecretName,
+  METRICS_PORT_NAME,
   type KubernetesObject,
 } from "./objects.ts";
 
 /** The parts that an existing Prometheus and Grafana need: neither is made. */
 
-export const EXPORTER = "exporter";
+export const EXPORTER_SIDECAR_NAME = "exporter";
 const SECRET_DIR = EXPORTER_SECRET.file.slice(0, EXPORTER_SECRET.file.lastIndexOf("/"));
 
 /** Beside each node, in its pod: nobody else needs a way in or a password for it. */
-export function exporters(topology: Topology, kind: ClusterNode["kind"]): Container[] {
+export function createExporterSidecars(topology: Topology, kind: ClusterNode["kind"]): Container[] {
   const { monitoring, security, docker } = topology;
   if (monitoring === null) return [];
   const [node] = topology[kind].nodes;
-  const place = { listen: `:${monitoring.exporterPort}`, tls: security.tls === null ? null : TLS_INSIDE };
+  const endpoint = {
+    listen: `:${monitoring.exporterPort}`,
+    tls: security.tls === null ? null : CONTAINER_TLS_FILES,
+  };
   // Whether there is a password it finds out itself: so the container is the same with and without.
-  const asked = { ...topology, security: { ...security, auth: "acl" as const } };
+  const aclTopology = { ...topology, security: { ...security, auth: "acl" as const } };
   return [
     {
-      name: EXPORTER,
+      name: EXPORTER_SIDECAR_NAME,
       image: docker.images.exporter,
-      command: ["sh", "-c", startText(topology, node.port), EXPORTER],
-      args: exporterArgs(asked, monitoring, node, place),
+      command: ["sh", "-c", buildStartCommand(topology, node.port), EXPORTER_SIDECAR_NAME],
+      args: buildExporterArgs(aclTopology, monitoring, node, endpoint),
       livenessProbe: {
-        exec: { command: ["sh", "-c", IS_CURRENT] },
+        exec: { command: ["sh", "-c", PASSWORD_UNCHANGED_TEST] },
         periodSeconds: 60,
         failureThreshold: 1,
         timeoutSeconds: 30,
       },
-      ports: [{ name: EXPORTER, containerPort: monitoring.exporterPort, protocol: "TCP" }],
+      ports: [{ name: EXPORTER_SIDECAR_NAME, containerPort: monitoring.exporterPort, protocol: "TCP" }],
       volumeMounts: [
         { name: "tmp", mountPath: "/tmp" },
-        { name: EXPORTER, mountPath: SECRET_DIR, readOnly: true },
+        { name: EXPORTER_SIDECAR_NAME, mountPath: SECRET_DIR, readOnly: true },
       ],
       resources: { requests: { cpu: "10m", memory: "32Mi" }, limits: { memory: "64Mi" } },
     },
@@ -53,53 +56,54 @@ export function exporters(topology: Topology, kind: ClusterNode["kind"]): Contai
 }
 
 /** It reads its password when it begins: after `vedette rotate password` it has to begin anew. */
-const BEGUN = "/tmp/exporter-begun";
-const IS_CURRENT = `[ ! ${EXPORTER_SECRET.file} -nt ${BEGUN} ]`;
+const START_MARKER_FILE = "/tmp/exporter-begun";
+const PASSWORD_UNCHANGED_TEST = `[ ! ${EXPORTER_SECRET.file} -nt ${START_MARKER_FILE} ]`;
 
-function startText({ security }: Topology, port: number): string {
+function buildStartCommand({ security }: Topology, port: number): string {
   const { file } = EXPORTER_SECRET;
   const user = security.auth === "password" ? "" : "exporter";
   return [
-    `touch ${BEGUN}`,
-    `tls=; [ ! -e ${TLS_INSIDE.ca} ] || tls=s`,
-    `login=; [ ! -s ${file} ] || login="${user}:${encoded(file)}@"`,
-    `${EXPORTER_ADDRESS}="redis$tls://\${login}127.0.0.1:${port}" exec /redis_exporter "$@"`,
+    `touch ${START_MARKER_FILE}`,
+    `tls=; [ ! -e ${CONTAINER_TLS_FILES.ca} ] || tls=s`,
+    `login=; [ ! -s ${file} ] || login="${user}:${buildUrlEncodeExpression(file)}@"`,
+    `${EXPORTER_ADDRESS_ENV}="redis$tls://\${login}127.0.0.1:${port}" exec /redis_exporter "$@"`,
   ].join("; ");
 }
 
 /** With the exporter's password alone, where there are any. */
-export function exporterVolumes(topology: Topology): Volume[] {
+export function createExporterVolumes(topology: Topology): Volume[] {
   if (topology.monitoring === null) return [];
   const path = EXPORTER_SECRET.file.slice(SECRET_DIR.length + 1);
-  const key = topology.security.auth === "password" ? (passwordKeys(topology)[0] ?? "") : "exporter";
+  const key =
+    topology.security.auth === "password" ? (listPasswordSecretKeys(topology)[0] ?? "") : "exporter";
   const secret = {
-    secretName: usersSecret(topology),
+    secretName: getUsersSecretName(topology),
     defaultMode: 0o440,
     optional: true,
     items: [{ key, path }],
   };
-  return [{ name: EXPORTER, secret }];
+  return [{ name: EXPORTER_SIDECAR_NAME, secret }];
 }
 
 /** The group in which Prometheus' operator has its objects: not every Kubernetes knows it. */
-export const OPERATOR = "monitoring.coreos.com/v1";
+export const PROMETHEUS_OPERATOR_API = "monitoring.coreos.com/v1";
 
 /** The targets that Prometheus' operator is to ask and the rules it is to work out, and the dashboards as charts of Grafana look for them. */
-export function monitors(topology: Topology): (KubernetesObject | ConfigMap)[] {
+export function createMonitoringObjects(topology: Topology): (KubernetesObject | ConfigMap)[] {
   const { monitoring } = topology;
   if (monitoring === null) return [];
-  const labels = { ...metadata(topology, "dashboards").labels, grafana_dashboard: "1" };
+  const labels = { ...buildObjectMetadata(topology, "dashboards").labels, grafana_dashboard: "1" };
   return [
-    podMonitor(topology),
+    createPodMonitor(topology),
     {
-      apiVersion: OPERATOR,
+      apiVersion: PROMETHEUS_OPERATOR_API,
       kind: "PrometheusRule",
-      metadata: metadata(topology, "rules"),
-      spec: parse(renderRules(topology, monitoring)) as unknown,
+      metadata: buildObjectMetadata(topology, "rules"),
+      spec: parse(renderPrometheusRules(topology, monitoring)) as unknown,
     } as KubernetesObject,
-    ...dashboards().map(({ file, json }) =>
-      configMap(
-        { ...metadata(topology, `dashboard-${file.replace(/\.json$/, "")}`), labels },
+    ...renderDashboards().map(({ file, json }) =>
+      buildConfigMap(
+        { ...buildObjectMetadata(topology, `dashboard-${file.replace(/\.json$/, "")}`), labels },
         { data: { [file]: JSON.stringify(JSON.parse(json)) } }, // people read it in Grafana
       ),
     ),
@@ -107,33 +111,42 @@ export function monitors(topology: Topology): (KubernetesObject | ConfigMap)[] {
 }
 
 /** Where the source labels match, the target label gets the replacement. */
-function relabel(sourceLabels: string[], regex: string, targetLabel: string, replacement: string) {
+function createRelabelRule(sourceLabels: string[], regex: string, targetLabel: string, replacement: string) {
   return { sourceLabels, regex, targetLabel, replacement };
 }
 
 /** With the labels that rules and dashboards ask for: they are the same wherever a cluster runs. */
-function podMonitor(topology: Topology): KubernetesObject {
+function createPodMonitor(topology: Topology): KubernetesObject {
   const component = "__meta_kubernetes_pod_label_app_kubernetes_io_component";
   const relabelings = [
-    relabel([component], "redis", "job", "redis"),
-    relabel([component], "sentinel", "job", "redis-sentinel"),
-    relabel([component], "steward", "job", "vedette"),
-    relabel(["__meta_kubernetes_pod_name"], `${objectName(topology.name, "")}(.*?)`, "instance", "$1"),
-    relabel([component], "steward", "instance", "steward"),
+    createRelabelRule([component], "redis", "job", "redis"),
+    createRelabelRule([component], "sentinel", "job", "redis-sentinel"),
+    createRelabelRule([component], "steward", "job", "vedette"),
+    createRelabelRule(
+      ["__meta_kubernetes_pod_name"],
+      `${getKubernetesObjectName(topology.name, "")}(.*?)`,
+      "instance",
+      "$1",
+    ),
+    createRelabelRule([component], "steward", "instance", "steward"),
     { targetLabel: "cluster", replacement: topology.name },
   ];
   // Redis tells others by their addresses, which Kubernetes has given.
   const metricRelabelings = [
-    relabel(["slave_ip", "slave_port"], "(.+);(.+)", "replica", "$1:$2"),
-    relabel(["master_address"], "(.+)", "master_node", "$1"),
+    createRelabelRule(["slave_ip", "slave_port"], "(.+);(.+)", "replica", "$1:$2"),
+    createRelabelRule(["master_address"], "(.+)", "master_node", "$1"),
   ];
   return {
-    apiVersion: OPERATOR,
+    apiVersion: PROMETHEUS_OPERATOR_API,
     kind: "PodMonitor",
-    metadata: metadata(topology, "pods"),
+    metadata: buildObjectMetadata(topology, "pods"),
     spec: {
-      selector: { matchLabels: labelsOf(topology) },
-      podMetricsEndpoints: [EXPORTER, FIGURES].map((port) => ({ port, relabelings, metricRelabelings })),
+      selector: { matchLabels: getSelectorLabels(topology) },
+      podMetricsEndpoints: [EXPORTER_SIDECAR_NAME, METRICS_PORT_NAME].map((port) => ({
+        port,
+        relabelings,
+        metricRelabelings,
+      })),
     },
   } as KubernetesObject;
 }

@@ -1,32 +1,38 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { Container, Service } from "kubernetes-types/core/v1.d.ts";
-import { memoryFor } from "../../topology/docker.ts";
-import { containerView } from "../../topology/container-view.ts";
-import { objectName } from "../../topology/kubernetes.ts";
-import { allNodes, maxMemoryOf, type ClusterNode, type Topology } from "../../topology/model.ts";
-import { renderInside } from "../docker-bundle.ts";
-import { exporters, exporterVolumes } from "./monitoring.ts";
-import { claim, fingerprint, metadata, onPort, service } from "./objects.ts";
-import { POD_DATA, POD_NODE, POD_PROGRAM } from "./places.ts";
-import { LINGERS, podsOf } from "./pod.ts";
+import { getDefaultMemoryLimit } from "../../topology/docker.ts";
+import { toContainerView } from "../../topology/container-view.ts";
+import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
+import { listAllNodes, getMaxMemory, type ClusterNode, type Topology } from "../../topology/model.ts";
+import { renderContainerNodeConf } from "../docker-bundle.ts";
+import { createExporterSidecars, createExporterVolumes } from "./monitoring.ts";
+import {
+  buildVolumeClaim,
+  computeFingerprint,
+  buildObjectMetadata,
+  buildServicePorts,
+  buildService,
+} from "./objects.ts";
+import { POD_DATA, POD_NODE, POD_BUNDLE_DIR } from "./places.ts";
+import { DELAYED_STOP_LIFECYCLE, buildPodTemplate } from "./pod.ts";
 
 /** A Sentinel writes some kilobytes. */
-const SENTINEL_DISK = "64Mi";
+const SENTINEL_VOLUME_SIZE = "64Mi";
 
 /** s. Whoever keeps no append-only file saves all of it when it ends. */
-const TO_END = 120;
-const TO_SAVE = 1200;
+const AOF_GRACE_PERIOD_SECONDS = 120;
+const RDB_GRACE_PERIOD_SECONDS = 1200;
 
 /**
  * An address of its own for each node, which outlives its pods: Sentinels and replicas remember addresses. It leads there
  * whether or not the node is ready, since it is by this address that it gets ready.
  */
-export function nodeServices(topology: Topology): Service[] {
-  return allNodes(topology).map(({ id, kind, port }) =>
-    service(metadata(topology, id, kind), {
+export function renderNodeServices(topology: Topology): Service[] {
+  return listAllNodes(topology).map(({ id, kind, port }) =>
+    buildService(buildObjectMetadata(topology, id, kind), {
       publishNotReadyAddresses: true,
-      selector: { "statefulset.kubernetes.io/pod-name": objectName(topology.name, id) },
-      ports: onPort(kind, port),
+      selector: { "statefulset.kubernetes.io/pod-name": getKubernetesObjectName(topology.name, id) },
+      ports: buildServicePorts(kind, port),
     }),
   );
 }
@@ -38,41 +44,42 @@ export function nodeServices(topology: Topology): Service[] {
  * @param parts how many parts Vedette's program comes in
  * @param scripts the texts of those that run in its pods
  */
-export function nodeSet(
+export function renderNodeStatefulSet(
   topology: Topology,
   kind: ClusterNode["kind"],
-  parts: number,
+  partCount: number,
   scripts: readonly string[],
 ): StatefulSet {
   const { nodes } = topology[kind];
-  const storage = kind === "redis" ? topology.kubernetes.storage : SENTINEL_DISK;
-  const appends = topology.redis.nodes.every(({ appendOnly }) => appendOnly);
+  const storage = kind === "redis" ? topology.kubernetes.storage : SENTINEL_VOLUME_SIZE;
+  const allUseAof = topology.redis.nodes.every(({ appendOnly }) => appendOnly);
   return {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
-    metadata: metadata(topology, kind, kind),
+    metadata: buildObjectMetadata(topology, kind, kind),
     spec: {
-      serviceName: objectName(topology.name, "pods"),
+      serviceName: getKubernetesObjectName(topology.name, "pods"),
       replicas: nodes.length,
       podManagementPolicy: "Parallel",
-      ...podsOf(topology, kind, parts, {
-        annotations: { "vedette.io/configuration": startsWith(topology, kind, scripts) },
-        disk: [{ name: "data", mountPath: POD_DATA }],
-        terminationGracePeriodSeconds: kind === "sentinel" ? 30 : appends ? TO_END : TO_SAVE,
-        containers: [server(topology, kind), ...exporters(topology, kind)],
-        volumes: exporterVolumes(topology),
+      ...buildPodTemplate(topology, kind, partCount, {
+        annotations: { "vedette.io/configuration": hashStartupConfig(topology, kind, scripts) },
+        persistentMounts: [{ name: "data", mountPath: POD_DATA }],
+        terminationGracePeriodSeconds:
+          kind === "sentinel" ? 30 : allUseAof ? AOF_GRACE_PERIOD_SECONDS : RDB_GRACE_PERIOD_SECONDS,
+        containers: [renderServerContainer(topology, kind), ...createExporterSidecars(topology, kind)],
+        volumes: createExporterVolumes(topology),
       }),
-      volumeClaimTemplates: [claim(topology, kind, "data", storage)],
+      volumeClaimTemplates: [buildVolumeClaim(topology, kind, "data", storage)],
     },
   };
 }
 
-function server(topology: Topology, kind: ClusterNode["kind"]): Container {
+function renderServerContainer(topology: Topology, kind: ClusterNode["kind"]): Container {
   const [{ port }] = topology[kind].nodes;
   return {
     name: kind,
     image: topology.docker.images.redis,
-    ...asked("serve"),
+    ...buildPodScriptCommand("serve"),
     ports: [{ name: kind, containerPort: port, protocol: "TCP" }],
     // A node that waits for the Sentinels starts late, or not at all until a person decides: that is no reason to end it.
     startupProbe: { tcpSocket: { port }, periodSeconds: 1, failureThreshold: 2_147_483_647 },
@@ -82,26 +89,32 @@ function server(topology: Topology, kind: ClusterNode["kind"]): Container {
         : { tcpSocket: { port }, periodSeconds: 5 },
     // A busy server answers that it is busy. One that says nothing has long been replaced by the Sentinels, and to start it anew on a machine that
     // is merely overloaded would make that worse: so nobody hurries.
-    livenessProbe: { exec: asked("started"), periodSeconds: 60, timeoutSeconds: 30, failureThreshold: 5 },
-    lifecycle: kind === "redis" ? { preStop: { exec: asked("hand-over") } } : LINGERS,
-    resources: nodeResources(topology, kind),
+    livenessProbe: {
+      exec: buildPodScriptCommand("started"),
+      periodSeconds: 60,
+      timeoutSeconds: 30,
+      failureThreshold: 5,
+    },
+    lifecycle:
+      kind === "redis" ? { preStop: { exec: buildPodScriptCommand("hand-over") } } : DELAYED_STOP_LIFECYCLE,
+    resources: getNodeResources(topology, kind),
   };
 }
 
-function asked(what: string) {
-  return { command: ["sh", `${POD_PROGRAM}/assets/pod.sh`, POD_NODE, what] };
+function buildPodScriptCommand(subcommand: string) {
+  return { command: ["sh", `${POD_BUNDLE_DIR}/assets/pod.sh`, POD_NODE, subcommand] };
 }
 
-export function nodeResources(
+export function getNodeResources(
   { docker, kubernetes, redis }: Topology,
   kind: ClusterNode["kind"],
 ): NonNullable<Container["resources"]> {
   if (kind === "sentinel") return { requests: { cpu: "50m", memory: "32Mi" }, limits: { memory: "128Mi" } };
   if (kubernetes.resources !== null) return kubernetes.resources as NonNullable<Container["resources"]>;
-  const most = maxMemoryOf(redis.nodes[0]);
-  const memory = docker.memoryBytes ?? memoryFor(most);
+  const maxMemory = getMaxMemory(redis.nodes[0]);
+  const memory = docker.memoryBytes ?? getDefaultMemoryLimit(maxMemory);
   return {
-    requests: { cpu: "100m", memory: String(most || 128 * 1024 * 1024) },
+    requests: { cpu: "100m", memory: String(maxMemory || 128 * 1024 * 1024) },
     limits: {
       ...(memory !== null && { memory: String(memory) }),
       ...(docker.cpus !== null && { cpu: String(docker.cpus) }),
@@ -110,10 +123,14 @@ export function nodeResources(
 }
 
 /** Changes when nodes would start otherwise than they did: then, and not with every new Vedette, they are replaced. */
-function startsWith(topology: Topology, kind: ClusterNode["kind"], scripts: readonly string[]): string {
-  const within = containerView(topology);
-  const texts = within[kind].nodes.map((node) => renderInside(within, node));
+function hashStartupConfig(
+  topology: Topology,
+  kind: ClusterNode["kind"],
+  scripts: readonly string[],
+): string {
+  const view = toContainerView(topology);
+  const configs = view[kind].nodes.map((node) => renderContainerNodeConf(view, node));
   const { auth, application } = topology.security;
-  const spreads = String(topology.failover.spread);
-  return fingerprint(...scripts, auth, JSON.stringify(application), spreads, ...texts);
+  const propagation = String(topology.failover.spread);
+  return computeFingerprint(...scripts, auth, JSON.stringify(application), propagation, ...configs);
 }

@@ -1,52 +1,60 @@
 import type { Container, PodSpec, SecurityContext, Volume, VolumeMount } from "kubernetes-types/core/v1.d.ts";
-import { INSIDE_TLS } from "../../topology/container-view.ts";
-import { objectName } from "../../topology/kubernetes.ts";
+import { CONTAINER_TLS_DIR } from "../../topology/container-view.ts";
+import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import { SERVER_USER } from "../compose-service.ts";
-import { labelsOf, usersSecret, withCommon, type Component } from "./objects.ts";
-import { POD_PARTS, POD_PROGRAM, POD_SECRETS, POD_SHARED, POD_STATE } from "./places.ts";
+import { getSelectorLabels, getUsersSecretName, getObjectLabels, type PodComponent } from "./objects.ts";
+import {
+  POD_BUNDLE_PARTS_DIR,
+  POD_BUNDLE_DIR,
+  POD_SECRETS_DIR,
+  POD_INIT_BUNDLE_DIR,
+  POD_STATE_DIR,
+} from "./places.ts";
 
 /** The parts that the pods of nodes and of the steward have in common. */
 
 /** Whose pods have a volume of that name speak TLS. */
-export const TLS = "tls";
+export const TLS_VOLUME_NAME = "tls";
 
 /** The ConfigMaps with Vedette's program: one holds a megabyte at most. */
-export function programParts(topology: Topology, count: number): string[] {
-  return Array.from({ length: count }, (_, part) => objectName(topology.name, `vedette-${part}`));
+export function listBundleConfigMapNames(topology: Topology, count: number): string[] {
+  return Array.from({ length: count }, (_, part) =>
+    getKubernetesObjectName(topology.name, `vedette-${part}`),
+  );
 }
 
 /** Of each container: nobody needs more than his own files and sockets. */
-export const CONFINED: SecurityContext = {
+export const RESTRICTED_SECURITY_CONTEXT: SecurityContext = {
   allowPrivilegeEscalation: false,
   capabilities: { drop: ["ALL"] },
   readOnlyRootFilesystem: true,
 };
 
 /** A drain ends all pods of a machine at once. Sentinels and the steward stay until a master beside them has handed over, for which it needs them. */
-export const LINGERS: NonNullable<Container["lifecycle"]> = {
+export const DELAYED_STOP_LIFECYCLE: NonNullable<Container["lifecycle"]> = {
   preStop: { exec: { command: ["sleep", "3"] } },
 };
 
 const [USER, GROUP] = SERVER_USER.split(":").map(Number);
 
 /** The settings that the pods of one component have for themselves. */
-interface OwnSpec extends Partial<PodSpec> {
+interface ComponentPodSpec extends Partial<PodSpec> {
   containers: Container[];
-  disk: VolumeMount[];
+  persistentMounts: VolumeMount[];
 }
 
 /** Of a StatefulSet or a Deployment: by what it knows its pods, and what they are. Other annotations have them replaced. */
-export function podsOf(
+export function buildPodTemplate(
   topology: Topology,
-  component: Component,
-  parts: number,
-  { annotations, ...own }: OwnSpec & { annotations: Record<string, string> },
+  component: PodComponent,
+  partCount: number,
+  { annotations, ...componentSpec }: ComponentPodSpec & { annotations: Record<string, string> },
 ) {
-  const metadata = { labels: withCommon(topology, component), annotations };
+  const metadata = { labels: getObjectLabels(topology, component), annotations };
   return {
-    selector: { matchLabels: labelsOf(topology, component) },
-    template: { metadata, spec: podSpec(topology, component, parts, own) },
+    selector: { matchLabels: getSelectorLabels(topology, component) },
+    template: { metadata, spec: buildPodSpec(topology, component, partCount, componentSpec) },
   };
 }
 
@@ -56,11 +64,11 @@ export function podsOf(
  * No image of ours is needed, and so no registry that has it: the program comes with the cluster's own objects, and is the one that
  * brought it up.
  */
-function podSpec(
+function buildPodSpec(
   topology: Topology,
-  component: Component,
-  parts: number,
-  { containers, disk, ...own }: OwnSpec,
+  component: PodComponent,
+  partCount: number,
+  { containers, persistentMounts, ...componentSpec }: ComponentPodSpec,
 ): PodSpec {
   return {
     // Else every Service of the namespace comes as seven variables; those of nodes are what tells their addresses.
@@ -76,59 +84,64 @@ function podSpec(
       fsGroupChangePolicy: "OnRootMismatch",
       seccompProfile: { type: "RuntimeDefault" },
     },
-    affinity: apart(topology, component),
-    initContainers: [preparing(topology, disk)],
-    containers: containers.map((each) => ({
-      ...each,
-      securityContext: CONFINED,
+    affinity: buildAntiAffinity(topology, component),
+    initContainers: [buildInitContainer(topology, persistentMounts)],
+    containers: containers.map((container) => ({
+      ...container,
+      securityContext: RESTRICTED_SECURITY_CONTEXT,
       volumeMounts: [
-        ...(each.volumeMounts ?? [
-          ...disk,
-          { name: "vedette", mountPath: POD_PROGRAM },
+        ...(container.volumeMounts ?? [
+          ...persistentMounts,
+          { name: "vedette", mountPath: POD_BUNDLE_DIR },
           { name: "tmp", mountPath: "/tmp" },
         ]),
-        ...certificate(topology),
+        ...buildTlsMounts(topology),
       ],
     })),
-    ...own,
+    ...componentSpec,
     ...(topology.kubernetes.pods as Partial<PodSpec> | null),
-    volumes: [...volumes(topology, parts), ...(own.volumes ?? [])],
+    volumes: [...buildVolumes(topology, partCount), ...(componentSpec.volumes ?? [])],
   };
 }
 
 /** The program comes in parts, unless the image has it. */
-const UNPACK = `if [ -e ${POD_PARTS}/program-0 ]; then cat ${POD_PARTS}/program-* | tar -xz -C ${POD_SHARED}; else cp -R ${POD_PROGRAM}/. ${POD_SHARED}; fi`;
+const UNPACK_SCRIPT = `if [ -e ${POD_BUNDLE_PARTS_DIR}/program-0 ]; then cat ${POD_BUNDLE_PARTS_DIR}/program-* | tar -xz -C ${POD_INIT_BUNDLE_DIR}; else cp -R ${POD_BUNDLE_DIR}/. ${POD_INIT_BUNDLE_DIR}; fi`;
 
-function preparing(topology: Topology, disk: VolumeMount[]): Container {
+function buildInitContainer(topology: Topology, persistentMounts: VolumeMount[]): Container {
   const { image, vedetteImage } = topology.kubernetes;
-  const hasState = disk.some(({ mountPath }) => mountPath === POD_STATE);
+  const hasState = persistentMounts.some(({ mountPath }) => mountPath === POD_STATE_DIR);
   return {
     name: "prepare",
     image: vedetteImage ?? image,
-    command: ["sh", "-c", `${UNPACK} && exec node ${POD_SHARED}/dist/pod.js`],
-    securityContext: CONFINED,
+    command: ["sh", "-c", `${UNPACK_SCRIPT} && exec node ${POD_INIT_BUNDLE_DIR}/dist/pod.js`],
+    securityContext: RESTRICTED_SECURITY_CONTEXT,
     // A namespace with a quota takes no container without them.
     resources: { requests: { cpu: "50m", memory: "32Mi" }, limits: { memory: "512Mi" } },
     volumeMounts: [
-      ...disk,
-      ...(hasState ? [] : [{ name: "tmp", mountPath: POD_STATE }]),
-      { name: "vedette", mountPath: POD_SHARED },
-      { name: "parts", mountPath: POD_PARTS },
-      { name: "secrets", mountPath: POD_SECRETS },
-      ...certificate(topology),
+      ...persistentMounts,
+      ...(hasState ? [] : [{ name: "tmp", mountPath: POD_STATE_DIR }]),
+      { name: "vedette", mountPath: POD_INIT_BUNDLE_DIR },
+      { name: "parts", mountPath: POD_BUNDLE_PARTS_DIR },
+      { name: "secrets", mountPath: POD_SECRETS_DIR },
+      ...buildTlsMounts(topology),
     ],
   };
 }
 
 /** Kubernetes brings a new one there without anybody's doing. */
-function certificate({ security }: Topology): VolumeMount[] {
-  return security.tls === null ? [] : [{ name: TLS, mountPath: INSIDE_TLS, readOnly: true }];
+function buildTlsMounts({ security }: Topology): VolumeMount[] {
+  return security.tls === null
+    ? []
+    : [{ name: TLS_VOLUME_NAME, mountPath: CONTAINER_TLS_DIR, readOnly: true }];
 }
 
-function volumes(topology: Topology, parts: number): Volume[] {
+function buildVolumes(topology: Topology, partCount: number): Volume[] {
   const { name, security } = topology;
   const secret = security.tls?.secret;
-  const configMaps = [objectName(name, "topology"), ...programParts(topology, parts)];
+  const configMaps = [
+    getKubernetesObjectName(name, "topology"),
+    ...listBundleConfigMapNames(topology, partCount),
+  ];
   return [
     { name: "vedette", emptyDir: {} },
     { name: "tmp", emptyDir: {} },
@@ -136,23 +149,28 @@ function volumes(topology: Topology, parts: number): Volume[] {
       name: "parts",
       projected: { sources: configMaps.map((each) => ({ configMap: { name: each } })) },
     },
-    { name: "secrets", secret: { secretName: usersSecret(topology), defaultMode: 0o440 } },
-    ...(secret === undefined ? [] : [{ name: TLS, secret: { secretName: secret.name, defaultMode: 0o440 } }]),
+    { name: "secrets", secret: { secretName: getUsersSecretName(topology), defaultMode: 0o440 } },
+    ...(secret === undefined
+      ? []
+      : [{ name: TLS_VOLUME_NAME, secret: { secretName: secret.name, defaultMode: 0o440 } }]),
   ];
 }
 
 /** On other machines than these, where there are as many; a cluster that shares one is better than none. */
-export function apart(topology: Topology, component: Component): NonNullable<PodSpec["affinity"]> {
-  const labelSelector = { matchLabels: labelsOf(topology, component) };
-  const away = (topologyKey: string, weight: number) => ({
+export function buildAntiAffinity(
+  topology: Topology,
+  component: PodComponent,
+): NonNullable<PodSpec["affinity"]> {
+  const labelSelector = { matchLabels: getSelectorLabels(topology, component) };
+  const buildTerm = (topologyKey: string, weight: number) => ({
     weight,
     podAffinityTerm: { labelSelector, topologyKey },
   });
   return {
     podAntiAffinity: {
       preferredDuringSchedulingIgnoredDuringExecution: [
-        away("kubernetes.io/hostname", 100),
-        away("topology.kubernetes.io/zone", 50),
+        buildTerm("kubernetes.io/hostname", 100),
+        buildTerm("topology.kubernetes.io/zone", 50),
       ],
     },
   };

@@ -1,6 +1,6 @@
 import { execFile, spawnSync } from "node:child_process";
-import { errorCode, VedetteError } from "../../errors.ts";
-import { helperEnvironment } from "../state/environment.ts";
+import { getErrorCode, VedetteError } from "../../errors.ts";
+import { getHelperEnv } from "../state/environment.ts";
 
 /** How Compose is called here. */
 interface ComposeCli {
@@ -9,24 +9,24 @@ interface ComposeCli {
 }
 
 /** Compose 2 is a plugin of `docker`; docker-compose 1.29 and 2 are programs of their own. */
-const KNOWN: ComposeCli[] = [
+const COMPOSE_CANDIDATES: ComposeCli[] = [
   { program: "docker", args: ["compose"] },
   { program: "docker-compose", args: [] },
 ];
 
-let found: ComposeCli | null = null;
+let cachedCli: ComposeCli | null = null;
 
-function composeCli(env: NodeJS.ProcessEnv): ComposeCli {
-  const works = ({ program, args }: ComposeCli) =>
+function findComposeCli(env: NodeJS.ProcessEnv): ComposeCli {
+  const isAvailable = ({ program, args }: ComposeCli) =>
     spawnSync(program, [...args, "version"], { env, stdio: "ignore" }).status === 0;
-  found ??= KNOWN.find(works) ?? null;
-  if (found !== null) return found;
+  cachedCli ??= COMPOSE_CANDIDATES.find(isAvailable) ?? null;
+  if (cachedCli !== null) return cachedCli;
   throw new VedetteError("looking for Docker Compose: neither `docker compose` nor `docker-compose` works", {
     next: "install it: `sudo apt-get install docker-compose` on Debian and Ubuntu, docker-compose-plugin from Docker's own repository",
   });
 }
 
-interface Project {
+interface ProjectLocation {
   name: string;
   dir: string;
   /** The Compose files, relative to the directory. */
@@ -34,20 +34,20 @@ interface Project {
 }
 
 /** Creates the containers of these services, and network and volumes they need; starts none. */
-export async function createServices(
+export async function createComposeServices(
   socket: string,
-  { name, dir, files }: Project,
+  { name, dir, files }: ProjectLocation,
   services: readonly string[],
 ): Promise<void> {
-  const doing = `creating the containers of ${services.join(", ")}`;
-  const env = { ...helperEnvironment(), DOCKER_HOST: `unix://${socket}`, COMPOSE_PROJECT_NAME: name };
-  const cli = composeCli(env);
-  const where = ["--project-directory", dir, ...files.flatMap((file) => ["-f", `${dir}/${file}`])];
-  const all = [...cli.args, "-p", name, ...where, "up", "--no-start", "--no-deps", ...services];
+  const action = `creating the containers of ${services.join(", ")}`;
+  const env = { ...getHelperEnv(), DOCKER_HOST: `unix://${socket}`, COMPOSE_PROJECT_NAME: name };
+  const cli = findComposeCli(env);
+  const projectArgs = ["--project-directory", dir, ...files.flatMap((file) => ["-f", `${dir}/${file}`])];
+  const args = [...cli.args, "-p", name, ...projectArgs, "up", "--no-start", "--no-deps", ...services];
   await new Promise<void>((resolve, reject) => {
-    execFile(cli.program, all, { cwd: dir, env, maxBuffer: 10_000_000 }, (error, _stdout, stderr) => {
+    execFile(cli.program, args, { cwd: dir, env, maxBuffer: 10_000_000 }, (error, _stdout, stderr) => {
       if (error === null) return resolve();
-      reject(failure(doing, errorCode(error) === "ENOENT" ? error.message : stderr));
+      reject(createComposeError(action, getErrorCode(error) === "ENOENT" ? error.message : stderr));
     });
   });
 }
@@ -69,11 +69,11 @@ const KNOWN_FAILURES: [RegExp, string][] = [
   [/no space left on device/i, "make room where Docker keeps its data: `docker system df`"],
 ];
 
-function failure(doing: string, said: string): VedetteError {
-  const lines = said
+function createComposeError(action: string, output: string): VedetteError {
+  const lines = output
     .split("\n")
     .filter((line) => line.trim() !== "" && !/^(Creating|Recreating|Pulling|Found) /.test(line.trim()));
   const text = lines.slice(-3).join("; ") || "Compose failed without a word";
-  const next = KNOWN_FAILURES.find(([pattern]) => pattern.test(said))?.[1];
-  return new VedetteError(`${doing}: ${text.trim()}`, next === undefined ? {} : { next });
+  const next = KNOWN_FAILURES.find(([pattern]) => pattern.test(output))?.[1];
+  return new VedetteError(`${action}: ${text.trim()}`, next === undefined ? {} : { next });
 }

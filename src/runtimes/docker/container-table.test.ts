@@ -1,38 +1,38 @@
 import { PassThrough } from "node:stream";
 import type { IncomingMessage } from "node:http";
 import { describe, expect, it } from "vitest";
-import { ContainerTable } from "./container-table.ts";
+import { ContainerCache } from "./container-table.ts";
 
 /** An engine with these containers, which counts what it is asked for. */
 class FakeEngine {
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   readonly events = new PassThrough();
-  private gate: Promise<void> | null = null;
+  private inspectBarrier: Promise<void> | null = null;
 
   constructor(readonly pids: Record<string, number>) {}
 
   /** Answers about single containers only once this resolves. */
-  holdBack(until: Promise<void>): void {
-    this.gate = until;
+  delayInspections(until: Promise<void>): void {
+    this.inspectBarrier = until;
   }
 
   json = async (_: string, path: string): Promise<unknown> => {
-    this.asked.push(path);
+    this.requests.push(path);
     if (path === "/containers/json") return Object.keys(this.pids).map((Id) => ({ Id }));
-    await this.gate;
+    await this.inspectBarrier;
     const id = path.split("/")[2] ?? "";
-    return inspected(id, this.pids[id] ?? 0);
+    return buildInspectResponse(id, this.pids[id] ?? 0);
   };
 
   stream = async (): Promise<IncomingMessage> => this.events as unknown as IncomingMessage;
 
-  tell(id: string, Action: string, attributes: Record<string, string> = {}): void {
+  emitEvent(id: string, Action: string, attributes: Record<string, string> = {}): void {
     const Attributes = { "io.vedette.node": `node-${id}`, ...attributes };
     this.events.write(`${JSON.stringify({ Action, Actor: { ID: id, Attributes } })}\n`);
   }
 }
 
-function inspected(id: string, Pid: number) {
+function buildInspectResponse(id: string, Pid: number) {
   return {
     Id: id,
     Name: `/${id}`,
@@ -49,80 +49,80 @@ function inspected(id: string, Pid: number) {
   };
 }
 
-const pidsOf = async (table: ContainerTable) => (await table.all()).map(({ pid }) => pid);
+const listPids = async (cache: ContainerCache) => (await cache.getAll()).map(({ pid }) => pid);
 
 describe("the table of containers", () => {
   it("asks for all of them each time, while nobody tells what changes, and leaves out those of others", async () => {
     const engine = new FakeEngine({ a: 1, b: 2, steward: 3, foreign: 4 });
-    const table = new ContainerTable(engine, "x", ({ id }) => id !== "foreign");
-    expect(await pidsOf(table)).toEqual([1, 2]);
+    const cache = new ContainerCache(engine, "x", ({ id }) => id !== "foreign");
+    expect(await listPids(cache)).toEqual([1, 2]);
     engine.pids["a"] = 9;
-    expect(await pidsOf(table)).toEqual([9, 2]);
+    expect(await listPids(cache)).toEqual([9, 2]);
   });
 
   /** A table that watches, has seen all containers, and wakes `changed` at each event. */
-  async function watching(engine: FakeEngine) {
-    const table = new ContainerTable(engine, "x", ({ id }) => id !== "foreign");
+  async function startWatching(engine: FakeEngine) {
+    const cache = new ContainerCache(engine, "x", ({ id }) => id !== "foreign");
     let wake: () => void = () => {};
     const next = () => new Promise<void>((resolve) => (wake = resolve));
-    const ended = table.watch(new AbortController().signal, () => wake());
+    const watchDone = cache.watch(new AbortController().signal, () => wake());
     await Promise.resolve();
-    await table.all();
-    return { table, next, ended };
+    await cache.getAll();
+    return { table: cache, next, ended: watchDone };
   }
 
   it("asks again only for those of which the engine tells something", async () => {
     const engine = new FakeEngine({ a: 1, b: 2 });
-    const { table, next } = await watching(engine);
-    const asked = engine.asked.length;
-    expect(await pidsOf(table)).toEqual([1, 2]);
-    expect(engine.asked).toHaveLength(asked);
-    const told = next();
+    const { table: cache, next } = await startWatching(engine);
+    const requestCount = engine.requests.length;
+    expect(await listPids(cache)).toEqual([1, 2]);
+    expect(engine.requests).toHaveLength(requestCount);
+    const eventHandled = next();
     engine.pids["b"] = 0;
-    engine.tell("b", "die", { exitCode: "137" });
-    await told;
-    expect(await pidsOf(table)).toEqual([1, null]);
-    expect(engine.asked.slice(asked)).toEqual(["/containers/b/json"]);
-    expect(table.endingOf("node-b")).toBe("ended by SIGKILL");
-    expect(table.endingOf("node-a")).toBeNull();
+    engine.emitEvent("b", "die", { exitCode: "137" });
+    await eventHandled;
+    expect(await listPids(cache)).toEqual([1, null]);
+    expect(engine.requests.slice(requestCount)).toEqual(["/containers/b/json"]);
+    expect(cache.getExitReason("node-b")).toBe("ended by SIGKILL");
+    expect(cache.getExitReason("node-a")).toBeNull();
   });
 
   it("never gives what it knew before to a second caller, while the first still asks", async () => {
     const engine = new FakeEngine({ a: 1 });
-    const { table, next } = await watching(engine);
+    const { table: cache, next } = await startWatching(engine);
     let release: () => void = () => {};
-    engine.holdBack(new Promise((resolve) => (release = resolve)));
-    const told = next();
+    engine.delayInspections(new Promise((resolve) => (release = resolve)));
+    const eventHandled = next();
     engine.pids["a"] = 7;
-    engine.tell("a", "start");
-    await told;
-    const [first, second] = [pidsOf(table), pidsOf(table)];
+    engine.emitEvent("a", "start");
+    await eventHandled;
+    const [first, second] = [listPids(cache), listPids(cache)];
     release();
     expect(await Promise.all([first, second])).toEqual([[7], [7]]);
   });
 
   it("tells a death for want of memory from any other", async () => {
     const engine = new FakeEngine({ a: 1 });
-    const { table, next } = await watching(engine);
-    let told = next();
-    engine.tell("a", "oom");
-    await told;
-    told = next();
-    engine.tell("a", "die", { exitCode: "137" });
-    await told;
-    expect(table.endingOf("node-a")).toMatch(/out of memory/);
-    told = next();
-    engine.tell("a", "die", { exitCode: "1" });
-    await told;
-    expect(table.endingOf("node-a")).toBe("exit code 1");
+    const { table: cache, next } = await startWatching(engine);
+    let eventHandled = next();
+    engine.emitEvent("a", "oom");
+    await eventHandled;
+    eventHandled = next();
+    engine.emitEvent("a", "die", { exitCode: "137" });
+    await eventHandled;
+    expect(cache.getExitReason("node-a")).toMatch(/out of memory/);
+    eventHandled = next();
+    engine.emitEvent("a", "die", { exitCode: "1" });
+    await eventHandled;
+    expect(cache.getExitReason("node-a")).toBe("exit code 1");
   });
 
   it("asks for all again once the engine has gone", async () => {
     const engine = new FakeEngine({ a: 1 });
-    const { table, ended } = await watching(engine);
+    const { table: cache, ended } = await startWatching(engine);
     engine.events.destroy(new Error("reset"));
     await ended.catch(() => {});
     engine.pids["a"] = 5;
-    expect(await pidsOf(table)).toEqual([5]);
+    expect(await listPids(cache)).toEqual([5]);
   });
 });

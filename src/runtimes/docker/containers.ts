@@ -1,16 +1,18 @@
 import * as z from "zod";
-import { LABELS } from "../../render/compose-service.ts";
-import { unlessMissing, type Engine } from "./engine.ts";
+import { DOCKER_LABELS } from "../../render/compose-service.ts";
+import { nullIfNotFound, type DockerEngine } from "./engine.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { failingIn, type Supervision } from "../state/supervision.ts";
+import { getCrashLoopStatus, type RestartState } from "../state/supervision.ts";
 
 /** One container of the cluster, as the engine tells of it. */
-export type Container = ReturnType<typeof parseContainer>;
+export type DockerContainer = ReturnType<typeof parseContainer>;
 
-const Listed = z.array(z.object({ Id: z.string(), Labels: z.record(z.string(), z.string()).nullish() }));
+const containerListSchema = z.array(
+  z.object({ Id: z.string(), Labels: z.record(z.string(), z.string()).nullish() }),
+);
 
-const Inspected = z.object({
+const containerInspectSchema = z.object({
   Id: z.string(),
   Name: z.string(),
   Image: z.string().optional(),
@@ -35,41 +37,44 @@ const Inspected = z.object({
 });
 
 /** The ids of a cluster's containers, running or not. */
-export async function listContainers(engine: Pick<Engine, "json">, cluster: string): Promise<string[]> {
-  const filters = JSON.stringify({ label: [`${LABELS.cluster}=${cluster}`] });
-  const doing = `listing the containers of ${cluster}`;
-  const answer = await engine.json("GET", "/containers/json", { doing, query: { all: true, filters } });
-  return Listed.parse(answer).map(({ Id }) => Id);
+export async function listContainerIds(
+  engine: Pick<DockerEngine, "json">,
+  cluster: string,
+): Promise<string[]> {
+  const filters = JSON.stringify({ label: [`${DOCKER_LABELS.cluster}=${cluster}`] });
+  const action = `listing the containers of ${cluster}`;
+  const response = await engine.json("GET", "/containers/json", { action, query: { all: true, filters } });
+  return containerListSchema.parse(response).map(({ Id }) => Id);
 }
 
 /** A container by id or name, or null when there is none. */
 export async function inspectContainer(
-  engine: Pick<Engine, "json">,
+  engine: Pick<DockerEngine, "json">,
   container: string,
-): Promise<Container | null> {
-  const doing = `looking at container ${container}`;
-  return unlessMissing(engine.json("GET", `/containers/${container}/json`, { doing }).then(parseContainer));
+): Promise<DockerContainer | null> {
+  const action = `looking at container ${container}`;
+  return nullIfNotFound(engine.json("GET", `/containers/${container}/json`, { action }).then(parseContainer));
 }
 
-export function parseContainer(answer: unknown) {
-  const { Id, Name, Image, State, Config, Mounts, NetworkSettings } = Inspected.parse(answer);
+export function parseContainer(response: unknown) {
+  const { Id, Name, Image, State, Config, Mounts, NetworkSettings } = containerInspectSchema.parse(response);
   const labels = Config.Labels ?? {};
-  const lives = State.Status === "running" || State.Status === "paused";
+  const isAlive = State.Status === "running" || State.Status === "paused";
   return {
     id: Id,
     name: Name.replace(/^\//, ""),
-    node: labels[LABELS.node] ?? "",
+    node: labels[DOCKER_LABELS.node] ?? "",
     state: State.Status,
     /** Of its first process, on the engine's machine; null when none runs. */
-    pid: lives && State.Pid > 0 ? State.Pid : null,
+    pid: isAlive && State.Pid > 0 ? State.Pid : null,
     /** Wall clock ms. */
-    startedAt: lives ? timeOf(State.StartedAt) : null,
-    exitCode: lives || State.Status === "created" ? null : State.ExitCode,
+    startedAt: isAlive ? parseDockerTime(State.StartedAt) : null,
+    exitCode: isAlive || State.Status === "created" ? null : State.ExitCode,
     oomKilled: State.OOMKilled,
     /** Compose's directory of the project that made it; null when it was not Compose. */
-    project: labels["com.docker.compose.project.working_dir"] ?? null,
+    projectDir: labels["com.docker.compose.project.working_dir"] ?? null,
     /** The identity of the state directory whose `vedette up` made it; null when it was not one. */
-    owner: labels[LABELS.owner] ?? null,
+    owner: labels[DOCKER_LABELS.owner] ?? null,
     /** The ids of the networks that it is in, or was when it last ran, by name; "" before its first start. */
     networks: Object.fromEntries(
       Object.entries(NetworkSettings?.Networks ?? {}).map(([name, { NetworkID }]) => [name, NetworkID]),
@@ -80,17 +85,17 @@ export function parseContainer(answer: unknown) {
     /** The image that this name meant when the container was made. */
     imageId: Image ?? null,
     /** The command by which the engine finds out whether it is healthy; null when it does not. */
-    healthCheck: commandOf(Config.Healthcheck?.Test ?? []),
+    healthCheck: parseHealthCheck(Config.Healthcheck?.Test ?? []),
   };
 }
 
 /** Its first word says how the rest is run: `CMD`, `CMD-SHELL`, or `NONE` for not at all. */
-function commandOf([how, ...command]: readonly string[]): string[] | null {
-  return how === undefined || how === "NONE" ? null : command;
+function parseHealthCheck([mode, ...command]: readonly string[]): string[] | null {
+  return mode === undefined || mode === "NONE" ? null : command;
 }
 
 /** The engine has the year 1 for never. */
-function timeOf(text: string): number | null {
+function parseDockerTime(text: string): number | null {
   const ms = Date.parse(text);
   return Number.isNaN(ms) || ms < 0 ? null : ms;
 }
@@ -101,42 +106,45 @@ function timeOf(text: string): number | null {
  * @param waits what its start script says it waits for, also long after it has ended
  * @param ending how its last process ended, if that was seen
  */
-export function processOf(
+export function getContainerProcessStatus(
   node: NodeId,
-  container: Container | null,
-  waits: string | null,
-  ending: string | null,
-  { wanted, supervision }: { wanted: Record<NodeId, boolean>; supervision: Supervision },
+  container: DockerContainer | null,
+  waitReason: string | null,
+  exitReason: string | null,
+  { wanted, supervision }: { wanted: Record<NodeId, boolean>; supervision: RestartState },
 ): NodeProcess {
   const pid = container?.pid ?? null;
-  const noted = supervision[node];
+  const nodeRestartState = supervision[node];
   return {
     node,
-    state: pid === null ? "stopped" : waits === null ? "running" : "waiting",
+    state: pid === null ? "stopped" : waitReason === null ? "running" : "waiting",
     pid,
     startedAt: container?.startedAt ?? null,
-    reason: pid === null ? (noted?.reason ?? whyStopped(container, ending)) : (waits?.trim() ?? null),
+    reason:
+      pid === null
+        ? (nodeRestartState?.reason ?? describeStopReason(container, exitReason))
+        : (waitReason?.trim() ?? null),
     wanted: wanted[node] === true,
-    ...failingIn(noted, pid),
+    ...getCrashLoopStatus(nodeRestartState, pid),
     // While it runs, the address is its own: the engine has published it, and nobody else can have it.
     ...(pid === null && { serves: null }),
   };
 }
 
-function whyStopped(container: Container | null, ending: string | null): string | null {
+function describeStopReason(container: DockerContainer | null, exitReason: string | null): string | null {
   if (container === null) return "it has no container";
   if (container.oomKilled) return "killed by the kernel: out of memory";
-  const how = ending ?? (container.exitCode === null ? null : endingText(container.exitCode));
+  const reason = exitReason ?? (container.exitCode === null ? null : describeExitCode(container.exitCode));
   if (container.state === "restarting")
-    return `Docker restarts it again and again: ${how ?? "it ends at once"}`;
-  return container.state === "created" ? null : how;
+    return `Docker restarts it again and again: ${reason ?? "it ends at once"}`;
+  return container.state === "created" ? null : reason;
 }
 
-const SIGNALS: Record<number, string> = { 6: "SIGABRT", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM" };
+const SIGNAL_NAMES: Record<number, string> = { 6: "SIGABRT", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM" };
 
 /** The exit code of a container's process, as a shell would have it. */
-export function endingText(exitCode: number): string {
+export function describeExitCode(exitCode: number): string {
   const signal = exitCode - 128;
   if (exitCode <= 128 || exitCode > 192) return `exit code ${exitCode}`;
-  return `ended by ${SIGNALS[signal] ?? `signal ${signal}`}`;
+  return `ended by ${SIGNAL_NAMES[signal] ?? `signal ${signal}`}`;
 }

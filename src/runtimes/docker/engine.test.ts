@@ -5,32 +5,32 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createHash } from "node:crypto";
 import { afterEach, describe, expect, it } from "vitest";
-import { explain, VedetteError } from "../../errors.ts";
-import { Engine, EngineError, engineSocket } from "./engine.ts";
+import { describeError, VedetteError } from "../../errors.ts";
+import { DockerEngine, DockerEngineError, resolveDockerSocket } from "./engine.ts";
 
 let server: Server | null = null;
 afterEach(() => void server?.close());
 
 /** An engine that answers /version with these, and everything else with `status` and `body`. */
-async function fake(
+async function startFakeEngine(
   version: object,
   status = 200,
   body = "{}",
-): Promise<{ engine: Engine; asked: string[] }> {
+): Promise<{ engine: DockerEngine; asked: string[] }> {
   const socket = join(mkdtempSync(join(tmpdir(), "vedette-engine-")), "sock");
-  const asked: string[] = [];
-  server = createServer((sent: IncomingMessage, answer) => {
-    asked.push(`${sent.method} ${sent.url}`);
-    if (sent.url === "/version") return answer.end(JSON.stringify(version));
-    answer.statusCode = status;
-    return answer.end(body);
+  const requests: string[] = [];
+  server = createServer((request: IncomingMessage, response) => {
+    requests.push(`${request.method} ${request.url}`);
+    if (request.url === "/version") return response.end(JSON.stringify(version));
+    response.statusCode = status;
+    return response.end(body);
   });
   server.listen(socket);
   await once(server, "listening");
-  return { engine: new Engine(socket), asked };
+  return { engine: new DockerEngine(socket), asked: requests };
 }
 
-const ask = { doing: "trying" };
+const requestOptions = { action: "trying" };
 
 describe("an engine", () => {
   it.each([
@@ -39,10 +39,10 @@ describe("an engine", () => {
     [{ ApiVersion: "1.60", MinAPIVersion: "1.44" }, "1.47"], // newer than what we know
     [{ ApiVersion: "1.70", MinAPIVersion: "1.50" }, "1.50"], // has dropped what we know
   ])("that speaks %o is spoken to in %s", async (version, used) => {
-    const { engine, asked } = await fake(version);
-    await engine.json("GET", "/info", ask);
-    await engine.json("POST", "/containers/create", { ...ask, query: { name: "a b" }, body: {} });
-    expect(asked).toEqual([
+    const { engine, asked: requests } = await startFakeEngine(version);
+    await engine.json("GET", "/info", requestOptions);
+    await engine.json("POST", "/containers/create", { ...requestOptions, query: { name: "a b" }, body: {} });
+    expect(requests).toEqual([
       "GET /version",
       `GET /v${used}/info`,
       `POST /v${used}/containers/create?name=a+b`,
@@ -50,8 +50,8 @@ describe("an engine", () => {
   });
 
   it("that is too old is refused with its version", async () => {
-    const { engine } = await fake({ Version: "19.03.5", ApiVersion: "1.40" });
-    await expect(engine.json("GET", "/info", ask)).rejects.toThrow(
+    const { engine } = await startFakeEngine({ Version: "19.03.5", ApiVersion: "1.40" });
+    await expect(engine.json("GET", "/info", requestOptions)).rejects.toThrow(
       /engine 19\.03\.5 speaks API 1\.40, and 1\.41 is needed/,
     );
   });
@@ -61,18 +61,20 @@ describe("an engine", () => {
     [500, "something else", "trying: something else"],
     [502, '{"message":7}', 'trying: {"message":7}'],
   ])("that answers %i says why", async (status, body, message) => {
-    const { engine } = await fake({ ApiVersion: "1.41" }, status, body);
-    const error: unknown = await engine.json("GET", "/containers/x/json", ask).catch((each: unknown) => each);
-    expect(error).toBeInstanceOf(EngineError);
+    const { engine } = await startFakeEngine({ ApiVersion: "1.41" }, status, body);
+    const error: unknown = await engine
+      .json("GET", "/containers/x/json", requestOptions)
+      .catch((thrown: unknown) => thrown);
+    expect(error).toBeInstanceOf(DockerEngineError);
     expect(error).toMatchObject({ status, message });
   });
 
   it("that is not there is told of with what to do", async () => {
-    const error: unknown = await new Engine("/nowhere/sock")
-      .json("GET", "/info", ask)
-      .catch((each: unknown) => each);
+    const error: unknown = await new DockerEngine("/nowhere/sock")
+      .json("GET", "/info", requestOptions)
+      .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(VedetteError);
-    expect(explain(error)).toMatch(/no Docker engine answers at \/nowhere\/sock/);
+    expect(describeError(error)).toMatch(/no Docker engine answers at \/nowhere\/sock/);
     expect((error as VedetteError).next).toMatch(/--runtime local/);
   });
 
@@ -81,23 +83,23 @@ describe("an engine", () => {
     server = createServer(() => {});
     server.listen(socket);
     await once(server, "listening");
-    const asked = new Engine(socket).json("GET", "/info", { ...ask, deadlineMs: 50 });
-    const error: unknown = await asked.catch((each: unknown) => each);
-    expect(explain(error)).toMatch(/it does not answer/);
+    const pending = new DockerEngine(socket).json("GET", "/info", { ...requestOptions, timeoutMs: 50 });
+    const error: unknown = await pending.catch((thrown: unknown) => thrown);
+    expect(describeError(error)).toMatch(/it does not answer/);
     server.closeAllConnections();
   });
 
   it("that was down when it was first asked is asked again", async () => {
-    const { engine } = await fake({ ApiVersion: "1.41" });
-    const later = new Engine(`${engine.socket}.later`);
-    await expect(later.json("GET", "/info", ask)).rejects.toThrow(/no Docker engine answers/);
+    const { engine } = await startFakeEngine({ ApiVersion: "1.41" });
+    const later = new DockerEngine(`${engine.socket}.later`);
+    await expect(later.json("GET", "/info", requestOptions)).rejects.toThrow(/no Docker engine answers/);
     symlinkSync(engine.socket, later.socket);
-    expect(await later.json("GET", "/info", ask)).toEqual({});
+    expect(await later.json("GET", "/info", requestOptions)).toEqual({});
   });
 });
 
 /** The directory of a `docker` client with one context beside the default. */
-function configured(current: string | undefined, host: string | null): string {
+function createClientConfig(current: string | undefined, host: string | null): string {
   const dir = mkdtempSync(join(tmpdir(), "vedette-docker-"));
   const id = createHash("sha256").update("desktop").digest("hex");
   const meta = join(dir, "contexts", "meta", id);
@@ -110,32 +112,36 @@ function configured(current: string | undefined, host: string | null): string {
 
 describe("the engine's socket", () => {
   it("is the system's where nothing else is said", () => {
-    expect(engineSocket({ DOCKER_CONFIG: "/nowhere" })).toBe("/var/run/docker.sock");
-    expect(engineSocket({ DOCKER_CONFIG: configured("default", null) })).toBe("/var/run/docker.sock");
-    expect(engineSocket({ DOCKER_CONFIG: configured(undefined, null), DOCKER_HOST: "" })).toBe(
+    expect(resolveDockerSocket({ DOCKER_CONFIG: "/nowhere" })).toBe("/var/run/docker.sock");
+    expect(resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("default", null) })).toBe(
+      "/var/run/docker.sock",
+    );
+    expect(resolveDockerSocket({ DOCKER_CONFIG: createClientConfig(undefined, null), DOCKER_HOST: "" })).toBe(
       "/var/run/docker.sock",
     );
   });
 
   it("is that of DOCKER_HOST before any context", () => {
-    const DOCKER_CONFIG = configured("desktop", "unix:///desktop.sock");
-    expect(engineSocket({ DOCKER_CONFIG, DOCKER_HOST: "unix:///run/user/1000/docker.sock" })).toBe(
+    const DOCKER_CONFIG = createClientConfig("desktop", "unix:///desktop.sock");
+    expect(resolveDockerSocket({ DOCKER_CONFIG, DOCKER_HOST: "unix:///run/user/1000/docker.sock" })).toBe(
       "/run/user/1000/docker.sock",
     );
   });
 
   it("is that of the current context, and of DOCKER_CONTEXT before it", () => {
-    expect(engineSocket({ DOCKER_CONFIG: configured("desktop", "unix:///desktop.sock") })).toBe(
-      "/desktop.sock",
-    );
-    const DOCKER_CONFIG = configured("default", "unix:///desktop.sock");
-    expect(engineSocket({ DOCKER_CONFIG, DOCKER_CONTEXT: "desktop" })).toBe("/desktop.sock");
+    expect(
+      resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("desktop", "unix:///desktop.sock") }),
+    ).toBe("/desktop.sock");
+    const DOCKER_CONFIG = createClientConfig("default", "unix:///desktop.sock");
+    expect(resolveDockerSocket({ DOCKER_CONFIG, DOCKER_CONTEXT: "desktop" })).toBe("/desktop.sock");
   });
 
   it("is never on another machine", () => {
-    expect(() => engineSocket({ DOCKER_HOST: "ssh://db-1" })).toThrow(/its engine is at ssh:\/\/db-1/);
-    expect(() => engineSocket({ DOCKER_CONFIG: configured("desktop", "tcp://x:1") })).toThrow(/tcp:\/\/x:1/);
-    expect(() => engineSocket({ DOCKER_CONFIG: configured("desktop", null) })).toThrow(
+    expect(() => resolveDockerSocket({ DOCKER_HOST: "ssh://db-1" })).toThrow(/its engine is at ssh:\/\/db-1/);
+    expect(() => resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("desktop", "tcp://x:1") })).toThrow(
+      /tcp:\/\/x:1/,
+    );
+    expect(() => resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("desktop", null) })).toThrow(
       /context desktop has no address/,
     );
   });

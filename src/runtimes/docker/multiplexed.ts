@@ -1,9 +1,9 @@
 import type { NodeId } from "../../topology/model.ts";
-import { unlessMissing, type Engine } from "./engine.ts";
+import { nullIfNotFound, type DockerEngine } from "./engine.ts";
 
 /** A container's log, each line behind its time; null when there is no such container. `since`: an ISO date, or "". */
-export async function readLog(
-  engine: Engine,
+export async function readContainerLog(
+  engine: DockerEngine,
   node: NodeId,
   container: string,
   since: string,
@@ -14,8 +14,8 @@ export async function readLog(
     timestamps: true,
     ...(since !== "" && { since: (Date.parse(since) / 1000).toFixed(3) }),
   };
-  const ask = { doing: `reading the log of ${node}`, query };
-  return unlessMissing(engine.stream("GET", `/containers/${container}/logs`, ask).then(demultiplex));
+  const options = { action: `reading the log of ${node}`, query };
+  return nullIfNotFound(engine.stream("GET", `/containers/${container}/logs`, options).then(demultiplex));
 }
 
 /**
@@ -23,35 +23,35 @@ export async function readLog(
  * the two, three zeros, four bytes of length, and that many of text.
  */
 export async function demultiplex(stream: AsyncIterable<Buffer>): Promise<string> {
-  const texts: Buffer[] = [];
-  for await (const { bytes } of frames(stream)) texts.push(bytes);
-  return Buffer.concat(texts).toString("utf8");
+  const payloads: Buffer[] = [];
+  for await (const { bytes } of decodeDockerFrames(stream)) payloads.push(bytes);
+  return Buffer.concat(payloads).toString("utf8");
 }
 
 /** The same while they come, in pieces of any size. */
-export async function* frames(
+export async function* decodeDockerFrames(
   stream: AsyncIterable<Buffer>,
 ): AsyncGenerator<{ source: "stdout" | "stderr"; bytes: Buffer }> {
   let source: "stdout" | "stderr" = "stdout";
-  let left = 0; // of the frame that we are in
-  let rest: Buffer = Buffer.alloc(0); // of a header that is not whole yet
+  let remaining = 0; // of the frame that we are in
+  let partialHeader: Buffer = Buffer.alloc(0); // of a header that is not whole yet
   for await (const chunk of stream) {
-    let bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
-    while (left > 0 ? bytes.length > 0 : bytes.length >= HEADER) {
-      if (left === 0) {
-        source = bytes[0] === STDERR ? "stderr" : "stdout";
-        left = bytes.readUInt32BE(4);
-        bytes = bytes.subarray(HEADER);
+    let bytes = partialHeader.length === 0 ? chunk : Buffer.concat([partialHeader, chunk]);
+    while (remaining > 0 ? bytes.length > 0 : bytes.length >= FRAME_HEADER_BYTES) {
+      if (remaining === 0) {
+        source = bytes[0] === STDERR_STREAM_TYPE ? "stderr" : "stdout";
+        remaining = bytes.readUInt32BE(4);
+        bytes = bytes.subarray(FRAME_HEADER_BYTES);
         continue;
       }
-      const part = bytes.subarray(0, left);
-      left -= part.length;
+      const part = bytes.subarray(0, remaining);
+      remaining -= part.length;
       bytes = bytes.subarray(part.length);
       yield { source, bytes: part };
     }
-    rest = bytes;
+    partialHeader = bytes;
   }
 }
 
-const HEADER = 8;
-const STDERR = 2;
+const FRAME_HEADER_BYTES = 8;
+const STDERR_STREAM_TYPE = 2;

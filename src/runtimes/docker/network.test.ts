@@ -1,15 +1,15 @@
 import { expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { clearNetwork, guestsInTheWay } from "./network.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { removeStaleNetworkResources, findNetworkBlockers } from "./network.ts";
 
 /** An engine whose network of the cluster has this subnet, with these containers in it. */
-function engineWith(subnet: string, ...names: string[]) {
-  const asked: string[] = [];
+function createFakeEngine(subnet: string, ...names: string[]) {
+  const requests: string[] = [];
   const containers = Object.fromEntries(names.map((Name, i) => [i, { Name }]));
   return {
-    asked,
+    requests,
     json: async (method: string): Promise<unknown> => {
-      asked.push(method);
+      requests.push(method);
       return {
         Id: "n",
         Name: "redis-network",
@@ -20,27 +20,29 @@ function engineWith(subnet: string, ...names: string[]) {
   };
 }
 
-const { topology: plain } = seedCluster();
-const topology = { ...plain, runtime: "docker" as const };
-const [SAME, NARROWER] = ["172.28.0.0/24", "172.28.0.0/25"];
+const { topology: localTopology } = buildDefaultCluster();
+const topology = { ...localTopology, runtime: "docker" as const };
+const [SAME_SUBNET, NARROWER_SUBNET] = ["172.28.0.0/24", "172.28.0.0/25"];
 
 it("an application's container is in the way of a network that has to be made anew, and of no other", async () => {
-  expect(await guestsInTheWay(engineWith(SAME, "app"), topology, [])).toEqual([]);
-  expect(await guestsInTheWay(engineWith(NARROWER, "app"), plain, [])).toEqual([]);
-  expect(await guestsInTheWay(engineWith(NARROWER, "app"), topology, [])).toEqual([
+  expect(await findNetworkBlockers(createFakeEngine(SAME_SUBNET, "app"), topology, [])).toEqual([]);
+  expect(await findNetworkBlockers(createFakeEngine(NARROWER_SUBNET, "app"), localTopology, [])).toEqual([]);
+  expect(await findNetworkBlockers(createFakeEngine(NARROWER_SUBNET, "app"), topology, [])).toEqual([
     expect.stringContaining("docker network disconnect redis-network app"),
   ]);
 });
 
 it("a network that is as it should be stays, another one goes, unless somebody runs in it", async () => {
   for (const [engine, methods] of [
-    [engineWith(SAME), ["GET"]],
-    [engineWith(NARROWER), ["GET", "DELETE"]],
+    [createFakeEngine(SAME_SUBNET), ["GET"]],
+    [createFakeEngine(NARROWER_SUBNET), ["GET", "DELETE"]],
   ] as const) {
-    await clearNetwork(engine, topology, []);
-    expect(engine.asked).toEqual(methods);
+    await removeStaleNetworkResources(engine, topology, []);
+    expect(engine.requests).toEqual(methods);
   }
-  const busy = engineWith(NARROWER, "redis-master");
-  await expect(clearNetwork(busy, topology, [])).rejects.toThrow(/anew for 172.28.0.0\/24: redis-master run/);
-  expect(busy.asked).toEqual(["GET"]);
+  const busy = createFakeEngine(NARROWER_SUBNET, "redis-master");
+  await expect(removeStaleNetworkResources(busy, topology, [])).rejects.toThrow(
+    /anew for 172.28.0.0\/24: redis-master run/,
+  );
+  expect(busy.requests).toEqual(["GET"]);
 });

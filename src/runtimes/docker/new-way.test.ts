@@ -2,37 +2,39 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { afterAll, expect, it } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
-import { statePaths } from "../state/paths.ts";
-import { writeMarker } from "../state/state-dir.ts";
-import type { Container } from "./containers.ts";
-import { dockerNewWay } from "./new-way.ts";
+import { getStatePaths } from "../state/paths.ts";
+import { writeStateMarker } from "../state/state-dir.ts";
+import type { DockerContainer } from "./containers.ts";
+import { createDockerAccessMigration } from "./new-way.ts";
 
 const dir = mkdtempSync(`${tmpdir()}/vedette-way-`);
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-const read = (yaml: string) =>
+const parseDockerTopology = (yaml: string) =>
   parseTopology(`runtime: docker\n${yaml}`, `${dir}/vedette.yaml`, "vedette.yaml").topology;
-const container = (more: Partial<Container>) =>
-  ({ node: "redis-master", name: "redis-master", pid: 7, ...more }) as Container;
+const createContainer = (overrides: Partial<DockerContainer>) =>
+  ({ node: "redis-master", name: "redis-master", pid: 7, ...overrides }) as DockerContainer;
 
 /** Of a cluster that runs with the defaults. */
-function wayTo(yaml: string, made: Partial<Container> = {}) {
-  const topology = read(yaml);
-  const all = async () => [container({ mounts: ["/run/vedette-tls"], ...made })];
+function createMigration(yaml: string, containerOverrides: Partial<DockerContainer> = {}) {
+  const topology = parseDockerTopology(yaml);
+  const all = async () => [createContainer({ mounts: ["/run/vedette-tls"], ...containerOverrides })];
   const project = { writeSecrets: () => {}, write: async () => {} };
-  const place = { topology, paths: statePaths(topology), table: { all }, project };
-  return dockerNewWay(place, {
-    toTake: async () => ({ changes: [], inForce: null }),
-    took: async () => {},
-    done: async () => {},
+  const setup = { topology, paths: getStatePaths(topology), cache: { getAll: all }, project };
+  return createDockerAccessMigration(setup, {
+    getPendingMigration: async () => ({ changes: [], effectiveAccess: null }),
+    markApplied: async () => {},
+    finish: async () => {},
   });
 }
 
 it("allows an access migration unless proxy.bind changes too or a container lacks the secrets mount", async () => {
-  writeMarker(read(""), statePaths(read("")));
-  expect(await wayTo("security: on").obstacle()).toBeNull();
-  expect(await wayTo("security: on\nproxy: { bind: 10.0.0.5 }").obstacle()).toContain("proxy.bind");
-  expect(await wayTo("security: on", { mounts: [] }).obstacle()).toContain(
+  writeStateMarker(parseDockerTopology(""), getStatePaths(parseDockerTopology("")));
+  expect(await createMigration("security: on").findBlocker()).toBeNull();
+  expect(await createMigration("security: on\nproxy: { bind: 10.0.0.5 }").findBlocker()).toContain(
+    "proxy.bind",
+  );
+  expect(await createMigration("security: on", { mounts: [] }).findBlocker()).toContain(
     "without a place for passwords and certificates",
   );
 });

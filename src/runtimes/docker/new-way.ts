@@ -1,18 +1,18 @@
-import { INSIDE_TLS } from "../../topology/container-view.ts";
+import { CONTAINER_TLS_DIR } from "../../topology/container-view.ts";
 import type { Topology } from "../../topology/model.ts";
-import type { NewWay } from "../runtime.ts";
+import type { AccessMigrationHost } from "../runtime.ts";
 import { explainProxyBindChange } from "../state/address-changes.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { readMarker } from "../state/state-dir.ts";
-import { foreseeing, startStandIn } from "../state/new-way.ts";
-import type { ContainerTable } from "./container-table.ts";
+import { readStateMarker } from "../state/state-dir.ts";
+import { withPrecomputedSettings, startRecoveryProcess } from "../state/new-way.ts";
+import type { ContainerCache } from "./container-table.ts";
 import type { ComposeProject } from "./project.ts";
 
 /** Of whom the containers are. */
 interface ContainerSetup {
   topology: Topology;
   paths: StatePaths;
-  table: Pick<ContainerTable, "all">;
+  cache: Pick<ContainerCache, "getAll">;
   project: Pick<ComposeProject, "write" | "writeSecrets">;
 }
 
@@ -20,26 +20,30 @@ interface ContainerSetup {
  * Users, passwords and TLS: a server in a container takes them as any other does. Its next start finds them where it finds its certificate,
  * in a directory that its container has from the beginning.
  */
-export function dockerNewWay(
-  place: ContainerSetup,
-  { toTake, took, done }: Pick<NewWay, "toTake" | "took" | "done">,
-): NewWay {
-  const { topology, paths, table, project } = place;
+export function createDockerAccessMigration(
+  setup: ContainerSetup,
+  {
+    getPendingMigration,
+    markApplied,
+    finish,
+  }: Pick<AccessMigrationHost, "getPendingMigration" | "markApplied" | "finish">,
+): AccessMigrationHost {
+  const { topology, paths, cache, project } = setup;
   return {
-    standIn: (options) => startStandIn(topology, paths, options),
-    obstacle: async () => {
+    startRecoveryProcess: (options) => startRecoveryProcess(topology, paths, options),
+    findBlocker: async () => {
       const ids = topology.redis.nodes.map(({ id }) => id);
-      const running = (await table.all()).filter(({ node, pid }) => pid !== null && ids.includes(node));
-      const bare = running.find(({ mounts }) => !mounts.includes(INSIDE_TLS));
-      return bare === undefined
-        ? explainProxyBindChange(topology, readMarker(paths))
-        : `an earlier version made the container of ${bare.node}, without a place for passwords and certificates`;
+      const running = (await cache.getAll()).filter(({ node, pid }) => pid !== null && ids.includes(node));
+      const withoutTlsMount = running.find(({ mounts }) => !mounts.includes(CONTAINER_TLS_DIR));
+      return withoutTlsMount === undefined
+        ? explainProxyBindChange(topology, readStateMarker(paths))
+        : `an earlier version made the container of ${withoutTlsMount.node}, without a place for passwords and certificates`;
     },
-    ...foreseeing(toTake),
+    ...withPrecomputedSettings(getPendingMigration),
     begin: async () => project.writeSecrets(),
-    took,
-    done: async () => {
-      await done();
+    markApplied,
+    finish: async () => {
+      await finish();
       await project.write();
     },
   };

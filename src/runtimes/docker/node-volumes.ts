@@ -1,73 +1,76 @@
 import { existsSync } from "node:fs";
-import { allNodes, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
-import type { Placed } from "../readdress.ts";
-import type { Records } from "../records.ts";
-import { NO_COPY, type WorkingCopy } from "../working-text.ts";
-import { diskOf } from "./archive.ts";
-import type { Container } from "./containers.ts";
-import type { Engine } from "./engine.ts";
+import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
+import type { NodeAddress } from "../readdress.ts";
+import type { NodeRecords } from "../records.ts";
+import { EMPTY_WORKING_COPY, type WorkingCopy } from "../working-text.ts";
+import { createContainerDisk } from "./archive.ts";
+import type { DockerContainer } from "./containers.ts";
+import type { DockerEngine } from "./engine.ts";
 import type { NodeDisk, NodeFiles } from "../node-files.ts";
-import { withVolume, volumeOf } from "./volume.ts";
+import { withVolumeContainer, getVolumeAccess } from "./volume.ts";
 
 /** The engine shows no file of a container that mounts one which is gone: its secrets, in a directory that was moved. */
-function isWhereItWas({ project }: Container): boolean {
-  return project === null || existsSync(project);
+function hasProjectDir({ projectDir }: DockerContainer): boolean {
+  return projectDir === null || existsSync(projectDir);
 }
 
 /** The contents of nodes' volumes, whether they have a container or not. */
 export class NodeVolumes {
   /** By container: a data set gets its name when the node starts, and keeps it until the next start. */
-  private readonly named = new Map<string, { startedAt: number | null; dataId: string | null }>();
+  private readonly dataIdCache = new Map<string, { startedAt: number | null; dataId: string | null }>();
 
   constructor(
-    private readonly engine: Engine,
+    private readonly engine: DockerEngine,
     private readonly topology: Topology,
     private readonly files: NodeFiles,
-    private readonly containerOf: (id: NodeId) => Promise<Container | null>,
+    private readonly findContainer: (id: NodeId) => Promise<DockerContainer | null>,
     private readonly report: (line: string) => void,
   ) {}
 
   /** The records that the nodes have written of their own roles. */
-  async records(placed: readonly Placed[]): Promise<Omit<Records, "positions">> {
-    return this.files.records((node, work) => this.within(node, work), placed);
+  async readRecords(lastAddresses: readonly NodeAddress[]): Promise<Omit<NodeRecords, "positions">> {
+    return this.files.readRecords((node, work) => this.withDisk(node, work), lastAddresses);
   }
 
   /** The name of the data set of each node; null for one that has no container. */
-  async dataSets(containers: readonly Container[]): Promise<Record<NodeId, string | null>> {
-    const sets = this.topology.redis.nodes.map(async ({ id }): Promise<[NodeId, string | null]> => {
+  async readDataIds(containers: readonly DockerContainer[]): Promise<Record<NodeId, string | null>> {
+    const entries = this.topology.redis.nodes.map(async ({ id }): Promise<[NodeId, string | null]> => {
       const container = containers.find(({ node }) => node === id);
-      return [id, container === undefined ? null : await this.dataSetOf(container)];
+      return [id, container === undefined ? null : await this.readDataId(container)];
     });
-    return Object.fromEntries(await Promise.all(sets));
+    return Object.fromEntries(await Promise.all(entries));
   }
 
-  private async dataSetOf({ id, startedAt }: Container): Promise<string | null> {
-    const known = this.named.get(id);
-    if (known?.startedAt === startedAt && known.dataId !== null) return known.dataId;
-    const dataId = await this.files.dataId(diskOf(this.engine, id));
-    this.named.set(id, { startedAt, dataId });
+  private async readDataId({ id, startedAt }: DockerContainer): Promise<string | null> {
+    const cached = this.dataIdCache.get(id);
+    if (cached?.startedAt === startedAt && cached.dataId !== null) return cached.dataId;
+    const dataId = await this.files.readDataId(createContainerDisk(this.engine, id));
+    this.dataIdCache.set(id, { startedAt, dataId });
     return dataId;
   }
 
   /** Has all that stopped nodes remember of one another say where they are now. */
-  async readdress(placed: readonly Placed[]): Promise<void> {
-    const one = async (node: ClusterNode) => {
+  async updateAddresses(lastAddresses: readonly NodeAddress[]): Promise<void> {
+    const updateNode = async (node: ClusterNode) => {
       // A node that runs rewrites the file itself.
-      if ((await this.containerOf(node.id))?.pid != null) return;
-      await this.within(node, (disk) => this.files.readdress(disk, node, placed));
+      if ((await this.findContainer(node.id))?.pid != null) return;
+      await this.withDisk(node, (disk) => this.files.updateAddresses(disk, node, lastAddresses));
     };
-    await Promise.all(allNodes(this.topology).map(one));
+    await Promise.all(listAllNodes(this.topology).map(updateNode));
   }
 
-  async copyOf(node: ClusterNode): Promise<WorkingCopy> {
-    return (await this.within(node, (disk) => this.files.copy(disk, node))) ?? NO_COPY;
+  async readWorkingCopy(node: ClusterNode): Promise<WorkingCopy> {
+    return (
+      (await this.withDisk(node, (disk) => this.files.readWorkingCopy(disk, node))) ?? EMPTY_WORKING_COPY
+    );
   }
 
   /** Through the node's container, or one that has its volume for a moment; null where there is neither. */
-  private async within<T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>): Promise<T | null> {
-    const container = await this.containerOf(node.id);
-    if (container !== null && isWhereItWas(container)) return work(diskOf(this.engine, container.id));
-    const use = volumeOf(this.engine, this.topology, node.id);
-    return withVolume(use, this.report, (id) => work(diskOf(this.engine, id)));
+  private async withDisk<T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>): Promise<T | null> {
+    const container = await this.findContainer(node.id);
+    if (container !== null && hasProjectDir(container))
+      return work(createContainerDisk(this.engine, container.id));
+    const mount = getVolumeAccess(this.engine, this.topology, node.id);
+    return withVolumeContainer(mount, this.report, (id) => work(createContainerDisk(this.engine, id)));
   }
 }

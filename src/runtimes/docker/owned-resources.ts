@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
-import { networkName } from "../../topology/docker.ts";
+import { getDockerNetworkName } from "../../topology/docker.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { OwnedResource } from "../runtime.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { readMarker } from "../state/state-dir.ts";
-import { inspectContainer, listContainers, type Container } from "./containers.ts";
-import type { Engine } from "./engine.ts";
+import { readStateMarker } from "../state/state-dir.ts";
+import { inspectContainer, listContainerIds, type DockerContainer } from "./containers.ts";
+import type { DockerEngine } from "./engine.ts";
 import { inspectNetwork } from "./network.ts";
 import { listVolumes } from "./volume.ts";
 
@@ -13,26 +13,27 @@ import { listVolumes } from "./volume.ts";
  * Everything of a cluster, in an order in which it can be deleted. Volumes and network are not its own as long as
  * containers of the same name are somebody else's, or when it was never started from here.
  */
-export async function ownedResources(
-  engine: Pick<Engine, "json">,
+export async function listDockerResources(
+  engine: Pick<DockerEngine, "json">,
   topology: Topology,
   paths: StatePaths,
-  isOurs: (container: Container) => boolean,
+  isManaged: (container: DockerContainer) => boolean,
 ): Promise<OwnedResource[]> {
-  const network = networkName(topology.name);
+  const network = getDockerNetworkName(topology.name);
   const [ids, volumes, existing] = await Promise.all([
-    listContainers(engine, topology.name),
+    listContainerIds(engine, topology.name),
     listVolumes(engine, topology.name),
     inspectNetwork(engine, network),
   ]);
-  const seen = await Promise.all(ids.map((id) => inspectContainer(engine, id)));
-  const containers = seen.filter((each) => each !== null);
-  const own = containers.filter(isOurs);
-  const alone = own.length === containers.length && (own.length > 0 || readMarker(paths) !== null);
+  const inspected = await Promise.all(ids.map((id) => inspectContainer(engine, id)));
+  const containers = inspected.filter((each) => each !== null);
+  const managed = containers.filter(isManaged);
+  const isSoleOwner =
+    managed.length === containers.length && (managed.length > 0 || readStateMarker(paths) !== null);
   return [
-    ...own.map(({ name }) => ({ kind: "container", name }) as const),
-    ...(alone ? volumes.map((name) => ({ kind: "volume", name }) as const) : []),
-    ...(alone && existing !== null ? [{ kind: "network", name: network } as const] : []),
+    ...managed.map(({ name }) => ({ kind: "container", name }) as const),
+    ...(isSoleOwner ? volumes.map((name) => ({ kind: "volume", name }) as const) : []),
+    ...(isSoleOwner && existing !== null ? [{ kind: "network", name: network } as const] : []),
     ...(existsSync(paths.root) ? [{ kind: "path", name: paths.root } as const] : []),
   ];
 }

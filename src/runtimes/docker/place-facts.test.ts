@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { containerFacts, placeFacts } from "./place-facts.ts";
+import { extractContainerInfo, collectDockerInfo } from "./place-facts.ts";
 
 const CONTAINER = {
   Name: "/mymaster-redis-master",
@@ -19,7 +19,7 @@ const CONTAINER = {
 };
 
 it("of a container are how it runs, and not its environment, command and labels", () => {
-  expect(containerFacts(CONTAINER)).toEqual({
+  expect(extractContainerInfo(CONTAINER)).toEqual({
     Name: "/mymaster-redis-master",
     Image: "sha256:abc",
     State: { Status: "running", OOMKilled: false },
@@ -29,18 +29,18 @@ it("of a container are how it runs, and not its environment, command and labels"
     Mounts: [{ Type: "volume", Name: "v", Destination: "/data" }],
     Networks: { net: { IPAddress: "172.28.0.10" } },
   });
-  expect(containerFacts(null)).toEqual({ HostConfig: {}, Config: {}, Mounts: [], Networks: {} });
+  expect(extractContainerInfo(null)).toEqual({ HostConfig: {}, Config: {}, Mounts: [], Networks: {} });
 });
 
 it("of the engine are its versions, and every container of the cluster", async () => {
-  const answers: Record<string, unknown> = {
+  const responses: Record<string, unknown> = {
     "/version": { Version: "27.1", Secret: "x" },
     "/info": { NCPU: 2, Labels: ["x"] },
     "/containers/json": [{ Id: "1", Labels: {} }],
     "/containers/1/json": CONTAINER,
   };
-  const engine = { json: async (_: string, path: string) => answers[path] };
-  expect(await placeFacts(engine, "mymaster")).toMatchObject({
+  const engine = { json: async (_: string, path: string) => responses[path] };
+  expect(await collectDockerInfo(engine, "mymaster")).toMatchObject({
     programs: [],
     docker: { engine: { Version: "27.1", NCPU: 2 }, containers: [{ Name: "/mymaster-redis-master" }] },
   });

@@ -1,9 +1,9 @@
-import type { PlaceFacts } from "../runtime.ts";
-import { listContainers } from "./containers.ts";
-import type { Engine } from "./engine.ts";
-import { fieldsOf } from "../file-reads.ts";
+import type { EnvironmentInfo } from "../runtime.ts";
+import { listContainerIds } from "./containers.ts";
+import type { DockerEngine } from "./engine.ts";
+import { toPlainObject } from "../file-reads.ts";
 
-const OF_THE_ENGINE = [
+const ENGINE_FIELDS = [
   "ServerVersion",
   "OperatingSystem",
   "OSType",
@@ -23,8 +23,8 @@ const OF_THE_ENGINE = [
 ];
 
 /** Not their environment, labels and commands: they may hold what is nobody's business. */
-const OF_A_CONTAINER = ["Name", "Image", "Created", "State", "RestartCount", "Driver"];
-const OF_ITS_HOST = [
+const CONTAINER_FIELDS = ["Name", "Image", "Created", "State", "RestartCount", "Driver"];
+const HOST_CONFIG_FIELDS = [
   "Memory",
   "MemorySwap",
   "NanoCpus",
@@ -36,44 +36,49 @@ const OF_ITS_HOST = [
   "ReadonlyRootfs",
   "LogConfig",
 ];
-const OF_ITS_MOUNTS = ["Type", "Name", "Source", "Destination", "RW"];
-const OF_ITS_NETWORK = ["IPAddress", "Aliases", "MacAddress"];
-const OF_ITS_CONFIG = ["Image", "User", "Healthcheck", "StopTimeout"];
+const MOUNT_FIELDS = ["Type", "Name", "Source", "Destination", "RW"];
+const NETWORK_FIELDS = ["IPAddress", "Aliases", "MacAddress"];
+const CONFIG_FIELDS = ["Image", "User", "Healthcheck", "StopTimeout"];
 
 /** The engine's own facts and those of a cluster's containers, the volumes' names included. */
-export async function placeFacts(engine: Pick<Engine, "json">, cluster: string): Promise<PlaceFacts> {
-  const doing = "asking Docker what the cluster runs with";
+export async function collectDockerInfo(
+  engine: Pick<DockerEngine, "json">,
+  cluster: string,
+): Promise<EnvironmentInfo> {
+  const action = "asking Docker what the cluster runs with";
   const [version, info, ids] = await Promise.all([
-    engine.json("GET", "/version", { doing }),
-    engine.json("GET", "/info", { doing }),
-    listContainers(engine, cluster),
+    engine.json("GET", "/version", { action }),
+    engine.json("GET", "/info", { action }),
+    listContainerIds(engine, cluster),
   ]);
   const containers = await Promise.all(
-    ids.map(async (id) => containerFacts(await engine.json("GET", `/containers/${id}/json`, { doing }))),
+    ids.map(async (id) =>
+      extractContainerInfo(await engine.json("GET", `/containers/${id}/json`, { action })),
+    ),
   );
   return {
     programs: [],
     docker: {
-      engine: { ...pick(version, ["Version", "ApiVersion", "GitCommit"]), ...pick(info, OF_THE_ENGINE) },
+      engine: { ...pick(version, ["Version", "ApiVersion", "GitCommit"]), ...pick(info, ENGINE_FIELDS) },
       containers,
     },
   };
 }
 
 /** The useful part of `docker inspect`. */
-export function containerFacts(answer: unknown): Record<string, unknown> {
-  const { HostConfig, Config, Mounts, NetworkSettings } = fieldsOf(answer);
-  const networks = Object.entries(fieldsOf(fieldsOf(NetworkSettings)["Networks"]));
+export function extractContainerInfo(response: unknown): Record<string, unknown> {
+  const { HostConfig, Config, Mounts, NetworkSettings } = toPlainObject(response);
+  const networks = Object.entries(toPlainObject(toPlainObject(NetworkSettings)["Networks"]));
   return {
-    ...pick(answer, OF_A_CONTAINER),
-    HostConfig: pick(HostConfig, OF_ITS_HOST),
-    Config: pick(Config, OF_ITS_CONFIG),
-    Mounts: Array.isArray(Mounts) ? Mounts.map((mount: unknown) => pick(mount, OF_ITS_MOUNTS)) : [],
-    Networks: Object.fromEntries(networks.map(([name, network]) => [name, pick(network, OF_ITS_NETWORK)])),
+    ...pick(response, CONTAINER_FIELDS),
+    HostConfig: pick(HostConfig, HOST_CONFIG_FIELDS),
+    Config: pick(Config, CONFIG_FIELDS),
+    Mounts: Array.isArray(Mounts) ? Mounts.map((mount: unknown) => pick(mount, MOUNT_FIELDS)) : [],
+    Networks: Object.fromEntries(networks.map(([name, network]) => [name, pick(network, NETWORK_FIELDS)])),
   };
 }
 
 function pick(value: unknown, names: readonly string[]): Record<string, unknown> {
-  const all = fieldsOf(value);
-  return Object.fromEntries(names.flatMap((name) => (name in all ? [[name, all[name]]] : [])));
+  const fields = toPlainObject(value);
+  return Object.fromEntries(names.flatMap((name) => (name in fields ? [[name, fields[name]]] : [])));
 }

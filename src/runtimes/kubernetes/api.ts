@@ -4,31 +4,31 @@ import { request } from "node:https";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../../errors.ts";
-import type { Shell } from "../shell-data.ts";
-import type { Input } from "./exec.ts";
-import { jsonOrNull } from "../file-reads.ts";
+import type { ContainerShell } from "../shell-data.ts";
+import type { ExecInput } from "./exec.ts";
+import { tryParseJson } from "../file-reads.ts";
 
 /** The service account files that Kubernetes gives a container that may ask it: kubernetes.io/docs, "Accessing the Kubernetes API from a Pod". */
-const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
+const SERVICE_ACCOUNT_DIR = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-const DEADLINE_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 
-interface Ask {
+interface ApiRequestOptions {
   /** For errors: what this is part of. */
-  doing: string;
+  action: string;
   query?: Record<string, string>;
   signal?: AbortSignal;
   /** Without a word for so long nobody answers: ms. */
-  deadlineMs?: number;
+  timeoutMs?: number;
   /** With its version; absent for pods, ConfigMaps and the others of the core. */
   group?: string;
   /** GET unless it is given. APPLY is a PATCH that makes what is not there. */
-  method?: keyof typeof BODIES;
+  method?: keyof typeof CONTENT_TYPES;
   /** The body that is sent: JSON. */
-  change?: object;
+  body?: object;
 }
 
-const BODIES = {
+const CONTENT_TYPES = {
   DELETE: "application/json",
   PUT: "application/json",
   PATCH: "application/merge-patch+json",
@@ -36,7 +36,7 @@ const BODIES = {
 };
 
 /** An answer of Kubernetes other than success. */
-export class Refused extends VedetteError {
+export class KubernetesApiError extends VedetteError {
   constructor(
     message: string,
     readonly status: number,
@@ -46,9 +46,9 @@ export class Refused extends VedetteError {
 }
 
 /** For `catch`: answers with one of these HTTP codes are none. */
-export function orNull(...statuses: number[]): (error: unknown) => null {
+export function nullOnStatus(...statuses: number[]): (error: unknown) => null {
   return (error) => {
-    if (error instanceof Refused && statuses.includes(error.status)) return null;
+    if (error instanceof KubernetesApiError && statuses.includes(error.status)) return null;
     throw error;
   };
 }
@@ -57,69 +57,74 @@ export function orNull(...statuses: number[]): (error: unknown) => null {
 export class KubernetesApi {
   constructor(private readonly namespace: string) {}
 
-  async json(path: string, ask: Ask): Promise<unknown> {
-    return JSON.parse(await this.text(path, ask));
+  async json(path: string, options: ApiRequestOptions): Promise<unknown> {
+    return JSON.parse(await this.text(path, options));
   }
 
-  async text(path: string, ask: Ask): Promise<string> {
-    return text(await this.stream(path, ask));
+  async text(path: string, options: ApiRequestOptions): Promise<string> {
+    return text(await this.stream(path, options));
   }
 
   /** The body of a successful answer. @throws VedetteError for any other, and when nobody answers */
   async stream(
     path: string,
-    { doing, query = {}, signal, group, method, change, deadlineMs = DEADLINE_MS }: Ask,
+    { action, query = {}, signal, group, method, body, timeoutMs = REQUEST_TIMEOUT_MS }: ApiRequestOptions,
   ): Promise<IncomingMessage> {
-    const applied = method === "APPLY" && { fieldManager: "vedette", force: "true" };
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-      const sent = request(
-        this.url("https", path, new URLSearchParams({ ...query, ...applied }), group),
+    const applyParams = method === "APPLY" && { fieldManager: "vedette", force: "true" };
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      const httpRequest = request(
+        this.buildUrl("https", path, new URLSearchParams({ ...query, ...applyParams }), group),
         {
-          ...this.account(method && { "content-type": BODIES[method] }),
-          timeout: deadlineMs,
+          ...this.readCredentials(method && { "content-type": CONTENT_TYPES[method] }),
+          timeout: timeoutMs,
           ...(signal && { signal }),
-          ...(method && { method: applied ? "PATCH" : method }),
+          ...(method && { method: applyParams ? "PATCH" : method }),
         },
         resolve,
       );
       // A watch says nothing for as long as nothing happens.
       if (query["watch"] === undefined)
-        sent.once("timeout", () => sent.destroy(new Error("it does not answer")));
-      sent.once("error", (cause) => reject(new VedetteError(`${doing}: asking Kubernetes`, { cause })));
-      sent.end(change && JSON.stringify(change));
+        httpRequest.once("timeout", () => httpRequest.destroy(new Error("it does not answer")));
+      httpRequest.once("error", (cause) =>
+        reject(new VedetteError(`${action}: asking Kubernetes`, { cause })),
+      );
+      httpRequest.end(body && JSON.stringify(body));
     });
-    const status = answer.statusCode ?? 500;
-    if (status < 400) return answer;
-    throw new Refused(`${doing}: Kubernetes refuses: ${messageOf(await text(answer))}`, status);
+    const status = response.statusCode ?? 500;
+    if (status < 400) return response;
+    throw new KubernetesApiError(
+      `${action}: Kubernetes refuses: ${parseErrorMessage(await text(response))}`,
+      status,
+    );
   }
 
   /** A shell in a container of a pod. */
-  shellIn(pod: string, container: string): PodShell {
-    return async (what, script, args, input) => {
+  createShell(pod: string, container: string): PodShell {
+    return async (action, script, args, input) => {
       const query = new URLSearchParams({ container, stdout: "true", stderr: "true" });
       if (input !== undefined) query.set("stdin", "true");
-      for (const word of ["sh", "-c", script, "vedette", ...args]) query.append("command", word);
-      const url = this.url("wss", `pods/${pod}/exec`, query);
-      const { outputOf } = await import("./exec.ts"); // most commands know no Kubernetes
-      const output = outputOf(url, this.account(), `${what} in ${pod}`, input);
+      for (const arg of ["sh", "-c", script, "vedette", ...args]) query.append("command", arg);
+      const url = this.buildUrl("wss", `pods/${pod}/exec`, query);
+      const { streamPodExec } = await import("./exec.ts"); // most commands know no Kubernetes
+      const output = streamPodExec(url, this.readCredentials(), `${action} in ${pod}`, input);
       return Readable.from(output, { objectMode: false });
     };
   }
 
-  private url(protocol: "https" | "wss", path: string, query: URLSearchParams, group?: string): URL {
+  private buildUrl(protocol: "https" | "wss", path: string, query: URLSearchParams, group?: string): URL {
     const root = group === undefined ? "api/v1" : `apis/${group}`;
     const { KUBERNETES_SERVICE_HOST: host = "", KUBERNETES_SERVICE_PORT: port = "443" } = process.env;
-    const at = host.includes(":") ? `[${host}]` : host;
+    const urlHost = host.includes(":") ? `[${host}]` : host;
     return new URL(
-      `${protocol}://${at}:${port}/${root}/namespaces/${this.namespace}/${path}?${query.toString()}`,
+      `${protocol}://${urlHost}:${port}/${root}/namespaces/${this.namespace}/${path}?${query.toString()}`,
     );
   }
 
   /** Read each time: Kubernetes replaces the token before it ends. */
-  private account(headers: Record<string, string> = {}) {
-    const token = readFileSync(`${ACCOUNT}/token`, "utf8").trim();
+  private readCredentials(headers: Record<string, string> = {}) {
+    const token = readFileSync(`${SERVICE_ACCOUNT_DIR}/token`, "utf8").trim();
     return {
-      ca: readFileSync(`${ACCOUNT}/ca.crt`),
+      ca: readFileSync(`${SERVICE_ACCOUNT_DIR}/ca.crt`),
       headers: { ...headers, authorization: `Bearer ${token}` },
     };
   }
@@ -129,8 +134,10 @@ export class KubernetesApi {
  * As `Shell`; what it is to read comes behind. It has to know where that ends: an end cannot be told before version 5 of the protocol, which is
  * of Kubernetes 1.29. Nothing secret may be among `args`, which Kubernetes writes down.
  */
-export type PodShell = (...asked: [...Parameters<Shell>, input?: Input]) => ReturnType<Shell>;
+export type PodShell = (
+  ...args: [...Parameters<ContainerShell>, input?: ExecInput]
+) => ReturnType<ContainerShell>;
 
-function messageOf(said: string): string {
-  return (jsonOrNull(said) as { message?: string } | null)?.message ?? said;
+function parseErrorMessage(responseText: string): string {
+  return (tryParseJson(responseText) as { message?: string } | null)?.message ?? responseText;
 }

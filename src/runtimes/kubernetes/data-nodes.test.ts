@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
-import { whyNotOneByOne, whyNotOtherDisks } from "./data-nodes.ts";
+import { findRollingUpdateBlocker, findStorageChangeBlocker } from "./data-nodes.ts";
 
-const read = (yaml: string) =>
+const parseYamlTopology = (yaml: string) =>
   parseTopology(`name: cache\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml", "kubernetes").topology;
 
 it.each([
@@ -13,15 +13,17 @@ it.each([
   ["redis: { port: 7000 }", "6379 and 26379", "6379 and 26379"],
   ["sentinel: { port: 27000 }", "6379 and 26379", "6379 and 26379"],
 ])("says what stands in the way of %s, while pods run and when they are down", (yaml, running, down) => {
-  const why = (runs: boolean) => whyNotOneByOne(read(""), read(yaml), runs)?.[0];
-  expect([why(true), why(false)]).toEqual(
+  const getReason = (isRunning: boolean) =>
+    findRollingUpdateBlocker(parseYamlTopology(""), parseYamlTopology(yaml), isRunning)?.[0];
+  expect([getReason(true), getReason(false)]).toEqual(
     [running, down].map((part) => part && expect.stringContaining(part)),
   );
 });
 
 it("names the key of a disk that would be another", () => {
-  const why = (yaml: string) => whyNotOtherDisks(read(""), read(yaml))?.[0];
-  expect(why("kubernetes: { storage: 8Gi }")).toBeUndefined();
-  expect(why("kubernetes: { storage: 20Gi }")).toContain("kubernetes.storage: 8Gi");
-  expect(why("kubernetes: { storageClass: fast }")).toContain("kubernetes.storageClass: none");
+  const getReason = (yaml: string) =>
+    findStorageChangeBlocker(parseYamlTopology(""), parseYamlTopology(yaml))?.[0];
+  expect(getReason("kubernetes: { storage: 8Gi }")).toBeUndefined();
+  expect(getReason("kubernetes: { storage: 20Gi }")).toContain("kubernetes.storage: 8Gi");
+  expect(getReason("kubernetes: { storageClass: fast }")).toContain("kubernetes.storageClass: none");
 });

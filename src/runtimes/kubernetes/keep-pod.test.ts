@@ -2,13 +2,13 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { sweep } from "./keep-pod.ts";
+import { deleteOldUploads } from "./keep-pod.ts";
 
 it("clears away what a command has left long ago, and nothing of one that may still run", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-visitors-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  for (const visit of ["old", "new"]) mkdirSync(join(dir, visit, "0"), { recursive: true });
+  for (const name of ["old", "new"]) mkdirSync(join(dir, name, "0"), { recursive: true });
   utimesSync(join(dir, "old"), 1, 1);
-  await sweep(dir, Date.now() - 3_600_000);
+  await deleteOldUploads(dir, Date.now() - 3_600_000);
   expect(readdirSync(dir)).toEqual(["new"]);
 });

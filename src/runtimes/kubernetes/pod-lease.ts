@@ -2,20 +2,20 @@ import type { Lease } from "kubernetes-types/coordination/v1.d.ts";
 import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
 import type { Clock } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
-import { orNull, type KubernetesApi } from "./api.ts";
+import { nullOnStatus, type KubernetesApi } from "./api.ts";
 
 /**
  * Twice the times of client-go's leader election, for the holder's end takes a backup with it: ms. It gives up well before anybody takes
  * over, and no two machines' clocks are compared.
  */
-const DURATION_MS = 30_000;
-const RENEW_DEADLINE_MS = 20_000;
-const RETRY_MS = 4_000;
+const LEASE_DURATION_MS = 30_000;
+const RENEW_TIMEOUT_MS = 20_000;
+const RETRY_INTERVAL_MS = 4_000;
 
 /** A pod that has begun is the holder by then, unless another one lives: ms. */
-export const TAKEN_WITHIN_MS = DURATION_MS + 2 * RETRY_MS;
+export const LEASE_TAKEOVER_TIMEOUT_MS = LEASE_DURATION_MS + 2 * RETRY_INTERVAL_MS;
 
-const GROUP = "coordination.k8s.io/v1";
+const LEASE_API_GROUP = "coordination.k8s.io/v1";
 
 /**
  * The Lease that says which pod may change the cluster. A StatefulSet makes a second steward when the first is deleted by force, which
@@ -24,18 +24,18 @@ const GROUP = "coordination.k8s.io/v1";
  */
 export class PodLease {
   /** As we have written it last, and when we began to: monotonic ms. */
-  private held: { lease: Lease; at: number } | null = null;
+  private lastWritten: { lease: Lease; at: number } | null = null;
 
   /** @param pod the uid of ours: its name is that of the next one, too */
   constructor(
     private readonly api: Pick<KubernetesApi, "json">,
     private readonly name: string,
-    private readonly pod: string,
+    private readonly podUid: string,
     private readonly clock: Clock,
   ) {}
 
-  async isOurs(): Promise<boolean> {
-    return (await this.read())?.spec?.holderIdentity === this.pod;
+  async isHolder(): Promise<boolean> {
+    return (await this.read())?.spec?.holderIdentity === this.podUid;
   }
 
   /**
@@ -43,17 +43,19 @@ export class PodLease {
    *
    * @param metadata of one that has to be made
    */
-  async take(metadata: ObjectMeta, report: (line: string) => void): Promise<void> {
-    let seen: { renewed: string | undefined; at: number } | null = null;
+  async acquire(metadata: ObjectMeta, report: (line: string) => void): Promise<void> {
+    let observed: { renewed: string | undefined; at: number } | null = null;
     for (;;) {
-      const lease = (await this.read()) ?? { apiVersion: GROUP, kind: "Lease", metadata };
+      const lease = (await this.read()) ?? { apiVersion: LEASE_API_GROUP, kind: "Lease", metadata };
       const { holderIdentity = "", renewTime: renewed } = lease.spec ?? {};
-      const isFree = ["", this.pod].includes(holderIdentity);
-      if (!isFree && seen === null) report(`waits for the Lease ${this.name}, which the pod before it has`);
+      const isFree = ["", this.podUid].includes(holderIdentity);
+      if (!isFree && observed === null)
+        report(`waits for the Lease ${this.name}, which the pod before it has`);
       const now = this.clock.monotonic();
-      if (seen === null || seen.renewed !== renewed) seen = { renewed, at: now };
-      if ((isFree || now - seen.at >= DURATION_MS) && (await this.write(lease, this.pod))) return;
-      await this.clock.sleep(RETRY_MS / 4);
+      if (observed === null || observed.renewed !== renewed) observed = { renewed, at: now };
+      if ((isFree || now - observed.at >= LEASE_DURATION_MS) && (await this.write(lease, this.podUid)))
+        return;
+      await this.clock.sleep(RETRY_INTERVAL_MS / 4);
     }
   }
 
@@ -62,53 +64,56 @@ export class PodLease {
    *
    * @throws VedetteError when it is another pod's, or may be soon: nothing may be changed from here any more
    */
-  async keep(signal: AbortSignal): Promise<void> {
+  async keepRenewed(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await this.clock.sleep(RETRY_MS, signal);
-      let isOurs = true;
+      await this.clock.sleep(RETRY_INTERVAL_MS, signal);
+      let isStillHolder = true;
       try {
-        isOurs = await this.renew(signal.aborted ? "" : this.pod);
+        isStillHolder = await this.renew(signal.aborted ? "" : this.podUid);
       } catch (cause) {
-        if (this.clock.monotonic() - (this.held?.at ?? -Infinity) + RETRY_MS > RENEW_DEADLINE_MS)
+        if (
+          this.clock.monotonic() - (this.lastWritten?.at ?? -Infinity) + RETRY_INTERVAL_MS >
+          RENEW_TIMEOUT_MS
+        )
           throw new VedetteError(`the Lease ${this.name} runs out, and another pod may take over`, { cause });
       }
       if (signal.aborted) return;
-      if (!isOurs) throw new VedetteError(`the Lease ${this.name} is no longer this pod's`);
+      if (!isStillHolder) throw new VedetteError(`the Lease ${this.name} is no longer this pod's`);
     }
   }
 
   /** One whose answer was lost has been written all the same, so a conflict alone says nothing. */
   private async renew(holder: string): Promise<boolean> {
-    if (this.held !== null && (await this.write(this.held.lease, holder))) return true;
+    if (this.lastWritten !== null && (await this.write(this.lastWritten.lease, holder))) return true;
     const lease = await this.read();
-    return lease?.spec?.holderIdentity === this.pod && this.write(lease, holder);
+    return lease?.spec?.holderIdentity === this.podUid && this.write(lease, holder);
   }
 
   private async read(): Promise<Lease | null> {
-    return (await this.ask("reading").catch(orNull(404))) as Lease | null;
+    return (await this.request("reading").catch(nullOnStatus(404))) as Lease | null;
   }
 
   /** False when somebody else has written it since `before`. A Lease is made by PUT as well, for which a right to its name is enough. */
   private async write(before: Lease, holderIdentity: string): Promise<boolean> {
     const at = this.clock.monotonic();
     const renewTime = new Date(this.clock.now()).toISOString().replace("Z", "000Z");
-    const change = {
+    const body = {
       ...before,
-      spec: { holderIdentity, renewTime, leaseDurationSeconds: DURATION_MS / 1000 },
+      spec: { holderIdentity, renewTime, leaseDurationSeconds: LEASE_DURATION_MS / 1000 },
     };
     // 422: it was to be made, and is there by now.
-    const lease = await this.ask("writing", { method: "PUT", change }).catch(orNull(409, 422));
-    if (lease !== null) this.held = { lease: lease as Lease, at };
+    const lease = await this.request("writing", { method: "PUT", body }).catch(nullOnStatus(409, 422));
+    if (lease !== null) this.lastWritten = { lease: lease as Lease, at };
     return lease !== null;
   }
 
-  private ask(verb: string, how?: { method: "PUT"; change: Lease }): Promise<unknown> {
-    const doing = `${verb} the Lease ${this.name}`;
+  private request(verb: string, options?: { method: "PUT"; body: Lease }): Promise<unknown> {
+    const action = `${verb} the Lease ${this.name}`;
     return this.api.json(`leases/${this.name}`, {
-      doing,
-      group: GROUP,
-      signal: AbortSignal.timeout(RETRY_MS),
-      ...how,
+      action,
+      group: LEASE_API_GROUP,
+      signal: AbortSignal.timeout(RETRY_INTERVAL_MS),
+      ...options,
     });
   }
 }

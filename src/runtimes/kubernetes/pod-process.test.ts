@@ -1,8 +1,8 @@
 import type { ContainerStatus, Pod } from "kubernetes-types/core/v1.d.ts";
 import { expect, it } from "vitest";
-import { processOfPod } from "./pod-process.ts";
+import { getPodProcessStatus } from "./pod-process.ts";
 
-const pod = (status: Partial<ContainerStatus>): Pod => ({
+const createPod = (status: Partial<ContainerStatus>): Pod => ({
   status: {
     containerStatuses: [{ name: "redis", image: "", imageID: "", ready: false, restartCount: 0, ...status }],
   },
@@ -10,36 +10,49 @@ const pod = (status: Partial<ContainerStatus>): Pod => ({
 
 it("tells one process of a node from the next by its container, and takes neither for one of this machine", () => {
   const running = { state: { running: { startedAt: "2026-01-02T03:04:05Z" } }, started: true };
-  const first = processOfPod("redis-0", pod({ ...running, containerID: "containerd://0a1b2c3d4e5f" }));
-  const next = processOfPod("redis-0", pod({ ...running, containerID: "containerd://1a1b2c3d4e5f" }));
+  const first = getPodProcessStatus(
+    "redis-0",
+    createPod({ ...running, containerID: "containerd://0a1b2c3d4e5f" }),
+  );
+  const next = getPodProcessStatus(
+    "redis-0",
+    createPod({ ...running, containerID: "containerd://1a1b2c3d4e5f" }),
+  );
   expect(first).toMatchObject({ state: "running", startedAt: Date.parse("2026-01-02T03:04:05Z") });
   expect(first.pid).not.toBe(next.pid);
   expect(first.pid).toBeGreaterThan(4_194_304);
 });
 
 it("waits with a start script whose server does not answer yet", () => {
-  const seen = processOfPod("redis-0", pod({ state: { running: {} }, started: false, containerID: "x://1" }));
-  expect(seen.state).toBe("waiting");
+  const status = getPodProcessStatus(
+    "redis-0",
+    createPod({ state: { running: {} }, started: false, containerID: "x://1" }),
+  );
+  expect(status.state).toBe("waiting");
 });
 
 it("names the machine of a pod that has one", () => {
-  expect(processOfPod("redis-0", { spec: { nodeName: "node-2", containers: [] } }).machine).toBe("node-2");
-  expect(processOfPod("redis-0", {}).machine).toBeUndefined();
+  expect(getPodProcessStatus("redis-0", { spec: { nodeName: "node-2", containers: [] } }).machine).toBe(
+    "node-2",
+  );
+  expect(getPodProcessStatus("redis-0", {}).machine).toBeUndefined();
 });
 
 it("says why there is no process", () => {
-  expect(processOfPod("redis-0", null)).toMatchObject({ state: "stopped", reason: "it has no pod" });
-  const killed = pod({
+  expect(getPodProcessStatus("redis-0", null)).toMatchObject({ state: "stopped", reason: "it has no pod" });
+  const killed = createPod({
     state: { waiting: { reason: "CrashLoopBackOff", message: "back-off 40s restarting failed container" } },
     lastState: { terminated: { exitCode: 137, reason: "OOMKilled" } },
   });
-  expect(processOfPod("redis-0", killed).reason).toBe(
+  expect(getPodProcessStatus("redis-0", killed).reason).toBe(
     "back-off 40s restarting failed container; OOMKilled (exit code 137)",
   );
-  const nowhere: Pod = {
+  const unscheduled: Pod = {
     status: {
       conditions: [{ type: "PodScheduled", status: "False", message: "0/3 nodes are available" }],
     },
   };
-  expect(processOfPod("redis-0", nowhere).reason).toBe("no machine for its pod: 0/3 nodes are available");
+  expect(getPodProcessStatus("redis-0", unscheduled).reason).toBe(
+    "no machine for its pod: 0/3 nodes are available",
+  );
 });

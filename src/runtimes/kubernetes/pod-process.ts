@@ -3,39 +3,44 @@ import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
 
 /** Of Linux: no process of this machine has a higher one. */
-const MOST_PIDS = 4_194_304;
+const LINUX_MAX_PID = 4_194_304;
 
 /** Kubernetes tells no pids. What tells one process of a node from the next is its container, so that is what counts here. */
-function identityOf(containerId: string | undefined): number {
-  return MOST_PIDS + parseInt(/[0-9a-f]{8}/.exec(containerId ?? "")?.[0] ?? "0", 16);
+function toPseudoPid(containerId: string | undefined): number {
+  return LINUX_MAX_PID + parseInt(/[0-9a-f]{8}/.exec(containerId ?? "")?.[0] ?? "0", 16);
 }
 
 /** A node's process as Kubernetes reports it; null: it has no pod. */
-export function processOfPod(node: NodeId, pod: Pod | null): NodeProcess {
+export function getPodProcessStatus(node: NodeId, pod: Pod | null): NodeProcess {
   const container = pod?.status?.containerStatuses?.find(({ name }) => node.startsWith(name));
   const running = container?.state?.running;
   const state = running === undefined ? "stopped" : container?.started === true ? "running" : "waiting";
   return {
     node,
     state,
-    pid: running === undefined ? null : identityOf(container?.containerID),
+    pid: running === undefined ? null : toPseudoPid(container?.containerID),
     startedAt: running?.startedAt === undefined ? null : Date.parse(running.startedAt),
-    reason: running === undefined ? whyStopped(pod, container?.state, container?.lastState) : null,
+    reason: running === undefined ? describeStopReason(pod, container?.state, container?.lastState) : null,
     wanted: true,
     gaveUp: false,
     ...(pod?.spec?.nodeName !== undefined && { machine: pod.spec.nodeName }),
   };
 }
 
-function whyStopped(pod: Pod | null, now?: ContainerState, before?: ContainerState): string | null {
+function describeStopReason(
+  pod: Pod | null,
+  state?: ContainerState,
+  lastState?: ContainerState,
+): string | null {
   if (pod === null) return "it has no pod";
   const unscheduled = pod.status?.conditions?.find(
     ({ type, status }) => type === "PodScheduled" && status === "False",
   );
   if (unscheduled !== undefined)
     return `no machine for its pod: ${unscheduled.message ?? unscheduled.reason}`;
-  const ended = now?.terminated ?? before?.terminated;
-  const how = ended === undefined ? null : `${ended.reason ?? "ended"} (exit code ${ended.exitCode})`;
-  const waits = now?.waiting;
-  return [waits?.message ?? waits?.reason, how].filter((each) => each != null).join("; ") || null;
+  const terminated = state?.terminated ?? lastState?.terminated;
+  const exitReason =
+    terminated === undefined ? null : `${terminated.reason ?? "ended"} (exit code ${terminated.exitCode})`;
+  const waiting = state?.waiting;
+  return [waiting?.message ?? waiting?.reason, exitReason].filter((each) => each != null).join("; ") || null;
 }

@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { afterEach, expect, it, vi } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
 import { KubernetesApi } from "./api.ts";
-import { Pods } from "./pods.ts";
+import { ClusterPods } from "./pods.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -15,24 +15,24 @@ it("tells of each change that its watch hears, and trusts a list of pods only un
   vi.spyOn(KubernetesApi.prototype, "json").mockImplementation(async () => ({
     items: [{ metadata: { name: "cache-redis-0" }, spec: { containers: [{ name: "redis", image }] } }],
   }));
-  const pods = new Pods(topology, "data");
-  let changed = () => {};
-  const watching = pods.watch(new AbortController().signal, () => changed());
-  const change = () =>
+  const pods = new ClusterPods(topology, "data");
+  let onChange = () => {};
+  const watching = pods.watch(new AbortController().signal, () => onChange());
+  const emitChange = () =>
     new Promise<void>((resolve) => {
-      changed = resolve;
+      onChange = resolve;
       events.write("{}\n");
     });
 
-  await change();
-  expect(await pods.imageOf("redis-0")).toBe("redis:7");
+  await emitChange();
+  expect(await pods.getImage("redis-0")).toBe("redis:7");
   image = "redis:8";
-  expect(await pods.imageOf("redis-0")).toBe("redis:7");
-  await change();
-  expect(await pods.imageOf("redis-0")).toBe("redis:8");
+  expect(await pods.getImage("redis-0")).toBe("redis:7");
+  await emitChange();
+  expect(await pods.getImage("redis-0")).toBe("redis:8");
 
   events.end();
   await watching;
   image = "redis:9";
-  expect(await pods.imageOf("redis-0")).toBe("redis:9");
+  expect(await pods.getImage("redis-0")).toBe("redis:9");
 });

@@ -4,22 +4,22 @@ import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { pack } from "tar-stream";
-import { PROGRAM_PARTS, type Program } from "../../render/kubernetes/manifest.ts";
-import { packageFile } from "../state/package-root.ts";
+import { BUNDLE_PART_COUNT, type VedetteBundle } from "../../render/kubernetes/manifest.ts";
+import { resolvePackageFile } from "../state/package-root.ts";
 
 /** Pods need neither the library nor source maps. */
-const LEFT_OUT = /^(?:index\.js|library-.*|types)$|\.map$/;
+const EXCLUDED_FILE_PATTERN = /^(?:index\.js|library-.*|types)$|\.map$/;
 
 /**
  * This Vedette, as it goes to the pods: the same files always give the same archive.
  *
  * @param isThere an image has it: then there are no parts
  */
-export async function packProgram(isThere: boolean): Promise<Program> {
-  const root = dirname(packageFile("package.json"));
+export async function packBundle(isInImage: boolean): Promise<VedetteBundle> {
+  const root = dirname(resolvePackageFile("package.json"));
   const files = ["dist", "assets"].flatMap((dir) =>
     readdirSync(join(root, dir))
-      .filter((name) => !LEFT_OUT.test(name))
+      .filter((name) => !EXCLUDED_FILE_PATTERN.test(name))
       .sort()
       .map((name) => join(dir, name)),
   );
@@ -30,9 +30,9 @@ export async function packProgram(isThere: boolean): Promise<Program> {
     archive.entry({ name, mode: 0o644, mtime: new Date(0) }, readFileSync(join(root, name)));
   archive.finalize();
   const bytes = gzipSync(await packed, { level: 9 });
-  const each = Math.ceil(bytes.length / PROGRAM_PARTS);
-  const parts = Array.from({ length: isThere ? 0 : PROGRAM_PARTS }, (_, part) =>
-    bytes.subarray(part * each, (part + 1) * each).toString("base64"),
+  const partBytes = Math.ceil(bytes.length / BUNDLE_PART_COUNT);
+  const parts = Array.from({ length: isInImage ? 0 : BUNDLE_PART_COUNT }, (_, part) =>
+    bytes.subarray(part * partBytes, (part + 1) * partBytes).toString("base64"),
   );
   return {
     parts,

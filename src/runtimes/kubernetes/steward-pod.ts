@@ -1,22 +1,26 @@
-import { POD_PROGRAM, POD_STATE, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
-import { STEWARD } from "../../render/kubernetes/steward.ts";
-import { objectName } from "../../topology/kubernetes.ts";
+import { POD_BUNDLE_DIR, POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/places.ts";
+import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/steward.ts";
+import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
-import { Kubectl, type Ended } from "./kubectl.ts";
+import { Kubectl, type KubectlResult } from "./kubectl.ts";
 
 /** The output of a command that is run beside the steward. @throws VedetteError with its complaints when it fails */
-export function saidInPod(topology: Topology, doing: string, ...typed: string[]): Promise<string> {
-  return new Kubectl(topology.kubernetes).run(doing, inPodOf(topology, [], typed));
+export function runInSupervisorPod(topology: Topology, action: string, ...argv: string[]): Promise<string> {
+  return new Kubectl(topology.kubernetes).run(action, buildPodExecArgs(topology, [], argv));
 }
 
 /** How a command has ended beside the steward. @throws VedetteError where the pod is not reached */
-export function endedInPod(topology: Topology, doing: string, ...typed: string[]): Promise<Ended<string>> {
-  return new Kubectl(topology.kubernetes).exec(doing, inPodOf(topology, [], typed));
+export function tryRunInSupervisorPod(
+  topology: Topology,
+  action: string,
+  ...argv: string[]
+): Promise<KubectlResult<string>> {
+  return new Kubectl(topology.kubernetes).exec(action, buildPodExecArgs(topology, [], argv));
 }
 
 /** Whether a command succeeds beside the steward. Its words are dropped: `vedette status` tells the same. */
-export function succeedsInPod(topology: Topology, ...typed: string[]): Promise<boolean> {
-  return saidInPod(topology, "asking the steward's pod", ...typed).then(
+export function succeedsInSupervisorPod(topology: Topology, ...argv: string[]): Promise<boolean> {
+  return runInSupervisorPod(topology, "asking the steward's pod", ...argv).then(
     () => true,
     () => false,
   );
@@ -27,19 +31,19 @@ export function succeedsInPod(topology: Topology, ...typed: string[]): Promise<b
  *
  * @param through what begins it there
  */
-export function inPodOf(
+export function buildPodExecArgs(
   topology: Topology,
-  terminal: readonly string[],
-  typed: readonly string[],
-  through: readonly string[] = [],
-  { name, container } = { name: podOf(topology), container: STEWARD },
+  terminalArgs: readonly string[],
+  argv: readonly string[],
+  wrapper: readonly string[] = [],
+  { name, container } = { name: getSupervisorPodName(topology), container: SUPERVISOR_COMPONENT },
 ): string[] {
-  const program = [`${POD_PROGRAM}/node`, `${POD_PROGRAM}/dist/vedette.js`];
-  const which = ["-f", `${POD_STATE}/${TOPOLOGY_FILE}`, "--runtime", "kubernetes"];
-  const inside = [name, "--container", container, "--", ...through];
-  return ["exec", "--stdin", ...terminal, ...inside, ...program, ...which, ...typed];
+  const command = [`${POD_BUNDLE_DIR}/node`, `${POD_BUNDLE_DIR}/dist/vedette.js`];
+  const clusterArgs = ["-f", `${POD_STATE_DIR}/${TOPOLOGY_FILE}`, "--runtime", "kubernetes"];
+  const targetArgs = [name, "--container", container, "--", ...wrapper];
+  return ["exec", "--stdin", ...terminalArgs, ...targetArgs, ...command, ...clusterArgs, ...argv];
 }
 
-export function podOf({ name }: Topology): string {
-  return objectName(name, `${STEWARD}-0`);
+export function getSupervisorPodName({ name }: Topology): string {
+  return getKubernetesObjectName(name, `${SUPERVISOR_COMPONENT}-0`);
 }

@@ -4,21 +4,21 @@ import { existsSync } from "node:fs";
 import * as z from "zod";
 import type { RedisNode, Topology } from "../../topology/model.ts";
 import { readJson, replaceJson } from "../state/files.ts";
-import { clusterAround, ofCluster } from "../state/other-clusters.ts";
+import { findClusterByPath, formatClusterSuffix } from "../state/other-clusters.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { isBelow, readMarker, realPath } from "../state/state-dir.ts";
+import { isInsideDir, readStateMarker, resolveRealPath } from "../state/state-dir.ts";
 
 /** Beside the data: whose it is. Two topology files may name the same directory. */
-const FILE = "vedette-owner";
+const OWNER_FILE = "vedette-owner";
 
-const Owner = z.object({ id: z.string(), root: z.string() });
+const ownerSchema = z.object({ id: z.string(), root: z.string() });
 
 /** Marks a node's data as this cluster's, where it does not lie in the cluster's own state. */
-export function ownData({ dataDir }: RedisNode, paths: StatePaths): void {
-  const id = readMarker(paths)?.id;
-  if (id === undefined || isBelow(dataDir, paths.root)) return;
-  const file = join(dataDir, FILE);
-  const owner = { id, root: realPath(paths.root) };
+export function markDataOwner({ dataDir }: RedisNode, paths: StatePaths): void {
+  const id = readStateMarker(paths)?.id;
+  if (id === undefined || isInsideDir(dataDir, paths.root)) return;
+  const file = join(dataDir, OWNER_FILE);
+  const owner = { id, root: resolveRealPath(paths.root) };
   // Nothing is written for nothing: on a full disk it would fail, and keep all others from being started.
   if (!isDeepStrictEqual(readJson(file), owner)) replaceJson(file, owner);
 }
@@ -27,29 +27,31 @@ export function ownData({ dataDir }: RedisNode, paths: StatePaths): void {
  * Whose a data directory is, as ` of cluster NAME in DIRECTORY`, when it is not ours; null when it is, or nobody's. What we
  * have made before our directory was moved is ours, but not what the original of a copy has made.
  */
-export function otherOwner(dataDir: string, paths: StatePaths): string | null {
-  const file = join(dataDir, FILE);
-  const owner = Owner.safeParse(readJson(file)).data;
-  if (owner === undefined || owner.root === realPath(paths.root)) return null;
-  const cluster = clusterAround(owner.root);
-  const copy = owner.id === readMarker(paths)?.id ? ` (if this is a copy of it, delete ${file})` : "";
-  if (cluster?.marker.id === owner.id) return `${ofCluster(cluster)}${copy}`;
-  if (owner.id === readMarker(paths)?.id) return null;
+export function describeForeignDataOwner(dataDir: string, paths: StatePaths): string | null {
+  const file = join(dataDir, OWNER_FILE);
+  const owner = ownerSchema.safeParse(readJson(file)).data;
+  if (owner === undefined || owner.root === resolveRealPath(paths.root)) return null;
+  const cluster = findClusterByPath(owner.root);
+  const copyHint =
+    owner.id === readStateMarker(paths)?.id ? ` (if this is a copy of it, delete ${file})` : "";
+  if (cluster?.marker.id === owner.id) return `${formatClusterSuffix(cluster)}${copyHint}`;
+  if (owner.id === readStateMarker(paths)?.id) return null;
   return ` of a cluster that was in ${owner.root} (if that one is gone for good, delete ${file})`;
 }
 
 /** Nodes that would use another cluster's data, as sentences. */
-export function takenData({ redis }: Topology, paths: StatePaths): string[] {
+export function findDataDirConflicts({ redis }: Topology, paths: StatePaths): string[] {
   return redis.nodes.flatMap(({ id, dataDir }) => {
-    const owner = otherOwner(dataDir, paths);
+    const owner = describeForeignDataOwner(dataDir, paths);
     return owner === null ? [] : [`${id} would use ${dataDir}, the data${owner}: set another redis.dataDir`];
   });
 }
 
 /** Everything of a cluster on this machine, as absolute paths that exist; none inside another, and nobody else's data. */
-export function ownedResources(topology: Topology, paths: StatePaths): string[] {
+export function listOwnedDirs(topology: Topology, paths: StatePaths): string[] {
   const dirs = [paths.root, ...topology.redis.nodes.map((node) => node.dataDir)];
   return [...new Set(dirs)].filter(
-    (dir) => existsSync(dir) && !isBelow(dir, paths.root) && otherOwner(dir, paths) === null,
+    (dir) =>
+      existsSync(dir) && !isInsideDir(dir, paths.root) && describeForeignDataOwner(dir, paths) === null,
   );
 }

@@ -4,18 +4,18 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { claimPorts } from "./free-ports.ts";
+import { reservePorts } from "./free-ports.ts";
 
 describe("claimed ports", () => {
   it("are never given to two, also before anybody listens on them", async () => {
-    const blocks = await Promise.all(Array.from({ length: 40 }, () => claimPorts(15, 1)));
+    const blocks = await Promise.all(Array.from({ length: 40 }, () => reservePorts(15, 1)));
     const ports = blocks.flatMap(({ first }) => Array.from({ length: 15 }, (_, i) => first + i));
     for (const block of blocks) block.release();
     expect(new Set(ports).size).toBe(40 * 15);
   });
 
   it("can be listened on and are below those of outgoing connections", async () => {
-    const block = await claimPorts(3, 1);
+    const block = await reservePorts(3, 1);
     const server = createServer().listen({ host: "127.0.0.1", port: block.first + 2 });
     await once(server, "listening");
     server.close();
@@ -25,17 +25,17 @@ describe("claimed ports", () => {
   });
 
   it("says so when there are none", async () => {
-    await expect(claimPorts(12_001, 1)).rejects.toThrow("looking for 12001 consecutive free ports");
+    await expect(reservePorts(12_001, 1)).rejects.toThrow("looking for 12001 consecutive free ports");
   });
 
   // Where everybody may write, another user can be there first, and have what is written there land in files of ours.
-  it.each<[string, (place: string, theirs: string) => void]>([
-    ["a link", (place, theirs) => symlinkSync(theirs, place)],
+  it.each<[string, (locksDir: string, attackerDir: string) => void]>([
+    ["a link", (locksDir, attackerDir) => symlinkSync(attackerDir, locksDir)],
     [
       "a directory in which others may write",
-      (place) => {
-        mkdirSync(place);
-        chmodSync(place, 0o777);
+      (locksDir) => {
+        mkdirSync(locksDir);
+        chmodSync(locksDir, 0o777);
       },
     ],
   ])("are not written down in %s", async (_, prepare) => {
@@ -45,11 +45,11 @@ describe("claimed ports", () => {
       vi.unstubAllEnvs();
       rmSync(temporary, { recursive: true });
     });
-    const theirs = join(temporary, "theirs");
-    const place = join(temporary, `vedette-ports-${process.getuid?.()}`);
-    mkdirSync(theirs);
-    prepare(place, theirs);
-    await expect(claimPorts(1, 1)).rejects.toThrow(`${place} is not this user's alone`);
-    expect([readdirSync(theirs), readdirSync(place)]).toEqual([[], []]);
+    const attackerDir = join(temporary, "theirs");
+    const locksDir = join(temporary, `vedette-ports-${process.getuid?.()}`);
+    mkdirSync(attackerDir);
+    prepare(locksDir, attackerDir);
+    await expect(reservePorts(1, 1)).rejects.toThrow(`${locksDir} is not this user's alone`);
+    expect([readdirSync(attackerDir), readdirSync(locksDir)]).toEqual([[], []]);
   });
 });

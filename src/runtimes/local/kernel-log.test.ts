@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { endedForMemory } from "./kernel-log.ts";
+import { findOomKill } from "./kernel-log.ts";
 
 const LINES = [
   "6,1001,9000000,-;redis-server invoked oom-killer: gfp_mask=0x140cca, order=0, oom_score_adj=0",
@@ -8,23 +8,23 @@ const LINES = [
 ];
 
 /** `start` as /proc has it: hundredths of a second since the boot. */
-const process = (pid: number, start = 0) => ({ pid, start: `${start}`, boot: "this" });
+const createIdentity = (pid: number, start = 0) => ({ pid, start: `${start}`, boot: "this" });
 
 it("tells that the kernel ended a process for want of memory, and of which", () => {
-  expect(endedForMemory(process(4242), LINES)).toBe(
+  expect(findOomKill(createIdentity(4242), LINES)).toBe(
     "killed by the kernel: the machine's memory was full, and it had 1024 MiB",
   );
-  expect(endedForMemory(process(4343), LINES)).toBe(
+  expect(findOomKill(createIdentity(4343), LINES)).toBe(
     "killed by the kernel: the memory that it may use was full, and it had 50 MiB",
   );
-  expect(endedForMemory(process(42), LINES)).toBeNull();
+  expect(findOomKill(createIdentity(42), LINES)).toBeNull();
 });
 
 it("does not take an older victim with the same pid for it", () => {
-  expect(endedForMemory(process(4242, 800), LINES)).toContain("killed by the kernel");
-  expect(endedForMemory(process(4242, 1_000), LINES)).toBeNull();
+  expect(findOomKill(createIdentity(4242, 800), LINES)).toContain("killed by the kernel");
+  expect(findOomKill(createIdentity(4242, 1_000), LINES)).toBeNull();
 });
 
 it("reads the log of this machine's kernel, or does without", () => {
-  expect(endedForMemory(process(-1))).toBeNull();
+  expect(findOomKill(createIdentity(-1))).toBeNull();
 });

@@ -1,274 +1,303 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { CompanionSeen } from "../../cluster/snapshot.ts";
+import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
-import { renderAlertmanagerWeb } from "../../render/alertmanager.ts";
+import { renderAlertmanagerWebConfig } from "../../render/alertmanager.ts";
 import {
-  companionArgs,
-  EXPORTER_ADDRESS,
-  exporterAddress,
-  exporterUser,
+  buildMonitoringServiceArgs,
+  EXPORTER_ADDRESS_ENV,
+  formatExporterRedisUrl,
+  getExporterUserName,
 } from "../../render/companion-command.ts";
-import { companionFiles, grafanaHere, type RenderedFile } from "../../render/companion-files.ts";
-import { ON_THIS_MACHINE } from "../../render/prometheus.ts";
-import { ENDS_BY_ITSELF } from "../../render/haproxy.ts";
-import { proxyArgs, PROXY_AUTH, PROXY_CONFIG } from "../../render/proxy-files.ts";
+import {
+  renderMonitoringServiceFiles,
+  getLocalGrafanaLayout,
+  type RenderedFile,
+} from "../../render/companion-files.ts";
+import { LOCAL_PROMETHEUS_TARGETS } from "../../render/prometheus.ts";
+import { HAPROXY_HARD_STOP } from "../../render/haproxy.ts";
+import { buildHaproxyArgs, PROXY_AUTH_FILE, PROXY_CONFIG_FILE } from "../../render/proxy-files.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
-import { secretFiles } from "../../topology/monitoring.ts";
-import { PROXY } from "../../topology/proxy.ts";
+import { listAlertmanagerSecretFiles } from "../../topology/monitoring.ts";
+import { PROXY_ID } from "../../topology/proxy.ts";
 import {
-  companions,
-  COMPANION_HOST,
-  isWatcher,
-  monitoringOf,
-  requireCompanion,
-  urlOf,
-  type Companion,
+  listAuxServices,
+  MONITORING_HOST,
+  isMonitoringService,
+  requireMonitoring,
+  requireAuxService,
+  getAuxServiceUrl,
+  type AuxService,
 } from "../../topology/companions.ts";
-import { NO_COMPANIONS, type CompanionChange, type CompanionHost } from "../companion-host.ts";
+import { NO_AUX_SERVICES, type AuxServiceChange, type AuxServiceHost } from "../companion-host.ts";
 import {
-  alertmanagerPassword,
-  assertReadable,
-  consolePassword,
-  secretIn,
-  grafanaPassword,
-  grafanaPasswordFile,
-  throughProxy,
+  getAlertmanagerPassword,
+  assertServiceFilesReadable,
+  getConsolePassword,
+  readSecretOrEmpty,
+  getGrafanaPassword,
+  getGrafanaPasswordFile,
+  createHttpProxyResolver,
 } from "../state/companion-files.ts";
-import { claimInTurn } from "../state/claims.ts";
+import { acquireLock } from "../state/claims.ts";
 import type { Secrets } from "../secrets.ts";
-import { changeOf, markOf, noteMark, companionsSeen, type CompanionMark } from "../state/companion-marks.ts";
-import { CompanionPorts } from "../state/companion-ports.ts";
-import { makeDir, readText, updateFile } from "../state/files.ts";
-import { packageFile } from "../state/package-root.ts";
+import {
+  getAuxServiceChange,
+  computeAuxServiceFingerprint,
+  saveAuxServiceFingerprint,
+  getAuxServiceStatuses,
+  type AuxServiceFingerprint,
+} from "../state/companion-marks.ts";
+import { AuxServicePortChecker } from "../state/companion-ports.ts";
+import { createPrivateDir, readText, replaceFileIfChanged } from "../state/files.ts";
+import { resolvePackageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { stewardName } from "../state/steward-process.ts";
-import { forgetNote, readSupervision, readWanted } from "../state/supervision.ts";
-import { findProgram, type Found } from "./companion-programs.ts";
-import { disown, livingProcess, processOf, signal } from "./process-table.ts";
-import { proxyFilesHere } from "./proxy-place.ts";
-import { logTail, spawnClaimed } from "./spawn-claimed.ts";
-import { stewardEnvironment } from "../state/environment.ts";
+import { getSupervisorLockName } from "../state/steward-process.ts";
+import { clearRestartState, readRestartState, readDesiredState } from "../state/supervision.ts";
+import { findAuxServiceBinary, type FoundBinary } from "./companion-programs.ts";
+import { disownProcess, findLiveProcess, getLocalProcessStatus, signalProcess } from "./process-table.ts";
+import { renderLocalProxyFiles } from "./proxy-place.ts";
+import { formatLogTail, spawnStartScript } from "./spawn-claimed.ts";
+import { getSupervisorEnv } from "../state/environment.ts";
 
 /** The companions of a cluster, as plain processes. */
-export function localCompanions(
+export function createLocalAuxServices(
   topology: Topology,
   paths: StatePaths,
   secrets: Secrets,
-  onEnd: (id: NodeId, how: string) => void,
-): CompanionHost {
-  return companions(topology).length === 0
-    ? NO_COMPANIONS
-    : new LocalCompanions(topology, paths, secrets, onEnd);
+  onExit: (id: NodeId, exitReason: string) => void,
+): AuxServiceHost {
+  return listAuxServices(topology).length === 0
+    ? NO_AUX_SERVICES
+    : new LocalAuxServices(topology, paths, secrets, onExit);
 }
 
 /** Alertmanager's web configuration, beside its other one. */
-const WEB = "web.yml";
+const WEB_CONFIG_FILE = "web.yml";
 
 /** Longer than `spawnClaimed` waits: ms. */
-const STARTED_WITHIN_MS = 15_000;
+const START_LOCK_TIMEOUT_MS = 15_000;
 
-class LocalCompanions implements CompanionHost {
-  private readonly ports: CompanionPorts;
+class LocalAuxServices implements AuxServiceHost {
+  private readonly ports: AuxServicePortChecker;
 
   constructor(
     private readonly topology: Topology,
     private readonly paths: StatePaths,
     private readonly secrets: Secrets,
-    private readonly onEnd: (id: NodeId, how: string) => void,
+    private readonly onExit: (id: NodeId, exitReason: string) => void,
   ) {
-    this.ports = new CompanionPorts(topology, paths.root);
+    this.ports = new AuxServicePortChecker(topology, paths.root);
   }
 
-  async inspect(): Promise<CompanionSeen[]> {
-    const [wanted, supervision] = [readWanted(this.paths), readSupervision(this.paths)];
-    const seen = companions(this.topology).map((companion) => {
-      const process = processOf(companion, this.paths, wanted, supervision);
-      const found = process.pid === null ? this.program(companion) : null;
-      const missing = found !== null && "missing" in found ? found.missing : null;
-      return { companion, process, missing };
+  async inspect(): Promise<AuxServiceStatus[]> {
+    const [desired, restartState] = [readDesiredState(this.paths), readRestartState(this.paths)];
+    const statuses = listAuxServices(this.topology).map((auxService) => {
+      const process = getLocalProcessStatus(auxService, this.paths, desired, restartState);
+      const binary = process.pid === null ? this.findServiceBinary(auxService) : null;
+      const missing = binary !== null && "missing" in binary ? binary.missing : null;
+      return { auxService, process, missing };
     });
-    return companionsSeen(this.topology, this.paths, this.ports, seen);
+    return getAuxServiceStatuses(this.topology, this.paths, this.ports, statuses);
   }
 
-  async pending(): Promise<CompanionChange[]> {
-    const running = companions(this.topology).filter(({ id }) => livingProcess(id, this.paths) !== null);
-    const changes = running.map(async (each) => changeOf(this.paths, each.id, await this.mark(each)));
-    const found = (await Promise.all(changes)).filter((each) => each !== null);
-    const restarting = running.filter(({ id }) =>
-      found.some((each) => each.id === id && each.how === "restart"),
+  async getPendingChanges(): Promise<AuxServiceChange[]> {
+    const running = listAuxServices(this.topology).filter(
+      ({ id }) => findLiveProcess(id, this.paths) !== null,
     );
-    const blocked = await this.ports.blocked(restarting, performance.now());
-    return found.map((each) => {
-      const why = blocked.get(each.id);
-      return why === undefined ? each : { ...each, blocked: why };
+    const changes = running.map(async (each) =>
+      getAuxServiceChange(this.paths, each.id, await this.computeFingerprint(each)),
+    );
+    const pendingChanges = (await Promise.all(changes)).filter((each) => each !== null);
+    const restarting = running.filter(({ id }) =>
+      pendingChanges.some((each) => each.id === id && each.how === "restart"),
+    );
+    const blocked = await this.ports.findConflicts(restarting, performance.now());
+    return pendingChanges.map((change) => {
+      const reason = blocked.get(change.id);
+      return reason === undefined ? change : { ...change, blocked: reason };
     });
   }
 
   async prepare(): Promise<void> {
-    for (const companion of companions(this.topology)) {
-      if ("missing" in this.program(companion)) continue;
-      makeDir(this.dir(companion));
-      for (const { path, content } of await this.files(companion))
-        updateFile(join(this.dir(companion), path), content);
+    for (const auxService of listAuxServices(this.topology)) {
+      if ("missing" in this.findServiceBinary(auxService)) continue;
+      createPrivateDir(this.getServiceDir(auxService));
+      for (const { path, content } of await this.renderFiles(auxService))
+        replaceFileIfChanged(join(this.getServiceDir(auxService), path), content);
     }
-    if (this.topology.console !== null) consolePassword(this.paths.root);
+    if (this.topology.console !== null) getConsolePassword(this.paths.root);
     const grafana = this.topology.monitoring?.grafana ?? null;
-    if (grafana !== null && !("missing" in findProgram("grafana", process.env)))
-      grafanaPassword(grafana, this.paths.root);
+    if (grafana !== null && !("missing" in findAuxServiceBinary("grafana", process.env)))
+      getGrafanaPassword(grafana, this.paths.root);
   }
 
   async start(id: NodeId): Promise<{ pid: number; already: boolean }> {
-    if (id !== PROXY) return this.startUnlessRunning(id);
+    if (id !== PROXY_ID) return this.startUnlessRunning(id);
     // HAProxy shares its ports (SO_REUSEPORT). Started by a command and by the steward at once, two would stay, and the one
     // that the pid file does not name would lead clients by its first configuration for ever.
-    const turn = await claimInTurn(this.paths.claims("proxy"), `start ${id}`, STARTED_WITHIN_MS);
-    if (turn === null)
+    const startLock = await acquireLock(this.paths.lockDir("proxy"), `start ${id}`, START_LOCK_TIMEOUT_MS);
+    if (startLock === null)
       throw new VedetteError(`starting ${id}: somebody else is at it`, { next: "vedette up" });
-    return this.startUnlessRunning(id).finally(() => turn.release());
+    return this.startUnlessRunning(id).finally(() => startLock.release());
   }
 
   private async startUnlessRunning(id: NodeId): Promise<{ pid: number; already: boolean }> {
-    const companion = requireCompanion(this.topology, id);
-    const running = livingProcess(id, this.paths);
+    const auxService = requireAuxService(this.topology, id);
+    const running = findLiveProcess(id, this.paths);
     if (running !== null) return { pid: running.pid, already: true };
-    const found = this.program(companion);
-    if ("missing" in found)
-      throw new VedetteError(`starting ${id}: ${found.missing}`, { next: "install it, then vedette up" });
-    if (companion.kind === "alertmanager") assertReadable(id, secretFiles(monitoringOf(this.topology)));
-    forgetNote(id, this.paths);
-    noteMark(this.paths, id, await this.mark(companion));
-    const command = [found.path, ...found.args, ...this.args(companion)];
-    const script = [packageFile("assets/companion-start.sh"), this.paths.pid(id), ...command];
-    const pid = await spawnClaimed(
-      { id, script, dir: this.dir(companion), env: this.env(companion) },
+    const binary = this.findServiceBinary(auxService);
+    if ("missing" in binary)
+      throw new VedetteError(`starting ${id}: ${binary.missing}`, { next: "install it, then vedette up" });
+    if (auxService.kind === "alertmanager")
+      assertServiceFilesReadable(id, listAlertmanagerSecretFiles(requireMonitoring(this.topology)));
+    clearRestartState(id, this.paths);
+    saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
+    const command = [binary.path, ...binary.args, ...this.buildArgs(auxService)];
+    const script = [resolvePackageFile("assets/companion-start.sh"), this.paths.pid(id), ...command];
+    const pid = await spawnStartScript(
+      { id, script, dir: this.getServiceDir(auxService), env: this.buildEnv(auxService) },
       this.paths,
-      (end) => this.onEnd(id, end),
+      (exitReason) => this.onExit(id, exitReason),
     );
     if (pid !== null) return { pid, already: false };
-    throw new VedetteError(`starting ${id}: it ended at once${logTail(id, this.paths)}`, {
+    throw new VedetteError(`starting ${id}: it ended at once${formatLogTail(id, this.paths)}`, {
       next: `look at \`vedette logs ${id}\``,
     });
   }
 
   async reload(id: NodeId): Promise<void> {
-    const companion = requireCompanion(this.topology, id);
-    const running = livingProcess(id, this.paths);
+    const auxService = requireAuxService(this.topology, id);
+    const running = findLiveProcess(id, this.paths);
     if (running === null) return;
-    noteMark(this.paths, id, await this.mark(companion));
-    signal(running.pid, "SIGHUP");
+    saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
+    signalProcess(running.pid, "SIGHUP");
   }
 
-  renewal(): CompanionChange["how"] {
+  getRenewalAction(): AuxServiceChange["how"] {
     return "restart";
   }
 
-  async retireProxy(): Promise<void> {
-    const running = livingProcess(PROXY, this.paths);
+  async drainProxy(): Promise<void> {
+    const running = findLiveProcess(PROXY_ID, this.paths);
     // One of an earlier version would never end.
-    const conf = readText(join(this.paths.root, "proxy", PROXY_CONFIG)) ?? "";
-    if (running === null || !conf.includes(ENDS_BY_ITSELF)) return;
-    signal(running.pid, "SIGUSR1");
-    disown(PROXY, this.paths);
+    const conf = readText(join(this.paths.root, "proxy", PROXY_CONFIG_FILE)) ?? "";
+    if (running === null || !conf.includes(HAPROXY_HARD_STOP)) return;
+    signalProcess(running.pid, "SIGUSR1");
+    disownProcess(PROXY_ID, this.paths);
   }
 
   async holdProxy(): Promise<void> {
-    await this.retireProxy();
+    await this.drainProxy();
   }
 
   async setAside(id: NodeId, part: string): Promise<string | null> {
-    const dir = this.dir(requireCompanion(this.topology, id));
+    const dir = this.getServiceDir(requireAuxService(this.topology, id));
     const from = join(dir, "data", part);
-    if (livingProcess(id, this.paths) !== null || !existsSync(from)) return null;
+    if (findLiveProcess(id, this.paths) !== null || !existsSync(from)) return null;
     const to = join(dir, "aside", `${Date.now()}-${part}`);
-    makeDir(dirname(to));
+    createPrivateDir(dirname(to));
     renameSync(from, to);
     return to;
   }
 
   /** Looked up anew each time: it may be installed later. */
-  private program({ kind }: Companion): Found | { missing: string } {
-    return kind === "console" ? consoleProgram(this.topology) : findProgram(kind, process.env);
+  private findServiceBinary({ kind }: AuxService): FoundBinary | { missing: string } {
+    return kind === "console" ? getConsoleCommand(this.topology) : findAuxServiceBinary(kind, process.env);
   }
 
-  private async mark(companion: Companion): Promise<CompanionMark> {
+  private async computeFingerprint(auxService: AuxService): Promise<AuxServiceFingerprint> {
     // It works with all that the steward works with.
-    if (companion.kind === "console")
-      return markOf(urlOf(this.topology, companion), stewardName(this.topology, this.secrets), []);
-    const files = await this.files(companion);
+    if (auxService.kind === "console")
+      return computeAuxServiceFingerprint(
+        getAuxServiceUrl(this.topology, auxService),
+        getSupervisorLockName(this.topology, this.secrets),
+        [],
+      );
+    const files = await this.renderFiles(auxService);
     // Only these read their files again when they are told to.
-    const reloads = companion.kind === "prometheus" || companion.kind === "alertmanager";
+    const canReload = auxService.kind === "prometheus" || auxService.kind === "alertmanager";
     const content = files.map((each) => each.content);
-    return markOf(
-      urlOf(this.topology, companion),
-      [this.args(companion), this.env(companion), reloads ? [] : content],
-      reloads ? content : [],
+    return computeAuxServiceFingerprint(
+      getAuxServiceUrl(this.topology, auxService),
+      [this.buildArgs(auxService), this.buildEnv(auxService), canReload ? [] : content],
+      canReload ? content : [],
     );
   }
 
-  private args(companion: Companion): string[] {
-    const dir = this.dir(companion);
+  private buildArgs(auxService: AuxService): string[] {
+    const dir = this.getServiceDir(auxService);
     const { topology, secrets } = this;
-    if (companion.kind === "console") return [];
-    if (!isWatcher(companion))
-      return proxyArgs(dir, secrets.passwords === null ? null : join(dir, PROXY_AUTH));
-    return companionArgs(topology, monitoringOf(topology), companion, {
-      listen: `${COMPANION_HOST}:${companion.port}`,
-      config: dir,
-      data: join(dir, "data"),
-      web: join(dir, WEB),
+    if (auxService.kind === "console") return [];
+    if (!isMonitoringService(auxService))
+      return buildHaproxyArgs(dir, secrets.passwords === null ? null : join(dir, PROXY_AUTH_FILE));
+    return buildMonitoringServiceArgs(topology, requireMonitoring(topology), auxService, {
+      listen: `${MONITORING_HOST}:${auxService.port}`,
+      configDir: dir,
+      dataDir: join(dir, "data"),
+      webConfigFile: join(dir, WEB_CONFIG_FILE),
       tls: secrets.tls?.files ?? null,
     });
   }
 
   /** Which nobody else on this machine may read, unlike arguments. */
-  private env({ of, kind }: Companion): Record<string, string> {
+  private buildEnv({ target, kind }: AuxService): Record<string, string> {
     // The commands that the console starts may need all of it.
-    if (kind === "console") return stewardEnvironment(this.topology);
+    if (kind === "console") return getSupervisorEnv(this.topology);
     const { passwords, tls } = this.secrets;
-    if (of === null || this.topology.security.auth === "off") return {};
-    const login = passwords && `${exporterUser(this.topology)}:${encodeURIComponent(passwords.exporter)}`;
-    return { [EXPORTER_ADDRESS]: exporterAddress(of, tls !== null, login) };
+    if (target === null || this.topology.security.auth === "off") return {};
+    const login =
+      passwords && `${getExporterUserName(this.topology)}:${encodeURIComponent(passwords.exporter)}`;
+    return { [EXPORTER_ADDRESS_ENV]: formatExporterRedisUrl(target, tls !== null, login) };
   }
 
-  private async files(companion: Companion): Promise<RenderedFile[]> {
+  private async renderFiles(auxService: AuxService): Promise<RenderedFile[]> {
     const { topology, secrets } = this;
-    if (companion.kind === "console") return [];
-    if (!isWatcher(companion)) return proxyFilesHere(topology, secrets, this.dir(companion));
-    const monitoring = monitoringOf(topology);
-    const passwordFile = monitoring.grafana?.passwordFile ?? grafanaPasswordFile(this.paths.root);
+    if (auxService.kind === "console") return [];
+    if (!isMonitoringService(auxService))
+      return renderLocalProxyFiles(topology, secrets, this.getServiceDir(auxService));
+    const monitoring = requireMonitoring(topology);
+    const passwordFile = monitoring.grafana?.passwordFile ?? getGrafanaPasswordFile(this.paths.root);
     const view = {
-      reach: ON_THIS_MACHINE,
-      secret: (file: string) => file,
-      link: (file: string) => ({ url: secretIn(file) }),
-      through: throughProxy(false),
-      grafana: grafanaHere(monitoring, join(this.paths.root, "grafana"), passwordFile),
+      targets: LOCAL_PROMETHEUS_TARGETS,
+      resolveSecretPath: (file: string) => file,
+      resolveSecretUrl: (file: string) => ({ url: readSecretOrEmpty(file) }),
+      resolveHttpProxy: createHttpProxyResolver(false),
+      grafana: getLocalGrafanaLayout(monitoring, join(this.paths.root, "grafana"), passwordFile),
     };
-    const files = await companionFiles(topology, monitoring, companion.kind, view);
-    return [...files, ...this.alertmanagerLogin(companion.kind)];
+    const files = await renderMonitoringServiceFiles(topology, monitoring, auxService.kind, view);
+    return [...files, ...this.renderAlertmanagerAuthFiles(auxService.kind)];
   }
 
   /** The list of users who may ask Alertmanager, for Alertmanager itself, and the password for Prometheus. */
-  private alertmanagerLogin(kind: Companion["kind"]): RenderedFile[] {
-    if (monitoringOf(this.topology).alertmanager === null) return [];
-    const password = () => alertmanagerPassword(this.paths.root);
-    if (kind === "alertmanager") return [{ path: WEB, content: renderAlertmanagerWeb(password()) }];
-    return kind === "prometheus" ? [{ path: ON_THIS_MACHINE.alertmanagerPassword, content: password() }] : [];
+  private renderAlertmanagerAuthFiles(kind: AuxService["kind"]): RenderedFile[] {
+    if (requireMonitoring(this.topology).alertmanager === null) return [];
+    const getPassword = () => getAlertmanagerPassword(this.paths.root);
+    if (kind === "alertmanager")
+      return [{ path: WEB_CONFIG_FILE, content: renderAlertmanagerWebConfig(getPassword()) }];
+    return kind === "prometheus"
+      ? [{ path: LOCAL_PROMETHEUS_TARGETS.alertmanagerPasswordFile, content: getPassword() }]
+      : [];
   }
 
-  private dir({ kind }: Companion): string {
+  private getServiceDir({ kind }: AuxService): string {
     return join(this.paths.root, kind);
   }
 }
 
 /** Its pages are small, and V8 would otherwise keep what it can; what runs once a second never earns back what it costs to optimize it. */
-const NODE_FLAGS = ["--max-old-space-size=64", "--max-semi-space-size=1", "--optimize-for-size", "--no-opt"];
+const CONSOLE_NODE_FLAGS = [
+  "--max-old-space-size=64",
+  "--max-semi-space-size=1",
+  "--optimize-for-size",
+  "--no-opt",
+];
 
 /** The console is a program of our own, run by the Node that runs us. */
-function consoleProgram({ file, baseDir }: Topology): { path: string; args: string[] } {
-  const where = file === null ? [] : ["-f", file];
+function getConsoleCommand({ file, baseDir }: Topology): { path: string; args: string[] } {
+  const fileArgs = file === null ? [] : ["-f", file];
   return {
     path: process.execPath,
-    args: [...NODE_FLAGS, packageFile("dist/console.js"), "--dir", baseDir, ...where],
+    args: [...CONSOLE_NODE_FLAGS, resolvePackageFile("dist/console.js"), "--dir", baseDir, ...fileArgs],
   };
 }

@@ -13,114 +13,114 @@ import {
   stat,
 } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { VedetteError, errorCode, unless } from "../../errors.ts";
+import { VedetteError, getErrorCode, fallbackOnErrorCode } from "../../errors.ts";
 import type { ClusterNode, NodeId, RedisNode, Topology } from "../../topology/model.ts";
 import {
-  heldDir,
+  getPinnedFilesDir,
   type DataFile,
-  type DataRoom,
-  type HoldingWork,
-  type InstalledFile,
+  type DataDiskUsage,
+  type PinningTask,
+  type FileToInstall,
   type NodeData,
 } from "../node-data.ts";
-import { readText, makeDir } from "../state/files.ts";
+import { readText, createPrivateDir } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { livingProcess } from "./process-table.ts";
+import { findLiveProcess } from "./process-table.ts";
 import { syncToDisk } from "../disk-sync.ts";
 
 /** Says that what lay in the place of the old data is gone, so that a second attempt deletes none of what is back. */
-const RETURNING = ".returning";
+const RESTORING_MARKER = ".returning";
 
 /** A server does not write its files anew so often. */
-const MOST_TRIES = 5;
+const MAX_PIN_ATTEMPTS = 5;
 
 /** Data directories of this machine. */
-export class LocalData implements NodeData {
+export class LocalNodeData implements NodeData {
   constructor(
     private readonly topology: Topology,
     private readonly paths: StatePaths,
   ) {}
 
-  async room(id: NodeId): Promise<DataRoom> {
-    const node = this.node(id);
-    makeDir(node.dataDir);
+  async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
+    const node = this.requireRedisNode(id);
+    createPrivateDir(node.dataDir);
     const { bavail, bsize } = statfsSync(node.dataDir);
     const names = readdirSync(node.dataDir);
-    const own = names.filter((name) => !isAside(name));
+    const dataNames = names.filter((name) => !isAsideDirName(name));
     return {
       disk: String(statSync(node.dataDir).dev),
       freeBytes: bavail * bsize,
-      bytes: own.reduce((sum, name) => sum + sizeOf(join(node.dataDir, name)), 0),
-      aside: names.filter((name) => isAside(name)).map((name) => join(node.dataDir, name)),
+      bytes: dataNames.reduce((sum, name) => sum + measureTreeSize(join(node.dataDir, name)), 0),
+      aside: names.filter((name) => isAsideDirName(name)).map((name) => join(node.dataDir, name)),
     };
   }
 
   async setAside(id: NodeId, stamp: number): Promise<string> {
-    const node = this.stopped(id, "setting aside the data of");
+    const node = this.requireStoppedNode(id, "setting aside the data of");
     const to = join(node.dataDir, `aside-${stamp}`);
-    makeDir(to);
+    createPrivateDir(to);
     for (const name of readdirSync(node.dataDir)) {
-      if (!isAside(name)) renameSync(join(node.dataDir, name), join(to, name));
+      if (!isAsideDirName(name)) renameSync(join(node.dataDir, name), join(to, name));
     }
     return to;
   }
 
-  async keepAside(id: NodeId, stamp: number): Promise<string | null> {
-    const node = this.node(id);
-    if ((await this.room(id)).bytes === 0) return null;
+  async linkAside(id: NodeId, stamp: number): Promise<string | null> {
+    const node = this.requireRedisNode(id);
+    if ((await this.getDiskUsage(id)).bytes === 0) return null;
     const to = join(node.dataDir, `aside-${stamp}`);
     for (const name of readdirSync(node.dataDir))
-      if (!isAside(name)) linkAll(join(node.dataDir, name), join(to, name));
+      if (!isAsideDirName(name)) linkRecursively(join(node.dataDir, name), join(to, name));
     return to;
   }
 
-  async takeBack(id: NodeId, stamp: number, merge: boolean): Promise<void> {
-    const node = this.stopped(id, "taking back the data of");
+  async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
+    const node = this.requireStoppedNode(id, "taking back the data of");
     const from = join(node.dataDir, `aside-${stamp}`);
-    const back = await readdir(from).catch(unless("ENOENT", null));
-    if (back === null) return;
-    if (!merge && !back.includes(RETURNING)) {
+    const asideNames = await readdir(from).catch(fallbackOnErrorCode("ENOENT", null));
+    if (asideNames === null) return;
+    if (!merge && !asideNames.includes(RESTORING_MARKER)) {
       for (const name of await readdir(node.dataDir))
-        if (!isAside(name)) await rm(join(node.dataDir, name), { recursive: true });
-      await writeFile(join(from, RETURNING), "");
+        if (!isAsideDirName(name)) await rm(join(node.dataDir, name), { recursive: true });
+      await writeFile(join(from, RESTORING_MARKER), "");
     }
-    for (const name of back.filter((each) => each !== RETURNING))
+    for (const name of asideNames.filter((each) => each !== RESTORING_MARKER))
       await rename(join(from, name), join(node.dataDir, name));
     await rm(from, { recursive: true });
     await syncToDisk(node.dataDir);
   }
 
   async deleteAside(id: NodeId): Promise<void> {
-    for (const path of (await this.room(id)).aside) {
-      if (isAside(basename(path))) rmSync(path, { recursive: true, force: true });
+    for (const path of (await this.getDiskUsage(id)).aside) {
+      if (isAsideDirName(basename(path))) rmSync(path, { recursive: true, force: true });
     }
   }
 
   /** A server replaces such a file by renaming, and never changes it: another name for it is enough, and costs neither time nor room. */
   async fetch(id: NodeId, name: string, to: string): Promise<void> {
-    const from = join(this.node(id).dataDir, name);
+    const from = join(this.requireRedisNode(id).dataDir, name);
     try {
       await link(from, to);
     } catch (error) {
-      if (errorCode(error) === "ENOENT") throw error;
+      if (getErrorCode(error) === "ENOENT") throw error;
       await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     }
   }
 
   async list(id: NodeId, dir: string): Promise<DataFile[]> {
-    const path = join(this.node(id).dataDir, dir);
-    const names = await readdir(path).catch(unless<string[]>("ENOENT", []));
+    const path = join(this.requireRedisNode(id).dataDir, dir);
+    const names = await readdir(path).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
     const files = await Promise.all(
       names.map(async (name) => {
-        const found = await stat(join(path, name)).catch(unless("ENOENT", null)); // deleted meanwhile
-        return found?.isFile() === true ? [{ name, bytes: found.size, changedMs: found.mtimeMs }] : [];
+        const stats = await stat(join(path, name)).catch(fallbackOnErrorCode("ENOENT", null)); // deleted meanwhile
+        return stats?.isFile() === true ? [{ name, bytes: stats.size, modifiedAtMs: stats.mtimeMs }] : [];
       }),
     );
     return files.flat();
   }
 
   async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
-    const { dataDir } = this.node(id);
+    const { dataDir } = this.requireRedisNode(id);
     if (end !== undefined && end <= start) return Readable.from([]);
     const file = await open(join(dataDir, path));
     return file.createReadStream({
@@ -130,54 +130,57 @@ export class LocalData implements NodeData {
     });
   }
 
-  async hold(id: NodeId, work: HoldingWork, path: string): Promise<void> {
-    const { dataDir } = this.node(id);
-    const dir = join(dataDir, heldDir(work));
+  async pinFile(id: NodeId, task: PinningTask, path: string): Promise<void> {
+    const { dataDir } = this.requireRedisNode(id);
+    const dir = join(dataDir, getPinnedFilesDir(task));
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    await link(join(dataDir, path), join(dir, basename(path))).catch(unless("EEXIST", undefined));
+    await link(join(dataDir, path), join(dir, basename(path))).catch(
+      fallbackOnErrorCode("EEXIST", undefined),
+    );
   }
 
-  async holdAll(id: NodeId, work: HoldingWork, from: string, prefix: string): Promise<void> {
-    const { dataDir } = this.node(id);
-    const dir = join(dataDir, heldDir(work));
+  async pinAofFiles(id: NodeId, task: PinningTask, from: string, prefix: string): Promise<void> {
+    const { dataDir } = this.requireRedisNode(id);
+    const dir = join(dataDir, getPinnedFilesDir(task));
     const isManifest = (name: string) => name.endsWith(".manifest");
-    const names = () => readdir(join(dataDir, from)).catch(unless<string[]>("ENOENT", []));
-    const textOf = (path: string) => readFile(path, "utf8").catch(unless("ENOENT", null));
-    const second = async (name: string) => {
+    const listNames = () => readdir(join(dataDir, from)).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
+    const readTextOrNull = (path: string) =>
+      readFile(path, "utf8").catch(fallbackOnErrorCode("ENOENT", null));
+    const linkFile = async (name: string) => {
       await rm(join(dir, prefix + name), { force: true });
       await link(join(dataDir, from, name), join(dir, prefix + name))
-        .catch(unless("ENOENT", undefined)) // deleted meanwhile
-        .catch(unless("EEXIST", undefined)); // the start script has just created the same link
+        .catch(fallbackOnErrorCode("ENOENT", undefined)) // deleted meanwhile
+        .catch(fallbackOnErrorCode("EEXIST", undefined)); // the start script has just created the same link
     };
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    for (let tries = 0; tries < MOST_TRIES; tries++) {
-      const manifest = (await names()).find(isManifest);
-      const before = manifest === undefined ? null : await textOf(join(dataDir, from, manifest));
-      for (const name of await names()) if (!isManifest(name)) await second(name);
+    for (let tries = 0; tries < MAX_PIN_ATTEMPTS; tries++) {
+      const manifest = (await listNames()).find(isManifest);
+      const before = manifest === undefined ? null : await readTextOrNull(join(dataDir, from, manifest));
+      for (const name of await listNames()) if (!isManifest(name)) await linkFile(name);
       if (manifest === undefined) return;
       // Last, for whoever finds it takes the others for whole.
-      await second(manifest);
+      await linkFile(manifest);
       // Written anew meanwhile, it names files that were not there yet.
-      if (before !== null && (await textOf(join(dir, prefix + manifest))) === before) return;
+      if (before !== null && (await readTextOrNull(join(dir, prefix + manifest))) === before) return;
     }
   }
 
-  async release(id: NodeId, work: HoldingWork, names: readonly string[] | null): Promise<void> {
-    const dir = join(this.node(id).dataDir, heldDir(work));
+  async unpinFiles(id: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void> {
+    const dir = join(this.requireRedisNode(id).dataDir, getPinnedFilesDir(task));
     if (names === null) return rm(dir, { recursive: true, force: true });
     for (const name of names) await rm(join(dir, name), { force: true });
   }
 
-  async configuration(node: ClusterNode): Promise<string | null> {
+  async readConfig(node: ClusterNode): Promise<string | null> {
     return readText(this.paths.conf(node));
   }
 
-  async install(id: NodeId, files: readonly InstalledFile[]): Promise<void> {
-    const node = this.stopped(id, "putting data into");
+  async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
+    const node = this.requireStoppedNode(id, "putting data into");
     await mkdir(node.dataDir, { recursive: true, mode: 0o700 });
-    const there = (await readdir(node.dataDir)).filter((name) => !isAside(name));
-    if (there.length > 0)
-      throw new VedetteError(`putting data into ${node.dataDir}: it holds ${there.join(", ")}`);
+    const existingFiles = (await readdir(node.dataDir)).filter((name) => !isAsideDirName(name));
+    if (existingFiles.length > 0)
+      throw new VedetteError(`putting data into ${node.dataDir}: it holds ${existingFiles.join(", ")}`);
     for (const { path, content } of files) {
       const to = join(node.dataDir, path);
       await mkdir(dirname(to), { recursive: true, mode: 0o700 });
@@ -188,13 +191,13 @@ export class LocalData implements NodeData {
     await syncToDisk(node.dataDir);
   }
 
-  private stopped(id: NodeId, doing: string): RedisNode {
-    const node = this.node(id);
-    if (livingProcess(id, this.paths) === null) return node;
-    throw new VedetteError(`${doing} ${id}: it runs`);
+  private requireStoppedNode(id: NodeId, action: string): RedisNode {
+    const node = this.requireRedisNode(id);
+    if (findLiveProcess(id, this.paths) === null) return node;
+    throw new VedetteError(`${action} ${id}: it runs`);
   }
 
-  private node(id: NodeId): RedisNode {
+  private requireRedisNode(id: NodeId): RedisNode {
     const node = this.topology.redis.nodes.find((each) => each.id === id);
     if (node === undefined) throw new VedetteError(`looking for the data of ${id}: it is no Redis node`);
     return node;
@@ -202,25 +205,26 @@ export class LocalData implements NodeData {
 }
 
 /** Data that was set aside lies below the data directory itself: it may be a mount, and a rename stays within one. */
-function isAside(name: string): boolean {
+function isAsideDirName(name: string): boolean {
   return /^aside-\d+$/.test(name);
 }
 
-function linkAll(from: string, to: string): void {
+function linkRecursively(from: string, to: string): void {
   const stat = statSync(from, { throwIfNoEntry: false });
   if (stat === undefined) return; // a running server renames and deletes its files
-  makeDir(dirname(to));
-  if (stat.isDirectory()) for (const name of readdirSync(from)) linkAll(join(from, name), join(to, name));
+  createPrivateDir(dirname(to));
+  if (stat.isDirectory())
+    for (const name of readdirSync(from)) linkRecursively(join(from, name), join(to, name));
   else linkSync(from, to);
 }
 
-function sizeOf(path: string): number {
+function measureTreeSize(path: string): number {
   try {
     const stat = statSync(path);
     if (!stat.isDirectory()) return stat.size;
-    return readdirSync(path).reduce((sum, name) => sum + sizeOf(join(path, name)), 0);
+    return readdirSync(path).reduce((sum, name) => sum + measureTreeSize(join(path, name)), 0);
   } catch (error) {
-    if (errorCode(error) === "ENOENT") return 0; // a running server renames and deletes its files
+    if (getErrorCode(error) === "ENOENT") return 0; // a running server renames and deletes its files
     throw error;
   }
 }

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../secrets.ts";
-import { seedCluster } from "../../../test/kit/cluster.ts";
-import { until } from "../../clock.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { pollUntil } from "../../clock.ts";
 import type { Topology } from "../../topology/model.ts";
 import { LocalRuntime } from "./local-runtime.ts";
 
@@ -12,8 +12,8 @@ import { LocalRuntime } from "./local-runtime.ts";
 
 const SENTINEL = "redis-sentinel-1";
 const NODE = "redis-slave-1";
-const FIRST = { master: { host: "127.0.0.1", port: 6379 }, epoch: 0 };
-const path = process.env["PATH"];
+const INITIAL_MASTER = { master: { host: "127.0.0.1", port: 6379 }, epoch: 0 };
+const originalPath = process.env["PATH"];
 
 let dir: string;
 let topology: Topology;
@@ -22,38 +22,38 @@ let runtime: LocalRuntime;
 beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-runtime-")), `it's "here"`);
   mkdirSync(join(dir, "bin"), { recursive: true });
-  stub("redis-cli", "exit 1");
-  stub("redis-server", `echo "$@" >>'${dir.replaceAll("'", `'\\''`)}/starts'; exec sleep 60`);
-  process.env["PATH"] = `${join(dir, "bin")}:${path}`;
-  topology = { ...seedCluster().topology, stateDir: join(dir, "state") };
+  writeStub("redis-cli", "exit 1");
+  writeStub("redis-server", `echo "$@" >>'${dir.replaceAll("'", `'\\''`)}/starts'; exec sleep 60`);
+  process.env["PATH"] = `${join(dir, "bin")}:${originalPath}`;
+  topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state") };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
   runtime = new LocalRuntime(topology, NO_SECRETS);
 });
 
 afterEach(async () => {
   for (const { node } of await runtime.inspect()) await runtime.stop(node, "kill", 5_000);
-  process.env["PATH"] = path;
+  process.env["PATH"] = originalPath;
   rmSync(join(dir, ".."), { recursive: true, force: true });
 });
 
-function stub(name: string, text: string): void {
+function writeStub(name: string, text: string): void {
   writeFileSync(join(dir, "bin", name), `#!/bin/sh\n${text}\n`);
   chmodSync(join(dir, "bin", name), 0o755);
 }
 
 async function start(node: string, options: { force?: boolean } = {}) {
-  await runtime.prepare(node, FIRST);
+  await runtime.prepare(node, INITIAL_MASTER);
   return runtime.start(node, options);
 }
 
-async function state(node: string): Promise<string | undefined> {
+async function getState(node: string): Promise<string | undefined> {
   return (await runtime.inspect()).find((each) => each.node === node)?.state;
 }
 
-const becomes = (node: string, wanted: string) =>
-  until(async () => (await state(node)) === wanted, { deadlineMs: 10_000, everyMs: 10 });
+const waitForState = (node: string, expected: string) =>
+  pollUntil(async () => (await getState(node)) === expected, { timeoutMs: 10_000, intervalMs: 10 });
 
-const starts = (): number =>
+const countStarts = (): number =>
   existsSync(join(dir, "starts")) ? readFileSync(join(dir, "starts"), "utf8").trim().split("\n").length : 0;
 
 describe("start", () => {
@@ -61,121 +61,121 @@ describe("start", () => {
     const first = await start(SENTINEL);
     expect(first.already).toBe(false);
     expect(await start(SENTINEL)).toEqual({ pid: first.pid, already: true });
-    expect(await state(SENTINEL)).toBe("running");
+    expect(await getState(SENTINEL)).toBe("running");
   });
 
   it("says what to install when Redis is missing, and starts nothing", async () => {
     process.env["PATH"] = "/nowhere";
-    await expect(runtime.prepare(SENTINEL, FIRST)).rejects.toThrow(
+    await expect(runtime.prepare(SENTINEL, INITIAL_MASTER)).rejects.toThrow(
       "looking for redis-server: it is not on PATH",
     );
   });
 
   it("says what the server said when it ends at once", async () => {
     writeFileSync(join(dir, "bin", "redis-server"), "#!/bin/sh\necho 'bad directive' >&2; exit 3\n");
-    await runtime.prepare(SENTINEL, FIRST);
+    await runtime.prepare(SENTINEL, INITIAL_MASTER);
     // It may have claimed its pid file before it ended.
     const outcome = await runtime.start(SENTINEL).then(
       () => "",
       (error: unknown) => String(error),
     );
     if (outcome !== "") expect(outcome).toContain("exit code 3");
-    await becomes(SENTINEL, "stopped");
-    await until(async () => runtime.endingOf(SENTINEL, null) !== null, { deadlineMs: 5_000 });
-    expect(runtime.endingOf(SENTINEL, null)).toBe("exit code 3");
-    expect(runtime.logTail(SENTINEL)).toContain("bad directive");
+    await waitForState(SENTINEL, "stopped");
+    await pollUntil(async () => runtime.getExitReason(SENTINEL, null) !== null, { timeoutMs: 5_000 });
+    expect(runtime.getExitReason(SENTINEL, null)).toBe("exit code 3");
+    expect(runtime.formatLogTail(SENTINEL)).toContain("bad directive");
   });
 });
 
 describe("a node that is forced to be master", () => {
   it("starts without any Sentinel, and the order is used up", async () => {
     await start(NODE, { force: true });
-    expect(await until(async () => starts() === 1, { deadlineMs: 10_000 })).toBe(true);
+    expect(await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 })).toBe(true);
     expect(existsSync(runtime.paths.force(NODE))).toBe(false);
   });
 
   it("may be waiting already", async () => {
     await start(NODE);
-    await becomes(NODE, "waiting");
+    await waitForState(NODE, "waiting");
     expect(await start(NODE, { force: true })).toMatchObject({ already: true });
-    expect(await until(async () => starts() === 1, { deadlineMs: 10_000 })).toBe(true);
+    expect(await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 })).toBe(true);
   });
 
   it("is not forced at a later start, when it ran already as it was told", async () => {
     await start(NODE, { force: true });
-    await until(async () => starts() === 1, { deadlineMs: 10_000 });
+    await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
     expect(await start(NODE, { force: true })).toMatchObject({ already: true });
     expect(existsSync(runtime.paths.force(NODE))).toBe(false);
     await runtime.stop(NODE, "kill", 5_000);
     await start(NODE);
-    await becomes(NODE, "waiting");
-    expect(await state(NODE)).toBe("waiting");
-    expect(starts()).toBe(1);
+    await waitForState(NODE, "waiting");
+    expect(await getState(NODE)).toBe("waiting");
+    expect(countStarts()).toBe(1);
   });
 
   it("is not forced by an order that an earlier start left behind", async () => {
-    await runtime.prepare(NODE, FIRST);
+    await runtime.prepare(NODE, INITIAL_MASTER);
     writeFileSync(runtime.paths.force(NODE), "");
     await runtime.start(NODE);
-    await becomes(NODE, "waiting");
-    expect(starts()).toBe(0);
+    await waitForState(NODE, "waiting");
+    expect(countStarts()).toBe(0);
   });
 });
 
 describe("stop", () => {
   it("ends a process politely, and one that does not listen by force", async () => {
     await start(SENTINEL);
-    expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ how: "graceful" });
+    expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
     expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toEqual({
       node: SENTINEL,
-      how: "already",
-      ms: 0,
+      outcome: "already",
+      durationMs: 0,
     });
-    stub(
+    writeStub(
       "redis-server",
       `trap '' TERM; touch '${dir.replaceAll("'", `'\\''`)}/deaf'; while :; do sleep 1; done`,
     );
     await start(SENTINEL);
-    await until(async () => existsSync(join(dir, "deaf")), { deadlineMs: 5_000 });
-    expect(await runtime.stop(SENTINEL, "graceful", 300)).toMatchObject({ how: "killed" });
-    expect(await state(SENTINEL)).toBe("stopped");
+    await pollUntil(async () => existsSync(join(dir, "deaf")), { timeoutMs: 5_000 });
+    expect(await runtime.stop(SENTINEL, "graceful", 300)).toMatchObject({ outcome: "killed" });
+    expect(await getState(SENTINEL)).toBe("stopped");
   });
 
   it("ends a process that hangs", async () => {
     await start(SENTINEL);
-    await runtime.fault(SENTINEL, "hang");
-    expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ how: "graceful" });
+    await runtime.injectFault(SENTINEL, "hang");
+    expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
   });
 
   it("does not kill a node that has not saved what it holds", async () => {
     const node = topology.redis.nodes.find(({ id }) => id === NODE)!;
     node.appendOnly = false;
-    stub(
+    writeStub(
       "redis-server",
       `trap '' TERM; touch '${dir.replaceAll("'", `'\\''`)}/deaf'; while :; do sleep 1; done`,
     );
     await start(NODE, { force: true });
-    await until(async () => existsSync(join(dir, "deaf")), { deadlineMs: 5_000 });
+    await pollUntil(async () => existsSync(join(dir, "deaf")), { timeoutMs: 5_000 });
     await expect(runtime.stop(NODE, "graceful", 300)).rejects.toThrow(
       /killing it would lose what it has not saved/,
     );
-    expect(await state(NODE)).toBe("running");
+    expect(await getState(NODE)).toBe("running");
   });
 
   it("notes a clean stop of a server, not of a node that only waited to become one", async () => {
-    const note = join(runtime.paths.redis(NODE), "clean-stop");
+    const cleanStopFile = join(runtime.paths.redis(NODE), "clean-stop");
     await start(NODE);
-    await becomes(NODE, "waiting");
+    await waitForState(NODE, "waiting");
     await runtime.stop(NODE, "graceful", 5_000);
-    expect(existsSync(note)).toBe(false);
+    expect(existsSync(cleanStopFile)).toBe(false);
     await start(NODE, { force: true });
-    await until(async () => starts() === 1, { deadlineMs: 10_000 });
+    await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
     await runtime.stop(NODE, "graceful", 5_000);
-    expect(existsSync(note)).toBe(true);
+    expect(existsSync(cleanStopFile)).toBe(true);
   });
 
   it("has no process to send a fault to", async () => {
-    await expect(runtime.fault(SENTINEL, "kill")).rejects.toThrow(/it has no process/);
+    await expect(runtime.injectFault(SENTINEL, "kill")).rejects.toThrow(/it has no process/);
   });
 });
 
@@ -190,11 +190,11 @@ describe("a hold", () => {
 
 describe("what a cluster leaves", () => {
   it("is its state directory and data kept elsewhere, each once", async () => {
-    expect(await runtime.ownedResources()).toEqual([]);
-    await runtime.prepare(NODE, FIRST);
-    const names = async () => (await runtime.ownedResources()).map(({ name }) => name);
-    expect(await names()).toEqual([topology.stateDir, join(dir, "data", NODE)]);
+    expect(await runtime.listOwnedResources()).toEqual([]);
+    await runtime.prepare(NODE, INITIAL_MASTER);
+    const listNames = async () => (await runtime.listOwnedResources()).map(({ name }) => name);
+    expect(await listNames()).toEqual([topology.stateDir, join(dir, "data", NODE)]);
     topology.redis.nodes.forEach((node) => (node.dataDir = join(topology.stateDir, "redis", node.id)));
-    expect(await names()).toEqual([topology.stateDir]);
+    expect(await listNames()).toEqual([topology.stateDir]);
   });
 });

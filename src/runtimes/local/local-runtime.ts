@@ -1,221 +1,248 @@
 import { existsSync, rmSync } from "node:fs";
-import { until } from "../../clock.ts";
+import { pollUntil } from "../../clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { ConfChange } from "../../render/merge-conf.ts";
-import { allNodes, findNode, type NodeId } from "../../topology/model.ts";
-import { isOurs } from "../../topology/companions.ts";
-import type { CompanionHost } from "../companion-host.ts";
+import { listAllNodes, findNode, type NodeId } from "../../topology/model.ts";
+import { hasNodeOrAuxService } from "../../topology/companions.ts";
+import type { AuxServiceHost } from "../companion-host.ts";
 import type { NodeData } from "../node-data.ts";
-import { processProgress, processUsage } from "../process-progress.ts";
-import type { Placed } from "../readdress.ts";
-import type { Records } from "../records.ts";
-import type { Lease, LeaseWait } from "../cluster-store.ts";
+import { readProcessProgress, readProcessUsage } from "../process-progress.ts";
+import type { NodeAddress } from "../readdress.ts";
+import type { NodeRecords } from "../records.ts";
+import type { Lease, LeaseWaitOptions } from "../cluster-store.ts";
 import {
-  notSaved,
+  createUnsavedDataError,
   type InitialMaster,
   type ProcessFault,
   type StartResult,
   type StopMode,
   type StopResult,
-  type Usage,
+  type ProcessUsage,
 } from "../node-host.ts";
-import { holdLine, isHoldActive } from "../../render/start-facts.ts";
-import type { OwnedResource, Program, ProgramUse, RedisProgram, Runtime, PlaceFacts } from "../runtime.ts";
-import { readForNow } from "../for-now.ts";
-import { concernsData } from "../unread-data.ts";
-import type { Stage } from "../stage.ts";
+import { formatRestartHold, isHoldActive } from "../../render/start-facts.ts";
+import type {
+  OwnedResource,
+  BinaryInvocation,
+  BinaryRunOptions,
+  RedisBinaryName,
+  Runtime,
+  EnvironmentInfo,
+} from "../runtime.ts";
+import { readTemporaryOverrides } from "../for-now.ts";
+import { affectsDataLoading } from "../unread-data.ts";
+import type { ValidationSandbox } from "../stage.ts";
 import { ControlPlane } from "../state/control-plane.ts";
-import { findBinaries, withPrograms } from "../state/binaries.ts";
+import { requireRedisBinaries, getEnvWithBinariesPath } from "../state/binaries.ts";
 import { readText, removeTree, replaceFile } from "../state/files.ts";
-import { logFilesOf } from "../state/log-files.ts";
-import { portOwner, portSentence, takenPorts } from "../state/ports.ts";
-import { movedFrom } from "../state/state-dir.ts";
-import { forgetNote, readSupervision, readWanted } from "../state/supervision.ts";
-import { ownedResources, ownData, takenData } from "./data-owner.ts";
-import { localCompanions } from "./local-companions.ts";
-import { LocalData } from "./local-data.ts";
-import { livingProcess, namedIn, pidFiles, processOf, reminder, SIGNALS, signal } from "./process-table.ts";
-import { localStage } from "./local-stage.ts";
-import { readDataSets, readRecords } from "./records.ts";
-import { endedForMemory } from "./kernel-log.ts";
-import { newWay, writeStart } from "./next-start.ts";
-import { logTail, spawnClaimed } from "./spawn-claimed.ts";
-import { keptPrograms, programHere, programsHere } from "./programs-here.ts";
-import { LocalCopy } from "./working-copy.ts";
+import { listLogFiles } from "../state/log-files.ts";
+import { describePortHolder, describePortConflict, findPortConflicts } from "../state/ports.ts";
+import { getPreviousStateDir } from "../state/state-dir.ts";
+import { clearRestartState, readRestartState, readDesiredState } from "../state/supervision.ts";
+import { listOwnedDirs, markDataOwner, findDataDirConflicts } from "./data-owner.ts";
+import { createLocalAuxServices } from "./local-companions.ts";
+import { LocalNodeData } from "./local-data.ts";
+import {
+  findLiveProcess,
+  readPidFile,
+  listNodesWithPidFile,
+  getLocalProcessStatus,
+  createSigtermRepeater,
+  FAULT_SIGNALS,
+  signalProcess,
+} from "./process-table.ts";
+import { createLocalSandbox } from "./local-stage.ts";
+import { readLocalDataIds, readLocalRecords } from "./records.ts";
+import { findOomKill } from "./kernel-log.ts";
+import { createLocalAccessMigration, writeStartFiles } from "./next-start.ts";
+import { formatLogTail, spawnStartScript } from "./spawn-claimed.ts";
+import { preserveRunningBinary, buildLocalInvocation, collectLocalBinaryInfo } from "./programs-here.ts";
+import { LocalWorkingCopy } from "./working-copy.ts";
 
 /** How long what `up` has seen of a cluster without data counts: until its nodes have been started, and no longer. */
-const NEWBORN_MS = 30_000;
+const BOOTSTRAP_PERIOD_MS = 30_000;
 
 /** Nodes as plain processes of this machine, which outlive whoever started them. */
 export class LocalRuntime extends ControlPlane implements Runtime {
   readonly runsHere = true;
   readonly restartsByItself = false;
-  private readonly endings = new Map<NodeId, string>();
-  readonly data: NodeData = new LocalData(this.topology, this.paths);
-  readonly companions: CompanionHost = localCompanions(this.topology, this.paths, this.secrets, (id, end) =>
-    this.endings.set(id, end),
+  private readonly exitReasons = new Map<NodeId, string>();
+  readonly data: NodeData = new LocalNodeData(this.topology, this.paths);
+  readonly companions: AuxServiceHost = createLocalAuxServices(
+    this.topology,
+    this.paths,
+    this.secrets,
+    (id, exitReason) => this.exitReasons.set(id, exitReason),
   );
 
-  readonly newWay = newWay(this, (id) => this.node(id), {
-    toTake: async (id) => ({ changes: await this.pending(id), inForce: await this.inForce(id) }),
-    done: () => this.takePlaces(),
+  readonly newWay = createLocalAccessMigration(this, (id) => this.requireNode(id), {
+    getPendingMigration: async (id) => ({
+      changes: await this.getPendingChanges(id),
+      effectiveAccess: await this.getEffectiveAccess(id),
+    }),
+    finish: () => this.applyConfiguredAddresses(),
   });
 
   async inspect(): Promise<NodeProcess[]> {
-    const wanted = readWanted(this.paths);
-    const supervision = readSupervision(this.paths);
-    return allNodes(this.topology).map((node) => processOf(node, this.paths, wanted, supervision));
+    const desired = readDesiredState(this.paths);
+    const restartState = readRestartState(this.paths);
+    return listAllNodes(this.topology).map((node) =>
+      getLocalProcessStatus(node, this.paths, desired, restartState),
+    );
   }
 
-  async progress(id: NodeId): Promise<Progress | null> {
-    const process = livingProcess(id, this.paths);
-    return process === null ? null : processProgress(process.pid);
+  async getProgress(id: NodeId): Promise<Progress | null> {
+    const process = findLiveProcess(id, this.paths);
+    return process === null ? null : readProcessProgress(process.pid);
   }
 
-  async usage(id: NodeId): Promise<Usage | null> {
-    const process = livingProcess(id, this.paths);
-    return process === null ? null : processUsage(process.pid);
+  async getUsage(id: NodeId): Promise<ProcessUsage | null> {
+    const process = findLiveProcess(id, this.paths);
+    return process === null ? null : readProcessUsage(process.pid);
   }
 
-  async records(): Promise<Records> {
-    return readRecords(this.topology, this.paths, this.placed());
+  async readRecords(): Promise<NodeRecords> {
+    return readLocalRecords(this.topology, this.paths, this.getRecordedAddresses());
   }
 
-  protected async readdress(placed: readonly Placed[]): Promise<void> {
+  protected async updateAddresses(lastAddresses: readonly NodeAddress[]): Promise<void> {
     // Those that run have been told themselves.
-    const stopped = allNodes(this.topology).filter(({ id }) => livingProcess(id, this.paths) === null);
-    for (const { id } of stopped) this.copyOf(id).readdress(placed);
+    const stopped = listAllNodes(this.topology).filter(({ id }) => findLiveProcess(id, this.paths) === null);
+    for (const { id } of stopped) this.getWorkingCopy(id).readdress(lastAddresses);
   }
 
-  async dataSets(): Promise<Record<NodeId, string | null>> {
-    return readDataSets(this.topology);
+  async readDataIds(): Promise<Record<NodeId, string | null>> {
+    return readLocalDataIds(this.topology);
   }
 
-  async pending(id: NodeId): Promise<ConfChange[]> {
-    return this.copyOf(id).pending();
+  async getPendingChanges(id: NodeId): Promise<ConfChange[]> {
+    return this.getWorkingCopy(id).listPendingChanges();
   }
 
   async markConfigApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
-    this.copyOf(id).markApplied(changes);
+    this.getWorkingCopy(id).markApplied(changes);
   }
 
-  async overrule(id: NodeId, first: InitialMaster | null): Promise<void> {
-    const node = this.node(id);
-    if (first !== null) {
-      if (livingProcess(id, this.paths) !== null)
+  async resetRole(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
+    const node = this.requireNode(id);
+    if (initialMaster !== null) {
+      if (findLiveProcess(id, this.paths) !== null)
         throw new VedetteError(`telling ${id} who is master: it runs`);
-      this.copyOf(id).makeDirs();
-      this.copyOf(id).setInitialMaster(first);
+      this.getWorkingCopy(id).createDirs();
+      this.getWorkingCopy(id).setInitialMaster(initialMaster);
     }
-    for (const memory of ["started", "sentinels"])
-      rmSync(`${this.paths.home(node)}/${memory}`, { force: true });
+    for (const recordFile of ["started", "sentinels"])
+      rmSync(`${this.paths.nodeDir(node)}/${recordFile}`, { force: true });
   }
 
-  async stage(): Promise<Stage> {
-    return localStage(this.topology, findBinaries(withPrograms(this.topology)));
+  async getValidationSandbox(): Promise<ValidationSandbox> {
+    return createLocalSandbox(this.topology, requireRedisBinaries(getEnvWithBinariesPath(this.topology)));
   }
 
-  async obstacles(ids: readonly NodeId[]): Promise<string[]> {
-    const ports = await takenPorts(ids.map((id) => this.node(id)));
-    return [...takenData(this.topology, this.paths), ...ports.map(portSentence)];
+  async findStartBlockers(ids: readonly NodeId[]): Promise<string[]> {
+    const ports = await findPortConflicts(ids.map((id) => this.requireNode(id)));
+    return [...findDataDirConflicts(this.topology, this.paths), ...ports.map(describePortConflict)];
   }
 
   /** Nodes rewrite their configuration where it was when they were started: by now that may be another cluster's place. */
-  override async lease(name: string, kind: OperationKind, wait?: LeaseWait): Promise<Lease> {
-    const from = movedFrom(this.paths);
+  override async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
+    const from = getPreviousStateDir(this.paths);
     if (from === null || kind === "stop" || !(await this.inspect()).some(({ pid }) => pid !== null))
-      return super.lease(name, kind, wait);
+      return super.acquireLease(name, kind, wait);
     throw new VedetteError(
       `beginning ${name}: the cluster was moved here from ${from} while it ran, and its nodes still write there`,
       { next: "vedette restart --all-at-once" },
     );
   }
 
-  async portOwner(id: NodeId): Promise<string> {
-    return portOwner(this.node(id).port) ?? "another process";
+  async describePortOwner(id: NodeId): Promise<string> {
+    return describePortHolder(this.requireNode(id).port) ?? "another process";
   }
 
-  async prepare(id: NodeId, first: InitialMaster | null): Promise<void> {
-    const [node, copy] = [this.node(id), this.copyOf(id)];
-    copy.makeDirs();
-    if (node.kind === "redis") ownData(node, this.paths);
-    copy.bringUpToDate(first);
-    copy.bringUpToNow(await readForNow(this.store, this.clock.now()));
-    await writeStart(this, node);
-    if (first?.newborn !== true) return;
-    const untilSeconds = Math.ceil((this.clock.now() + NEWBORN_MS) / 1000);
-    replaceFile(`${this.paths.home(node)}/newborn`, `${untilSeconds}\n`);
+  async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
+    const [node, copy] = [this.requireNode(id), this.getWorkingCopy(id)];
+    copy.createDirs();
+    if (node.kind === "redis") markDataOwner(node, this.paths);
+    copy.createOrUpdate(initialMaster);
+    copy.applyOverrides(await readTemporaryOverrides(this.store, this.clock.now()));
+    await writeStartFiles(this, node);
+    if (initialMaster?.newborn !== true) return;
+    const untilSeconds = Math.ceil((this.clock.now() + BOOTSTRAP_PERIOD_MS) / 1000);
+    replaceFile(`${this.paths.nodeDir(node)}/newborn`, `${untilSeconds}\n`);
   }
 
   async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
-    const node = this.node(id);
-    const running = livingProcess(id, this.paths);
+    const node = this.requireNode(id);
+    const running = findLiveProcess(id, this.paths);
     // The order to start as master is for this start alone: left behind, it would make a master of the next one.
-    const starts = running === null || existsSync(this.paths.wait(id));
-    if (options.force && starts) replaceFile(this.paths.force(id), "");
+    const isStarting = running === null || existsSync(this.paths.wait(id));
+    if (options.force && isStarting) replaceFile(this.paths.force(id), "");
     else rmSync(this.paths.force(id), { force: true });
     if (running !== null) return { pid: running.pid, already: true };
-    if (!concernsData(await this.pending(id))) await this.prepare(id, null);
+    if (!affectsDataLoading(await this.getPendingChanges(id))) await this.prepare(id, null);
     rmSync(this.paths.wait(id), { force: true });
-    forgetNote(id, this.paths);
-    const dir = this.paths.home(node);
-    const pid = await spawnClaimed({ id, script: [this.paths.script, dir], dir }, this.paths, (end) =>
-      this.endings.set(id, end),
+    clearRestartState(id, this.paths);
+    const dir = this.paths.nodeDir(node);
+    const pid = await spawnStartScript(
+      { id, script: [this.paths.startScript, dir], dir },
+      this.paths,
+      (exitReason) => this.exitReasons.set(id, exitReason),
     );
     return { pid, already: false };
   }
 
-  async droppedNodes(): Promise<NodeId[]> {
-    return pidFiles(this.paths).filter(
-      (id) => !isOurs(this.topology, id) && livingProcess(id, this.paths) !== null,
+  async listOrphanedNodes(): Promise<NodeId[]> {
+    return listNodesWithPidFile(this.paths).filter(
+      (id) => !hasNodeOrAuxService(this.topology, id) && findLiveProcess(id, this.paths) !== null,
     );
   }
 
-  async stop(id: NodeId, mode: StopMode, deadlineMs: number): Promise<StopResult> {
+  async stop(id: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult> {
     const node = findNode(this.topology, id); // null for one that the topology has dropped
-    const begun = this.clock.monotonic();
-    const ms = () => Math.round(this.clock.monotonic() - begun);
-    const target = livingProcess(id, this.paths);
-    if (target === null) return { node: id, how: "already", ms: 0 };
-    const served = !existsSync(this.paths.wait(id));
-    const progress = async () => (await this.progress(id))?.done;
-    const remind = mode !== "kill" ? reminder(target.pid, this.clock) : () => {};
-    const ended = async () => {
-      if (livingProcess(id, this.paths) === null) return true;
-      remind();
+    const startedAt = this.clock.monotonic();
+    const getElapsedMs = () => Math.round(this.clock.monotonic() - startedAt);
+    const target = findLiveProcess(id, this.paths);
+    if (target === null) return { node: id, outcome: "already", durationMs: 0 };
+    const wasServing = !existsSync(this.paths.wait(id));
+    const progress = async () => (await this.getProgress(id))?.done;
+    const resendSigterm = mode !== "kill" ? createSigtermRepeater(target.pid, this.clock) : () => {};
+    const hasExited = async () => {
+      if (findLiveProcess(id, this.paths) === null) return true;
+      resendSigterm();
       return false;
     };
-    const gone = () => until(ended, { deadlineMs, everyMs: mode === "briefly" ? 5 : 20, progress });
+    const waitForExit = () =>
+      pollUntil(hasExited, { timeoutMs, intervalMs: mode === "briefly" ? 5 : 20, progress });
     if (mode !== "kill") {
       // A stopped (SIGSTOP) process sees SIGTERM only once it goes on.
-      signal(target.pid, "SIGTERM");
-      signal(target.pid, "SIGCONT");
-      if (await gone()) {
+      signalProcess(target.pid, "SIGTERM");
+      signalProcess(target.pid, "SIGCONT");
+      if (await waitForExit()) {
         // A node that only waited to start has saved nothing: how it ended before is what counts.
-        if (node?.kind === "redis" && served) replaceFile(`${this.paths.home(node)}/clean-stop`, "");
-        return { node: id, how: "graceful", ms: ms() };
+        if (node?.kind === "redis" && wasServing) replaceFile(`${this.paths.nodeDir(node)}/clean-stop`, "");
+        return { node: id, outcome: "graceful", durationMs: getElapsedMs() };
       }
-      if (node?.kind === "redis" && !(await this.startsFromAppendOnly(id)))
-        throw notSaved(id, deadlineMs, this.logTail(id));
+      if (node?.kind === "redis" && !(await this.startsFromAof(id)))
+        throw createUnsavedDataError(id, timeoutMs, this.formatLogTail(id));
     }
-    signal(target.pid, "SIGKILL");
-    if (await gone()) return { node: id, how: "killed", ms: ms() };
-    throw new VedetteError(`stopping ${id}: pid ${target.pid} survived SIGKILL for ${deadlineMs} ms`, {
+    signalProcess(target.pid, "SIGKILL");
+    if (await waitForExit()) return { node: id, outcome: "killed", durationMs: getElapsedMs() };
+    throw new VedetteError(`stopping ${id}: pid ${target.pid} survived SIGKILL for ${timeoutMs} ms`, {
       next: "a process that cannot be killed waits for a disk or a network file system: look at `dmesg`",
     });
   }
 
-  async fault(id: NodeId, fault: ProcessFault): Promise<void> {
-    const target = livingProcess(this.node(id).id, this.paths);
+  async injectFault(id: NodeId, fault: ProcessFault): Promise<void> {
+    const target = findLiveProcess(this.requireNode(id).id, this.paths);
     if (fault === "disconnect" || fault === "reconnect")
       throw new VedetteError(`cutting ${id} off: a process of this machine has no network of its own`);
-    if (target === null) throw new VedetteError(`sending ${SIGNALS[fault]} to ${id}: it has no process`);
-    signal(target.pid, SIGNALS[fault]);
+    if (target === null)
+      throw new VedetteError(`sending ${FAULT_SIGNALS[fault]} to ${id}: it has no process`);
+    signalProcess(target.pid, FAULT_SIGNALS[fault]);
   }
 
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
-    replaceFile(this.paths.hold(id), holdLine(untilMs, reason));
+    replaceFile(this.paths.hold(id), formatRestartHold(untilMs, reason));
   }
 
   async isHeld(id: NodeId): Promise<boolean> {
@@ -226,17 +253,17 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     rmSync(this.paths.hold(id), { force: true });
   }
 
-  async program(name: RedisProgram, use: ProgramUse = {}): Promise<Program> {
-    return programHere(this.topology, this.secrets, name, use);
+  async resolveBinary(name: RedisBinaryName, options: BinaryRunOptions = {}): Promise<BinaryInvocation> {
+    return buildLocalInvocation(this.topology, this.secrets, name, options);
   }
 
-  async ranBy(id: NodeId): Promise<string | null> {
-    const process = livingProcess(id, this.paths);
-    return process === null ? null : keptPrograms(process.pid, this.paths);
+  async getBinarySource(id: NodeId): Promise<string | null> {
+    const process = findLiveProcess(id, this.paths);
+    return process === null ? null : preserveRunningBinary(process.pid, this.paths);
   }
 
-  async ownedResources(): Promise<OwnedResource[]> {
-    return ownedResources(this.topology, this.paths).map((name) => ({ kind: "path", name }));
+  async listOwnedResources(): Promise<OwnedResource[]> {
+    return listOwnedDirs(this.topology, this.paths).map((name) => ({ kind: "path", name }));
   }
 
   async delete({ name }: OwnedResource): Promise<void> {
@@ -244,30 +271,30 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   /** How the node's last process ended, if this very process started it, or the kernel did it. */
-  endingOf(id: NodeId, pid: number | null): string | null {
-    const ended = namedIn(this.paths.pid(id));
-    const forMemory = ended === null || ended.pid !== pid ? null : endedForMemory(ended);
-    return forMemory ?? this.endings.get(id) ?? null;
+  getExitReason(id: NodeId, pid: number | null): string | null {
+    const identity = readPidFile(this.paths.pid(id));
+    const oomKill = identity === null || identity.pid !== pid ? null : findOomKill(identity);
+    return oomKill ?? this.exitReasons.get(id) ?? null;
   }
 
-  async logFiles(id: NodeId): Promise<string[]> {
-    return logFilesOf(this.paths.log(id));
+  async listLogFiles(id: NodeId): Promise<string[]> {
+    return listLogFiles(this.paths.log(id));
   }
 
-  async place(): Promise<PlaceFacts> {
-    return { programs: await programsHere(this.topology), docker: null };
+  async getEnvironmentInfo(): Promise<EnvironmentInfo> {
+    return { programs: await collectLocalBinaryInfo(this.topology), docker: null };
   }
 
-  async healthCommands(): Promise<ReadonlyMap<NodeId, null>> {
+  async getHealthCheckCommands(): Promise<ReadonlyMap<NodeId, null>> {
     return new Map();
   }
 
   /** The last lines of a node's log as an appendix to an error message, or "". */
-  logTail(id: NodeId): string {
-    return logTail(this.node(id).id, this.paths);
+  formatLogTail(id: NodeId): string {
+    return formatLogTail(this.requireNode(id).id, this.paths);
   }
 
-  private copyOf(id: NodeId): LocalCopy {
-    return new LocalCopy(this, this.node(id));
+  private getWorkingCopy(id: NodeId): LocalWorkingCopy {
+    return new LocalWorkingCopy(this, this.requireNode(id));
   }
 }

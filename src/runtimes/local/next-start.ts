@@ -1,56 +1,56 @@
 import { rmSync } from "node:fs";
 import type { ClusterNode, NodeId, Topology } from "../../topology/model.ts";
 import type { ClusterStore } from "../cluster-store.ts";
-import { GUEST } from "../notes.ts";
-import type { NewWay } from "../runtime.ts";
+import { EXTERNAL_MASTER_RECORD } from "../notes.ts";
+import type { AccessMigrationHost } from "../runtime.ts";
 import type { Secrets } from "../secrets.ts";
 import { explainProxyBindChange } from "../state/address-changes.ts";
-import { findBinaries, withPrograms, type Binaries } from "../state/binaries.ts";
+import { requireRedisBinaries, getEnvWithBinariesPath, type RedisBinaries } from "../state/binaries.ts";
 import { replaceFile } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { foreseeing, startStandIn } from "../state/new-way.ts";
-import { readMarker } from "../state/state-dir.ts";
-import { installScript } from "./spawn-claimed.ts";
-import { LocalCopy, type CopyPlace } from "./working-copy.ts";
-import { startFacts, tlsFacts, shellLines } from "../../render/start-facts.ts";
+import { withPrecomputedSettings, startRecoveryProcess } from "../state/new-way.ts";
+import { readStateMarker } from "../state/state-dir.ts";
+import { installStartScript } from "./spawn-claimed.ts";
+import { LocalWorkingCopy, type WorkingCopyContext } from "./working-copy.ts";
+import { buildNodeStartEnv, buildTlsEnv, renderShellVariables } from "../../render/start-facts.ts";
 import type { TlsFiles } from "../../topology/security.ts";
 
 /** Of whom the nodes are. */
-interface StartSetup extends CopyPlace {
+interface StartSetup extends WorkingCopyContext {
   secrets: Secrets;
   store: Pick<ClusterStore, "read">;
 }
 
 /** The files that a node's next start reads beside its configuration: whom to ask, and with which password. */
-export async function writeStart(place: StartSetup, node: ClusterNode): Promise<void> {
-  const { topology, paths, secrets, store } = place;
+export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Promise<void> {
+  const { topology, paths, secrets, store } = setup;
   const { passwords, tls } = secrets;
-  const dir = paths.home(node);
-  const guest = await store.read(GUEST);
-  const binaries = findBinaries(withPrograms(topology));
-  const env = startEnv(topology, node, paths, binaries, tls?.files ?? null, guest);
+  const dir = paths.nodeDir(node);
+  const externalMaster = await store.read(EXTERNAL_MASTER_RECORD);
+  const binaries = requireRedisBinaries(getEnvWithBinariesPath(topology));
+  const env = renderStartEnv(topology, node, paths, binaries, tls?.files ?? null, externalMaster);
   replaceFile(`${dir}/start.env`, env);
   if (passwords === null) rmSync(`${dir}/secret`, { force: true });
   else replaceFile(`${dir}/secret`, passwords.operator);
-  installScript(paths);
+  installStartScript(paths);
 }
 
-export function newWay(
-  place: StartSetup,
-  node: (id: NodeId) => ClusterNode,
-  { toTake, done }: Pick<NewWay, "toTake" | "done">,
-): NewWay {
-  const { topology, paths } = place;
+export function createLocalAccessMigration(
+  setup: StartSetup,
+  getNode: (id: NodeId) => ClusterNode,
+  { getPendingMigration, finish }: Pick<AccessMigrationHost, "getPendingMigration" | "finish">,
+): AccessMigrationHost {
+  const { topology, paths } = setup;
   return {
-    obstacle: async () => explainProxyBindChange(topology, readMarker(paths)),
-    standIn: (options) => startStandIn(topology, paths, options),
-    ...foreseeing(toTake),
-    begin: async (id) => new LocalCopy(place, node(id)).expectNewPlace(),
-    took: async (id, changes) => {
-      new LocalCopy(place, node(id)).markTaken(changes);
-      await writeStart(place, node(id));
+    findBlocker: async () => explainProxyBindChange(topology, readStateMarker(paths)),
+    startRecoveryProcess: (options) => startRecoveryProcess(topology, paths, options),
+    ...withPrecomputedSettings(getPendingMigration),
+    begin: async (id) => new LocalWorkingCopy(setup, getNode(id)).expectMasterAddressChange(),
+    markApplied: async (id, changes) => {
+      new LocalWorkingCopy(setup, getNode(id)).markAppliedWithAddresses(changes);
+      await writeStartFiles(setup, getNode(id));
     },
-    done,
+    finish,
   };
 }
 
@@ -59,15 +59,15 @@ export function newWay(
  *
  * @param guest a server that is adopted, which may be master
  */
-export function startEnv(
+export function renderStartEnv(
   topology: Topology,
   node: ClusterNode,
   paths: StatePaths,
-  binaries: Binaries,
+  binaries: RedisBinaries,
   tls: TlsFiles | null = null,
-  guest: { host: string; port: number } | null = null,
+  externalMaster: { host: string; port: number } | null = null,
 ): string {
-  const facts = startFacts(topology, node, {
+  const facts = buildNodeStartEnv(topology, node, {
     conf: paths.conf(node),
     pid: paths.pid(node.id),
     server: binaries.server,
@@ -76,6 +76,13 @@ export function startEnv(
     hold: paths.hold(node.id),
     force: paths.force(node.id),
   });
-  const adopted = guest !== null && { GUEST: `${guest.host} ${guest.port}` };
-  return shellLines({ ...facts, SINGLE_HOST: "yes", ...(tls !== null && tlsFacts(tls)), ...adopted });
+  const externalMasterVars = externalMaster !== null && {
+    GUEST: `${externalMaster.host} ${externalMaster.port}`,
+  };
+  return renderShellVariables({
+    ...facts,
+    SINGLE_HOST: "yes",
+    ...(tls !== null && buildTlsEnv(tls)),
+    ...externalMasterVars,
+  });
 }

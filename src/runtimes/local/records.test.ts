@@ -2,22 +2,22 @@ import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { cluster } from "../../../test/kit/cluster.ts";
+import { createClusterBuilder } from "../../../test/kit/cluster.ts";
 import type { Topology } from "../../topology/model.ts";
-import { statePaths, type StatePaths } from "../state/paths.ts";
-import { livedEpoch } from "../records.ts";
-import { readRecords, aofMentions } from "./records.ts";
+import { getStatePaths, type StatePaths } from "../state/paths.ts";
+import { computeReachedEpoch } from "../records.ts";
+import { readLocalRecords, aofContainsCommand } from "./records.ts";
 
 let topology: Topology;
 let paths: StatePaths;
 beforeEach(() => {
-  use(cluster().master("redis-master").sentinels(1));
+  useCluster(createClusterBuilder().master("redis-master").sentinels(1));
 });
 
-function use(built: ReturnType<typeof cluster>): void {
+function useCluster(built: ReturnType<typeof createClusterBuilder>): void {
   topology = { ...built.topology, stateDir: join(mkdtempSync(join(tmpdir(), "vedette-records-")), "it's") };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(topology.stateDir, "data")));
-  paths = statePaths(topology);
+  paths = getStatePaths(topology);
 }
 
 function write(file: string, text: string): void {
@@ -25,16 +25,16 @@ function write(file: string, text: string): void {
   writeFileSync(file, text);
 }
 
-function conf(text: string): void {
+function writeConf(text: string): void {
   write(join(paths.redis("redis-master"), "redis.conf"), text);
 }
 
-const redis = () => readRecords(topology, paths, []).redis[0];
-const sentinel = () => readRecords(topology, paths, []).sentinels[0];
+const readRedisRecord = () => readLocalRecords(topology, paths, []).redis[0];
+const readSentinelRecord = () => readLocalRecords(topology, paths, []).sentinels[0];
 
 describe("a node's record", () => {
   it("is empty before its first preparation", () => {
-    expect(redis()).toEqual({
+    expect(readRedisRecord()).toEqual({
       node: "redis-master",
       known: false,
       follows: null,
@@ -51,110 +51,119 @@ describe("a node's record", () => {
     ["replicaof 127.0.0.1 6380\n", { host: "127.0.0.1", port: 6380 }],
     ['replicaof "::1" 6380\nslaveof db-2.example 7\n', { host: "db-2.example", port: 7 }],
     ["# replicaof 127.0.0.1 6380\n", null],
-  ])("tells from %j whom it followed", (text, follows) => {
-    conf(text);
-    expect(redis()).toMatchObject({ known: true, follows });
+  ])("tells from %j whom it followed", (text, replicaOf) => {
+    writeConf(text);
+    expect(readRedisRecord()).toMatchObject({ known: true, follows: replicaOf });
   });
 
   it("tells who wrote its data, from its first bytes", () => {
     const data = join(topology.stateDir, "data");
-    conf(`dir "${data}"\nappendonly yes\n`);
+    writeConf(`dir "${data}"\nappendonly yes\n`);
     write(
       join(data, "appendonlydir/appendonly.aof.manifest"),
       "file appendonly.aof.2.base.rdb seq 2 type b\n",
     );
     write(join(data, "appendonlydir/appendonly.aof.2.base.rdb"), "REDIS0012");
-    expect(redis()?.format).toMatchObject({ rdb: "REDIS0012", inParts: true });
+    expect(readRedisRecord()?.format).toMatchObject({ rdb: "REDIS0012", inParts: true });
   });
 
   it("has data when its append-only directory is not empty, whatever lies beside it", () => {
     write(join(topology.stateDir, "data", "dump.rdb"), "REDIS");
-    expect(redis()?.hasData).toBe(false);
+    expect(readRedisRecord()?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "appendonlydir", "appendonly.aof.manifest"), "x");
-    expect(redis()?.hasData).toBe(true);
+    expect(readRedisRecord()?.hasData).toBe(true);
   });
 
   it("has data in an append-only file of Redis before 7, and under names of its own", () => {
     write(join(topology.stateDir, "data", "appendonly.aof"), "");
-    expect(redis()?.hasData).toBe(false);
+    expect(readRedisRecord()?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "appendonly.aof"), "x");
-    expect(redis()?.hasData).toBe(true);
-    use(
-      cluster()
+    expect(readRedisRecord()?.hasData).toBe(true);
+    useCluster(
+      createClusterBuilder()
         .master("redis-master", {}, { directives: { appenddirname: ["my aof"] } })
         .sentinels(1),
     );
-    expect(redis()?.hasData).toBe(false);
+    expect(readRedisRecord()?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "my aof", "x"), "");
-    expect(redis()?.hasData).toBe(true);
+    expect(readRedisRecord()?.hasData).toBe(true);
   });
 
   it("has data in its dump when it keeps no append-only file", () => {
     const directives = { dbfilename: ["my.rdb"] };
-    use(cluster().master("redis-master", {}, { appendOnly: false, directives }).sentinels(1));
+    useCluster(
+      createClusterBuilder().master("redis-master", {}, { appendOnly: false, directives }).sentinels(1),
+    );
     write(join(topology.stateDir, "data", "dump.rdb"), "REDIS");
-    expect(redis()?.hasData).toBe(false);
+    expect(readRedisRecord()?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "my.rdb"), "REDIS");
-    expect(redis()?.hasData).toBe(true);
+    expect(readRedisRecord()?.hasData).toBe(true);
   });
 
   it("names its data set", () => {
     write(join(topology.stateDir, "data", "vedette-data-id"), "a-b-c\n");
-    expect(redis()?.dataId).toBe("a-b-c");
+    expect(readRedisRecord()?.dataId).toBe("a-b-c");
   });
 
   it("does not read empty files as a master at epoch 0 with a named data set", () => {
-    conf("");
+    writeConf("");
     write(join(paths.redis("redis-master"), "started"), "");
     write(join(topology.stateDir, "data", "vedette-data-id"), "");
-    expect(redis()).toMatchObject({ known: false, epoch: null, dataId: null });
+    expect(readRedisRecord()).toMatchObject({ known: false, epoch: null, dataId: null });
   });
 
   it("has lived through the epoch of its start", () => {
-    conf("replicaof 127.0.0.1 6380\n");
+    writeConf("replicaof 127.0.0.1 6380\n");
     write(join(paths.redis("redis-master"), "started"), "4 replica 127.0.0.1 6380\n");
-    expect(redis()?.epoch).toBe(4);
+    expect(readRedisRecord()?.epoch).toBe(4);
   });
 });
 
 describe("livedEpoch", () => {
-  const at = { host: "h", port: 1 };
+  const master = { host: "h", port: 1 };
   it.each([
     [null, null, 0],
     ["", null, null],
     ["\0\0\0\0", null, null],
     ["3 mas", null, null],
-    ["3 replica h 1", at, null], // truncated
+    ["3 replica h 1", master, null], // truncated
     ["x master \n", null, null],
     ["3 master \n", null, 3],
-    ["3 master \n", at, 4], // demoted
-    ["3 replica h 1\n", at, 3],
+    ["3 master \n", master, 4], // demoted
+    ["3 replica h 1\n", master, 3],
     ["3 replica h 1\n", { host: "h", port: 2 }, 4], // told to follow another
     ["3 replica h 1\n", null, 4], // promoted
     ["3 forced \n", null, 3],
-    ["3 forced \n", at, 3], // demoted, but by Sentinels that never meant it to be master
-  ])("of %j following %o is %j", (started, follows, epoch) => {
-    expect(livedEpoch(started, follows)).toBe(epoch);
+    ["3 forced \n", master, 3], // demoted, but by Sentinels that never meant it to be master
+  ])("of %j following %o is %j", (started, replicaOf, epoch) => {
+    expect(computeReachedEpoch(started, replicaOf)).toBe(epoch);
   });
 });
 
 describe("a Sentinel's record", () => {
-  const file = () => join(paths.sentinel("redis-sentinel-1"), "sentinel.conf");
+  const getConfPath = () => join(paths.sentinel("redis-sentinel-1"), "sentinel.conf");
 
   it("is empty before its first preparation", () => {
-    expect(sentinel()).toEqual({ node: "redis-sentinel-1", known: false, master: null, epoch: 0 });
+    expect(readSentinelRecord()).toEqual({ node: "redis-sentinel-1", known: false, master: null, epoch: 0 });
   });
 
   it("is what it rewrote", () => {
-    write(file(), "port 1\nsentinel monitor mymaster 127.0.0.1 6381 2\nsentinel config-epoch mymaster 12\n");
-    expect(sentinel()).toMatchObject({ known: true, master: { host: "127.0.0.1", port: 6381 }, epoch: 12 });
-    write(file(), 'sentinel monitor "mymaster" "::1" 6381 2\n');
-    expect(sentinel()).toMatchObject({ master: { host: "::1", port: 6381 }, epoch: 0 });
+    write(
+      getConfPath(),
+      "port 1\nsentinel monitor mymaster 127.0.0.1 6381 2\nsentinel config-epoch mymaster 12\n",
+    );
+    expect(readSentinelRecord()).toMatchObject({
+      known: true,
+      master: { host: "127.0.0.1", port: 6381 },
+      epoch: 12,
+    });
+    write(getConfPath(), 'sentinel monitor "mymaster" "::1" 6381 2\n');
+    expect(readSentinelRecord()).toMatchObject({ master: { host: "::1", port: 6381 }, epoch: 0 });
   });
 
   it("says nothing of another cluster's master", () => {
-    write(file(), "sentinel monitor other 127.0.0.1 6381 2\n");
-    expect(sentinel()).toMatchObject({ known: true, master: null });
+    write(getConfPath(), "sentinel monitor other 127.0.0.1 6381 2\n");
+    expect(readSentinelRecord()).toMatchObject({ known: true, master: null });
   });
 });
 
@@ -166,7 +175,7 @@ describe("recorded positions", () => {
     ["[]", null],
   ])("of %j", (text, positions) => {
     write(paths.positions, text);
-    expect(readRecords(topology, paths, []).positions).toEqual(positions);
+    expect(readLocalRecords(topology, paths, []).positions).toEqual(positions);
   });
 });
 
@@ -174,7 +183,7 @@ it("finds a command as clients have typed it, also across two chunks, and no key
   const dir = mkdtempSync(join(tmpdir(), "vedette-aof-"));
   const edge = 4 * 1024 * 1024 - 5;
   writeFileSync(join(dir, "a.1.incr.aof"), `${"x".repeat(edge)}\r\nFlushAll\r\n*2\r\n$7\r\nflushdb.\r\n`);
-  expect(aofMentions(dir, "FLUSHALL")).toBe(true);
-  expect(aofMentions(dir, "FLUSHDB")).toBe(false);
-  expect(aofMentions(join(dir, "none"), "FLUSHALL")).toBe(false);
+  expect(aofContainsCommand(dir, "FLUSHALL")).toBe(true);
+  expect(aofContainsCommand(dir, "FLUSHDB")).toBe(false);
+  expect(aofContainsCommand(join(dir, "none"), "FLUSHALL")).toBe(false);
 });

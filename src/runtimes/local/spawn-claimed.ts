@@ -1,22 +1,22 @@
 import { copyFileSync, readFileSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { until } from "../../clock.ts";
+import { pollUntil } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
-import { serverEnvironment } from "../state/environment.ts";
-import { makeDir, readText } from "../state/files.ts";
-import { packageFile } from "../state/package-root.ts";
+import { getServerEnv } from "../state/environment.ts";
+import { createPrivateDir, readText } from "../state/files.ts";
+import { resolvePackageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
-import { dropCopiedClaim, livingProcess } from "./process-table.ts";
-import { spawnLogged, exitWords } from "../state/detached-process.ts";
+import { removeCopiedPidFile, findLiveProcess } from "./process-table.ts";
+import { spawnLogged, describeProcessExit } from "../state/detached-process.ts";
 
 /** How long a process may take to claim its pid file; a loaded machine needs tens of milliseconds. */
-const CLAIM_DEADLINE_MS = 10_000;
+const PID_FILE_TIMEOUT_MS = 10_000;
 
 const TAIL_LINES = 6;
 
 /** A start script, run for the process `id`. */
-interface Spawned {
+interface StartScriptSpec {
   id: NodeId;
   /** Its path and its arguments. */
   script: readonly string[];
@@ -30,47 +30,47 @@ interface Spawned {
  * Runs a start script so that it outlives us, and returns its pid once it has claimed the pid file of its `id`; null when
  * it has ended by then. Whether what it becomes works is for whoever observes the cluster.
  */
-export async function spawnClaimed(
-  { id, script, dir, env = {} }: Spawned,
+export async function spawnStartScript(
+  { id, script, dir, env = {} }: StartScriptSpec,
   paths: StatePaths,
-  onEnd: (end: string) => void,
+  onExit: (exitReason: string) => void,
 ): Promise<number | null> {
-  dropCopiedClaim(id, paths);
+  removeCopiedPidFile(id, paths);
   const child = spawnLogged("sh", script, {
     cwd: dir,
     log: paths.log(id),
-    env: { ...serverEnvironment(), ...env },
+    env: { ...getServerEnv(), ...env },
   });
-  let failed: Error | null = null;
-  let ended = false;
-  child.once("error", (error) => (failed = error));
+  let spawnError: Error | null = null;
+  let exited = false;
+  child.once("error", (error) => (spawnError = error));
   child.once("exit", (code, signal) => {
-    ended = true;
-    onEnd(exitWords(code, signal));
+    exited = true;
+    onExit(describeProcessExit(code, signal));
   });
-  const claimed = async () => livingProcess(id, paths)?.pid ?? (ended || failed !== null ? -1 : null);
-  const pid = await until(claimed, { deadlineMs: CLAIM_DEADLINE_MS, everyMs: 5 });
+  const pollPid = async () => findLiveProcess(id, paths)?.pid ?? (exited || spawnError !== null ? -1 : null);
+  const pid = await pollUntil(pollPid, { timeoutMs: PID_FILE_TIMEOUT_MS, intervalMs: 5 });
   if (pid !== null && pid !== -1) return pid;
-  const claimant = Number(readText(paths.pid(id))?.split(" ")[0]);
-  if (ended && claimant === child.pid) return null;
-  throw new VedetteError(`starting ${id}: it did not claim its pid file${logTail(id, paths)}`, {
+  const recordedPid = Number(readText(paths.pid(id))?.split(" ")[0]);
+  if (exited && recordedPid === child.pid) return null;
+  throw new VedetteError(`starting ${id}: it did not claim its pid file${formatLogTail(id, paths)}`, {
     next: `look at \`vedette logs ${id}\``,
-    cause: failed ?? undefined,
+    cause: spawnError ?? undefined,
   });
 }
 
 /** Puts the start script where it stays readable while it waits, even if the package is replaced meanwhile. */
-export function installScript(paths: StatePaths): void {
-  const source = packageFile("assets/node-start.sh");
-  if (readText(paths.script) === readFileSync(source, "utf8")) return;
-  makeDir(dirname(paths.script));
-  const aside = join(dirname(paths.script), `.node-start.${process.pid}`);
-  copyFileSync(source, aside);
-  renameSync(aside, paths.script);
+export function installStartScript(paths: StatePaths): void {
+  const source = resolvePackageFile("assets/node-start.sh");
+  if (readText(paths.startScript) === readFileSync(source, "utf8")) return;
+  createPrivateDir(dirname(paths.startScript));
+  const tempFile = join(dirname(paths.startScript), `.node-start.${process.pid}`);
+  copyFileSync(source, tempFile);
+  renameSync(tempFile, paths.startScript);
 }
 
 /** The last lines of a node's log, to be appended to an error. */
-export function logTail(id: NodeId, paths: StatePaths): string {
+export function formatLogTail(id: NodeId, paths: StatePaths): string {
   const tail = (readText(paths.log(id)) ?? "").trimEnd().split("\n").slice(-TAIL_LINES);
   return tail.join("").trim() === ""
     ? ""

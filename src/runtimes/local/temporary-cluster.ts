@@ -2,18 +2,18 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { once } from "node:events";
 import { Socket } from "node:net";
-import { allNodes } from "../../topology/model.ts";
-import { companions } from "../../topology/companions.ts";
+import { listAllNodes } from "../../topology/model.ts";
+import { listAuxServices } from "../../topology/companions.ts";
 import { removeTree } from "../state/files.ts";
 import type { PortBlock } from "./free-ports.ts";
 import type { LocalRuntime } from "./local-runtime.ts";
 import { VedetteError } from "../../errors.ts";
-import { serverEnvironment } from "../state/environment.ts";
+import { getServerEnv } from "../state/environment.ts";
 import { spawnDetached } from "../state/detached-process.ts";
-import { packageFile } from "../state/package-root.ts";
+import { resolvePackageFile } from "../state/package-root.ts";
 import type { StatePaths } from "../state/paths.ts";
 
-const KILL_DEADLINE_MS = 10_000;
+const KILL_TIMEOUT_MS = 10_000;
 
 /** A cluster with a directory and ports of its own, which must not outlive this process. */
 export class TemporaryCluster {
@@ -25,18 +25,22 @@ export class TemporaryCluster {
   ) {}
 
   /** From now on everything goes, however this process ends. */
-  static async guard(dir: string, ports: PortBlock, runtime: LocalRuntime): Promise<TemporaryCluster> {
+  static async createWithReaper(
+    dir: string,
+    ports: PortBlock,
+    runtime: LocalRuntime,
+  ): Promise<TemporaryCluster> {
     return new TemporaryCluster(dir, ports, runtime, await startReaper(dir, runtime.paths));
   }
 
   /** Ends every process and deletes the directory. */
-  async end(): Promise<void> {
+  async destroy(): Promise<void> {
     // The steward first: it would bring nodes back. The data goes with them, so nothing needs to be saved.
-    await this.runtime.stopSteward(KILL_DEADLINE_MS);
+    await this.runtime.stopSupervisor(KILL_TIMEOUT_MS);
     const { topology } = this.runtime;
-    const nodes = [...allNodes(topology), ...companions(topology)];
-    await Promise.all(nodes.map((node) => this.runtime.stop(node.id, "kill", KILL_DEADLINE_MS)));
-    for (const mount of mountsBelow(this.dir)) execFileSync("umount", [mount], { stdio: "ignore" });
+    const nodes = [...listAllNodes(topology), ...listAuxServices(topology)];
+    await Promise.all(nodes.map((node) => this.runtime.stop(node.id, "kill", KILL_TIMEOUT_MS)));
+    for (const mount of listMountsUnder(this.dir)) execFileSync("umount", [mount], { stdio: "ignore" });
     await removeTree(this.dir);
     this.ports.release();
     await this.dismissReaper();
@@ -59,7 +63,7 @@ export function mountSmallDisk(dir: string, megabytes: number): boolean {
   }
 }
 
-function mountsBelow(dir: string): string[] {
+function listMountsUnder(dir: string): string[] {
   if (process.platform !== "linux") return [];
   const lines = readFileSync("/proc/mounts", "utf8").split("\n");
   return lines.map((line) => line.split(" ")[1] ?? "").filter((mount) => mount.startsWith(`${dir}/`));
@@ -74,10 +78,10 @@ function mountsBelow(dir: string): string[] {
  * @returns what dismisses it once everything is down, and resolves when it has gone too
  */
 async function startReaper(dir: string, paths: StatePaths): Promise<() => Promise<void>> {
-  const child = spawnDetached("/bin/sh", [packageFile("assets/reaper.sh"), dir, paths.run], {
+  const child = spawnDetached("/bin/sh", [resolvePackageFile("assets/reaper.sh"), dir, paths.run], {
     cwd: "/",
     stdio: ["pipe", "ignore", "ignore"],
-    env: serverEnvironment(),
+    env: getServerEnv(),
   });
   const exited = once(child, "exit");
   try {

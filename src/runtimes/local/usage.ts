@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { orNull } from "../../errors.ts";
+import { tryOrNull } from "../../errors.ts";
 
 /** Memory and processor time of a process. */
 export interface ProcessUsage {
@@ -13,25 +13,25 @@ export interface ProcessUsage {
 const TICK_MS = 10;
 
 /** Memory and CPU time of a living process, or null if it is gone. */
-export function usageOf(pid: number): ProcessUsage | null {
+export function getProcessUsage(pid: number): ProcessUsage | null {
   // Of one that is gone there are no files, and ps exits 1.
-  return orNull(() => (process.platform === "linux" ? usageFromProc(pid) : usageFromPs(pid)));
+  return tryOrNull(() => (process.platform === "linux" ? readUsageFromProc(pid) : readUsageFromPs(pid)));
 }
 
-function usageFromProc(pid: number): ProcessUsage | null {
-  const dir = `/proc/${serverBehind(pid)}`;
-  return parseProc(readFileSync(`${dir}/stat`, "utf8"), readFileSync(`${dir}/status`, "utf8"));
+function readUsageFromProc(pid: number): ProcessUsage | null {
+  const dir = `/proc/${resolveServerPid(pid)}`;
+  return parseProcUsage(readFileSync(`${dir}/stat`, "utf8"), readFileSync(`${dir}/status`, "utf8"));
 }
 
 /** In a container Docker's init stands in front of the server and does nothing. */
-function serverBehind(pid: number): number {
+function resolveServerPid(pid: number): number {
   if (readFileSync(`/proc/${pid}/comm`, "utf8").trim() !== "docker-init") return pid;
   const [child] = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
   return child === undefined || child === "" ? pid : Number(child);
 }
 
 /** From `/proc/PID/stat` (times) and `status` (VmRSS, in kB whatever the page size). */
-export function parseProc(stat: string, status: string): ProcessUsage | null {
+export function parseProcUsage(stat: string, status: string): ProcessUsage | null {
   // The command stands in parentheses and may hold spaces and parentheses itself: the fields follow the last one.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ticks = Number(fields[11]) + Number(fields[12]);
@@ -41,12 +41,12 @@ export function parseProc(stat: string, status: string): ProcessUsage | null {
     : { rssBytes: Number(kilobytes) * 1024, cpuMs: ticks * TICK_MS };
 }
 
-function usageFromPs(pid: number): ProcessUsage | null {
-  return parsePs(execFileSync("ps", ["-o", "rss=,time=", "-p", String(pid)], { encoding: "utf8" }));
+function readUsageFromPs(pid: number): ProcessUsage | null {
+  return parsePsUsage(execFileSync("ps", ["-o", "rss=,time=", "-p", String(pid)], { encoding: "utf8" }));
 }
 
 /** `  3456   1-02:03:04.56`: kilobytes and [[days-]hours:]minutes:seconds. */
-export function parsePs(line: string): ProcessUsage | null {
+export function parsePsUsage(line: string): ProcessUsage | null {
   const [, kilobytes, days = "0", clock = ""] = /^\s*(\d+)\s+(?:(\d+)-)?([\d:.]+)\s*$/.exec(line) ?? [];
   if (kilobytes === undefined) return null;
   const seconds = clock.split(":").reduce((sum, part) => sum * 60 + Number(part), 0);

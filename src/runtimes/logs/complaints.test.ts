@@ -1,29 +1,39 @@
 import { expect, it } from "vitest";
-import { appendWords, companionWords, damagedParts, lastWords, linkWords, saveWords } from "./complaints.ts";
+import {
+  findAofWriteError,
+  findAuxServiceError,
+  findCorruptDataFiles,
+  describeExitReason,
+  findReplicationError,
+  findRdbSaveError,
+} from "./complaints.ts";
 import { parseLogLine } from "./log-lines.ts";
 
-const at = (text: string, role = "M") => `77:${role} 19 Dec 2026 19:05:57.413 ${text}`;
-const START = at("# oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo", "C");
+const logLine = (text: string, role = "M") => `77:${role} 19 Dec 2026 19:05:57.413 ${text}`;
+const START = logLine("# oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo", "C");
 const SCRIPT = "19 Dec 2026 19:05:57 vedette[redis-master]: starts as master (config epoch 3)";
-const MODE = at("* Running mode=standalone, port=7498.");
-const FULL = at("# Error writing to the AOF file: No space left on device");
-const WARNED = at("# WARNING Memory overcommit must be enabled! Without it, a background save may fail");
+const MODE = logLine("* Running mode=standalone, port=7498.");
+const FULL = logLine("# Error writing to the AOF file: No space left on device");
+const WARNED = logLine("# WARNING Memory overcommit must be enabled! Without it, a background save may fail");
 const BAD = "Bad file format reading the append only file appendonly.aof.2.incr.aof";
-const READY = at("* Ready to accept connections");
-const BYE = at("# Redis is now ready to exit, bye bye...");
+const READY = logLine("* Ready to accept connections");
+const BYE = logLine("# Redis is now ready to exit, bye bye...");
 
-const parsed = (lines: readonly string[]) => lines.map((line) => parseLogLine("a", line, null));
-const told = (...lines: string[]) => lastWords(parsed(lines));
+const parseLines = (lines: readonly string[]) => lines.map((line) => parseLogLine("a", line, null));
+const describeExit = (...lines: string[]) => describeExitReason(parseLines(lines));
 
 // As Redis 7.0.15 wrote them.
 it.each([
-  [[START, MODE, WARNED, at(`# ${BAD}: make a backup of your AOF file, then use ./redis-check-aof`)], BAD],
+  [
+    [START, MODE, WARNED, logLine(`# ${BAD}: make a backup of your AOF file, then use ./redis-check-aof`)],
+    BAD,
+  ],
   [
     [
       START,
       MODE,
-      at("# Short read or OOM loading DB. Unrecoverable error, aborting now."),
-      at(
+      logLine("# Short read or OOM loading DB. Unrecoverable error, aborting now."),
+      logLine(
         "# Internal error in RDB reading offset 0, function at rdb.c:3241 -> Unexpected EOF reading RDB file",
       ),
       "[offset 0] Checking RDB file appendonly.aof.2.base.rdb",
@@ -32,15 +42,15 @@ it.each([
     "Internal error in RDB reading offset 0, function at rdb.c:3241 -> Unexpected EOF reading RDB file",
   ],
   [
-    [START, MODE, at("# >>> 'nonsense'"), "", at("# Invalid AOF manifest file format"), ""],
+    [START, MODE, logLine("# >>> 'nonsense'"), "", logLine("# Invalid AOF manifest file format"), ""],
     "Invalid AOF manifest file format",
   ],
   [
     [
       START,
       MODE,
-      at("# Wrong signature trying to load DB from file"),
-      at("# Fatal error loading the DB: Invalid argument. Exiting."),
+      logLine("# Wrong signature trying to load DB from file"),
+      logLine("# Fatal error loading the DB: Invalid argument. Exiting."),
     ],
     "Wrong signature trying to load DB from file",
   ],
@@ -48,10 +58,12 @@ it.each([
     [
       START,
       MODE,
-      at("* Reading RDB base file on AOF loading..."),
-      at("# Can't handle RDB format version 12"),
-      at("# Error reading the RDB base file appendonly.aof.2.base.rdb, AOF loading aborted"),
-      at("# Unrecoverable error reading the append only file appendonly.aof.2.base.rdb: Invalid argument"),
+      logLine("* Reading RDB base file on AOF loading..."),
+      logLine("# Can't handle RDB format version 12"),
+      logLine("# Error reading the RDB base file appendonly.aof.2.base.rdb, AOF loading aborted"),
+      logLine(
+        "# Unrecoverable error reading the append only file appendonly.aof.2.base.rdb: Invalid argument",
+      ),
     ],
     "Can't handle RDB format version 12",
   ],
@@ -60,22 +72,22 @@ it.each([
     [
       START,
       WARNED,
-      at("# Unknown command 'HPEXPIREAT' reading the append only file appendonly.aof.2.incr.aof"),
+      logLine("# Unknown command 'HPEXPIREAT' reading the append only file appendonly.aof.2.incr.aof"),
     ],
     "Unknown command 'HPEXPIREAT' reading the append only file appendonly.aof.2.incr.aof",
   ],
   [
-    [START, MODE, at("# Fatal error loading the DB: Permission denied. Exiting.")],
+    [START, MODE, logLine("# Fatal error loading the DB: Permission denied. Exiting.")],
     "Fatal error loading the DB: Permission denied. Exiting.",
   ],
   [
     [
       START,
-      at("* monotonic clock: POSIX clock_gettime"),
-      at(
+      logLine("* monotonic clock: POSIX clock_gettime"),
+      logLine(
         "# Warning: Could not create server TCP listening socket 127.0.0.1:7498: bind: Address already in use",
       ),
-      at("# Failed listening on port 7498 (TCP), aborting."),
+      logLine("# Failed listening on port 7498 (TCP), aborting."),
     ],
     "Could not create server TCP listening socket 127.0.0.1:7498: bind: Address already in use",
   ],
@@ -83,8 +95,8 @@ it.each([
     [
       START,
       MODE,
-      at("# Module /x.so failed to load: /x.so: cannot open shared object file"),
-      at("# Can't load module from /x.so: server aborting"),
+      logLine("# Module /x.so failed to load: /x.so: cannot open shared object file"),
+      logLine("# Can't load module from /x.so: server aborting"),
     ],
     "Module /x.so failed to load: /x.so: cannot open shared object file",
   ],
@@ -115,8 +127,8 @@ it.each([
   [
     [
       START,
-      at("# +monitor master"),
-      at("# Sentinel config file /x is not writable: Permission denied. Exiting..."),
+      logLine("# +monitor master"),
+      logLine("# Sentinel config file /x is not writable: Permission denied. Exiting..."),
     ],
     "Sentinel config file /x is not writable: Permission denied. Exiting...",
   ],
@@ -125,60 +137,81 @@ it.each([
       START,
       READY,
       "=== REDIS BUG REPORT START",
-      at("# Redis 7.0.15 crashed by signal: 11, si_code: 0"),
+      logLine("# Redis 7.0.15 crashed by signal: 11, si_code: 0"),
       "Backtrace:",
     ],
     "Redis 7.0.15 crashed by signal: 11, si_code: 0",
   ],
   // With `loglevel warning`.
-  [[START, WARNED, at(`# ${BAD}`)], BAD],
+  [[START, WARNED, logLine(`# ${BAD}`)], BAD],
   [
     [
       START,
       WARNED,
-      at("# Internal error in RDB reading offset 0, function at rdb.c -> Unexpected EOF reading RDB file"),
+      logLine(
+        "# Internal error in RDB reading offset 0, function at rdb.c -> Unexpected EOF reading RDB file",
+      ),
     ],
     "Internal error in RDB reading offset 0, function at rdb.c -> Unexpected EOF reading RDB file",
   ],
   // Its start is out of sight.
   [
-    ["", at("# === ASSERTION FAILED ==="), at("# ==> t_zset.c:1 'a > b' is not true"), "Backtrace:"],
+    [
+      "",
+      logLine("# === ASSERTION FAILED ==="),
+      logLine("# ==> t_zset.c:1 'a > b' is not true"),
+      "Backtrace:",
+    ],
     "==> t_zset.c:1 'a > b' is not true",
   ],
   [
-    [at("# Guru Meditation: Unknown type #object.c:1"), "Backtrace:"],
+    [logLine("# Guru Meditation: Unknown type #object.c:1"), "Backtrace:"],
     "Guru Meditation: Unknown type #object.c:1",
   ],
 ])("the last words of %j", (lines, expected) => {
-  expect(told(...lines)).toBe(expected);
+  expect(describeExit(...lines)).toBe(expected);
 });
 
 it.each([
   ["was killed while it read", [START, WARNED]],
-  ["was killed when it had read a part", [START, WARNED, at("* RDB is base AOF")]],
+  ["was killed when it had read a part", [START, WARNED, logLine("* RDB is base AOF")]],
   ["was killed before it wrote a line", [START, READY, SCRIPT]],
   [
     "was killed when it had cut off the torn end of its file",
-    [START, MODE, at("# AOF appendonly.aof.1.incr.aof loaded anyway because aof-load-truncated is enabled")],
+    [
+      START,
+      MODE,
+      logLine("# AOF appendonly.aof.1.incr.aof loaded anyway because aof-load-truncated is enabled"),
+    ],
   ],
-  ["ended later, with whatever words", [START, READY, at("# Error moving temp append only file: disk full")]],
-  ["could not start before, but has since started anew", [START, MODE, at(`# ${BAD}`), START, MODE, WARNED]],
+  [
+    "ended later, with whatever words",
+    [START, READY, logLine("# Error moving temp append only file: disk full")],
+  ],
+  [
+    "could not start before, but has since started anew",
+    [START, MODE, logLine(`# ${BAD}`), START, MODE, WARNED],
+  ],
   ["ended long after its start, which is out of sight,", [MODE, FULL]],
   ["does not say when it is ready, by its loglevel,", [START, WARNED, FULL]],
-  ["was told to end", [START, READY, at("# User requested shutdown..."), BYE]],
+  ["was told to end", [START, READY, logLine("# User requested shutdown..."), BYE]],
   ["has no log", []],
 ])("one that %s has none", (_, lines) => {
-  expect(told(...lines)).toBeNull();
+  expect(describeExit(...lines)).toBeNull();
 });
 
 it("a replica says why it has no link, and forgets it once it has one", () => {
-  const refused = at("# MASTER aborted replication with an error: NOAUTH Authentication required.", "S");
-  const lost = at("# Connection with master lost.", "S");
-  const synced = at("* MASTER <-> REPLICA sync: Finished with success", "S");
-  expect(linkWords(parsed([synced, lost, refused, WARNED]))).toContain("NOAUTH");
-  expect(linkWords(parsed([refused, synced, lost]))).toBeNull();
-  expect(linkWords(parsed([refused, at("* Full resync from master: 1", "S")]))).toBeNull();
-  expect(linkWords(parsed([refused, START, WARNED.replace("save", "replication")]))).toBeNull();
+  const refused = logLine("# MASTER aborted replication with an error: NOAUTH Authentication required.", "S");
+  const lost = logLine("# Connection with master lost.", "S");
+  const synced = logLine("* MASTER <-> REPLICA sync: Finished with success", "S");
+  expect(findReplicationError(parseLines([synced, lost, refused, WARNED]))).toContain("NOAUTH");
+  expect(findReplicationError(parseLines([refused, synced, lost]))).toBeNull();
+  expect(
+    findReplicationError(parseLines([refused, logLine("* Full resync from master: 1", "S")])),
+  ).toBeNull();
+  expect(
+    findReplicationError(parseLines([refused, START, WARNED.replace("save", "replication")])),
+  ).toBeNull();
 });
 
 it.each([
@@ -195,21 +228,21 @@ it.each([
   const after = ["panic: gave up", "", "goroutine 1 [running]:", "main.main()"].slice(
     /err=/.test(line) ? 0 : 1,
   );
-  expect(companionWords(parsed(["level=info msg=hello", line, ...after]))).toBe(expected);
-  expect(companionWords(parsed(["level=info msg=hello"]))).toBeNull();
+  expect(findAuxServiceError(parseLines(["level=info msg=hello", line, ...after]))).toBe(expected);
+  expect(findAuxServiceError(parseLines(["level=info msg=hello"]))).toBeNull();
   const undelivered =
     'level=error component=dispatcher msg="Notify for alerts failed" err="Post http://x/secret"';
-  expect(companionWords(parsed([undelivered]))).toBeNull();
+  expect(findAuxServiceError(parseLines([undelivered]))).toBeNull();
 });
 
 it("a node says why it cannot write its files", () => {
-  const child = at("# Write error saving DB on disk: No space left on device", "C");
-  const parent = at("# Background saving error");
-  expect(saveWords(parsed([child, parent, FULL]))).toContain("No space left");
-  expect(appendWords(parsed([FULL, child, parent]))).toBe(
+  const child = logLine("# Write error saving DB on disk: No space left on device", "C");
+  const parent = logLine("# Background saving error");
+  expect(findRdbSaveError(parseLines([child, parent, FULL]))).toContain("No space left");
+  expect(findAofWriteError(parseLines([FULL, child, parent]))).toBe(
     "Error writing to the AOF file: No space left on device",
   );
-  expect(appendWords(parsed([child, parent]))).toBeNull();
+  expect(findAofWriteError(parseLines([child, parent]))).toBeNull();
 });
 
 it.each([
@@ -237,5 +270,5 @@ it.each([
     [],
   ],
 ])("what a companion has ended on, by %s", (line, expected) => {
-  expect(damagedParts(parsed([line, ""]))).toEqual(expected);
+  expect(findCorruptDataFiles(parseLines([line, ""]))).toEqual(expected);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { undelivered } from "./deliveries.ts";
+import { findNotificationFailures } from "./deliveries.ts";
 import { parseLogLine } from "./log-lines.ts";
 
 /** As Alertmanager 0.25 writes it. */
@@ -8,8 +8,8 @@ const GIVEN_UP = String.raw`ts=2026-12-21T15:21:10.541Z caller=dispatch.go:352 l
 /** As those since 0.28 do. */
 const NEWER = String.raw`time=2026-12-21T15:21:00.546Z level=WARN source=notify.go:872 msg="Notify attempt failed, will retry later" component=dispatcher receiver=test integration=slack[0] aggrGroup="{}:{id=\"7\"}" attempts=1 err="Post \"<redacted>\": EOF"`;
 
-const told = (lines: readonly string[], receiver?: string) => [
-  ...undelivered(
+const listFailures = (lines: readonly string[], receiver?: string) => [
+  ...findNotificationFailures(
     lines.map((text) => parseLogLine("redis-alertmanager", text, null)),
     receiver,
   ),
@@ -17,18 +17,18 @@ const told = (lines: readonly string[], receiver?: string) => [
 
 describe("of messages that reached nobody Alertmanager's log tells", () => {
   it("the way and the reason, and we no link: it may end in what is as good as a password", () => {
-    const why = "dial tcp: lookup nowhere.invalid on 10.0.0.2:53: no such host";
-    expect(told([ATTEMPT])).toEqual([["webhook[0]", { why, final: false }]]);
-    expect(told([NEWER])).toEqual([["slack[0]", { why: "EOF", final: false }]]);
+    const reason = "dial tcp: lookup nowhere.invalid on 10.0.0.2:53: no such host";
+    expect(listFailures([ATTEMPT])).toEqual([["webhook[0]", { reason, final: false }]]);
+    expect(listFailures([NEWER])).toEqual([["slack[0]", { reason: "EOF", final: false }]]);
   });
 
   it("those that were given up, several in one line", () => {
-    expect(told([GIVEN_UP])).toEqual([
-      ["webhook[1]", { why: "unexpected status code 404: its link: no such hook", final: true }],
+    expect(listFailures([GIVEN_UP])).toEqual([
+      ["webhook[1]", { reason: "unexpected status code 404: its link: no such hook", final: true }],
       [
         "email[0]",
         {
-          why: "establish connection to server: dial tcp 127.0.0.1:1: connect: connection refused",
+          reason: "establish connection to server: dial tcp 127.0.0.1:1: connect: connection refused",
           final: true,
         },
       ],
@@ -36,6 +36,8 @@ describe("of messages that reached nobody Alertmanager's log tells", () => {
   });
 
   it("to whom they were", () => {
-    expect(told([ATTEMPT, GIVEN_UP, NEWER], "test").map(([way]) => way)).toEqual(["slack[0]"]);
+    expect(listFailures([ATTEMPT, GIVEN_UP, NEWER], "test").map(([integration]) => integration)).toEqual([
+      "slack[0]",
+    ]);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { mergeByTime, parseLogLine, type LogLine } from "./log-lines.ts";
+import { mergeLogsByTime, parseLogLine, type LogLine } from "./log-lines.ts";
 
-const at = (ms: number) => new Date(2026, 10, 23, 9, 2, 5, ms).getTime();
+const getTime = (ms: number) => new Date(2026, 10, 23, 9, 2, 5, ms).getTime();
 const parse = (text: string, previous: number | null = null) => parseLogLine("redis-master", text, previous);
 
 describe("a log line", () => {
@@ -18,7 +18,7 @@ describe("a log line", () => {
     ],
     [
       'pid=7 role=RDB/AOF timestamp="23 Nov 2026 09:02:05.123" level=notice message="done"',
-      { role: "child", level: "notice", time: at(123), message: "done" },
+      { role: "child", level: "notice", time: getTime(123), message: "done" },
     ],
     ["7:signal-handler (1700000000) Received SIGTERM", { time: null, role: null, stamped: false }],
   ])("of Redis is read: %s", (text, expected) => {
@@ -26,13 +26,13 @@ describe("a log line", () => {
   });
 
   it("has the local time with its milliseconds", () => {
-    expect(parse("77:M 23 Nov 2026 09:02:05.123 * Ready").time).toBe(at(123));
+    expect(parse("77:M 23 Nov 2026 09:02:05.123 * Ready").time).toBe(getTime(123));
   });
 
   it("of the start script has whole seconds", () => {
     expect(parse("23 Nov 2026 09:02:05 vedette[redis-master]: waits: no majority")).toEqual({
       node: "redis-master",
-      time: at(0),
+      time: getTime(0),
       pid: null,
       role: null,
       level: "notice",
@@ -61,11 +61,11 @@ describe("merging", () => {
   const line = (node: string, time: number | null, message: string): LogLine => ({
     ...parseLogLine(node, message, time),
   });
-  const words = (nodes: LogLine[][]) => mergeByTime(nodes).map(({ message }) => message);
+  const mergeMessages = (nodes: LogLine[][]) => mergeLogsByTime(nodes).map(({ message }) => message);
 
   it("goes by time over all nodes", () => {
     expect(
-      words([
+      mergeMessages([
         [line("a", 1, "1"), line("a", 4, "4")],
         [line("b", 2, "2"), line("b", 3, "3")],
       ]),
@@ -74,7 +74,7 @@ describe("merging", () => {
 
   it("keeps a node's own order where its clock goes back or a time is missing", () => {
     const back = [line("a", 5, "a5"), line("a", 3, "a3"), line("a", null, "a-"), line("a", 7, "a7")];
-    expect(words([back, [line("b", 4, "b4"), line("b", 6, "b6")]])).toEqual([
+    expect(mergeMessages([back, [line("b", 4, "b4"), line("b", 6, "b6")]])).toEqual([
       "b4",
       "a5",
       "a3",

@@ -14,7 +14,7 @@ export interface LogLine {
   stamped: boolean;
 }
 
-type Parsed = Omit<LogLine, "node" | "stamped">;
+type ParsedFields = Omit<LogLine, "node" | "stamped">;
 
 const ROLES = new Map<string, LogLine["role"]>([
   ["M", "master"],
@@ -31,7 +31,7 @@ const LEVELS = new Map<string, LogLine["level"]>([
 ]);
 
 /** As Valkey calls them in logfmt (serverLogRaw). */
-const WORDS = new Map<string, string>([
+const LOGFMT_SYMBOLS = new Map<string, string>([
   ["primary", "M"],
   ["replica", "S"],
   ["sentinel", "X"],
@@ -44,71 +44,71 @@ const WORDS = new Map<string, string>([
 
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-const REDIS =
+const REDIS_LINE =
   /^(\d+):([A-Z]) (\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}|\d{4}-\d\d-\d\dT\S+|\d{13}) ([.\-*#]) (.*)$/;
 /** Valkey's `log-format logfmt`. */
-const LOGFMT = /^pid=(\d+) role=(\S+) timestamp="([^"]+)" level=(\w+) message="(.*)"$/;
-const SCRIPT = /^(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d) vedette\[[^\]]*\]: (.*)$/;
-const STEWARD = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z) (.*)$/;
+const LOGFMT_LINE = /^pid=(\d+) role=(\S+) timestamp="([^"]+)" level=(\w+) message="(.*)"$/;
+const SCRIPT_LINE = /^(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d) vedette\[[^\]]*\]: (.*)$/;
+const SUPERVISOR_LINE = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z) (.*)$/;
 
 /** Reads one line. Never throws: a form that is unknown (a crash report, a child's own words) is all message. */
 export function parseLogLine(node: NodeId, text: string, previousTime: number | null): LogLine {
-  const parsed = ofRedis(text) ?? ofScript(text) ?? ofSteward(text);
+  const parsed = parseRedisLine(text) ?? parseScriptLine(text) ?? parseSupervisorLine(text);
   if (parsed !== null) return { node, ...parsed, stamped: true };
   return { node, time: previousTime, pid: null, role: null, level: null, message: text, stamped: false };
 }
 
 /** `4242:M 23 Nov 2026 09:02:05.123 * Ready to accept connections` */
-function ofRedis(text: string): Parsed | null {
+function parseRedisLine(text: string): ParsedFields | null {
   const [, pid, role = "", stamp = "", level = "", message = ""] =
-    REDIS.exec(text) ?? LOGFMT.exec(text) ?? [];
-  const time = timeOf(stamp);
+    REDIS_LINE.exec(text) ?? LOGFMT_LINE.exec(text) ?? [];
+  const time = parseTimestamp(stamp);
   if (pid === undefined || time === null) return null;
   return {
     time,
     pid: Number(pid),
-    role: ROLES.get(WORDS.get(role) ?? role) ?? null,
-    level: LEVELS.get(WORDS.get(level) ?? level) ?? null,
+    role: ROLES.get(LOGFMT_SYMBOLS.get(role) ?? role) ?? null,
+    level: LEVELS.get(LOGFMT_SYMBOLS.get(level) ?? level) ?? null,
     message,
   };
 }
 
 /** By Valkey's `log-timestamp-format`: `legacy`, which is Redis', `iso8601` or `milliseconds`. */
-function timeOf(stamp: string): number | null {
+function parseTimestamp(stamp: string): number | null {
   if (/^\d+$/.test(stamp)) return Number(stamp);
   const absolute = stamp.includes("T") ? Date.parse(stamp) : NaN;
-  return Number.isNaN(absolute) ? localTime(stamp) : absolute;
+  return Number.isNaN(absolute) ? parseLocalTime(stamp) : absolute;
 }
 
 /** `23 Nov 2026 09:02:05 vedette[redis-slave-1]: waits: …`, from the start script. */
-function ofScript(text: string): Parsed | null {
-  const [, stamp, message = ""] = SCRIPT.exec(text) ?? [];
-  const time = localTime(stamp ?? "");
+function parseScriptLine(text: string): ParsedFields | null {
+  const [, stamp, message = ""] = SCRIPT_LINE.exec(text) ?? [];
+  const time = parseLocalTime(stamp ?? "");
   return time === null ? null : { time, pid: null, role: null, level: "notice", message };
 }
 
 /** `2026-11-23T09:02:05.123Z steward started` */
-function ofSteward(text: string): Parsed | null {
-  const [, stamp, message = ""] = STEWARD.exec(text) ?? [];
+function parseSupervisorLine(text: string): ParsedFields | null {
+  const [, stamp, message = ""] = SUPERVISOR_LINE.exec(text) ?? [];
   return stamp === undefined
     ? null
     : { time: Date.parse(stamp), pid: null, role: null, level: "notice", message };
 }
 
 /** Redis writes the local time of the machine, which is ours. */
-function localTime(stamp: string): number | null {
+function parseLocalTime(stamp: string): number | null {
   const [day, name, year, clock = ""] = stamp.split(" ");
   const month = MONTHS.indexOf(name ?? "");
   const [hours, minutes, seconds] = clock.split(":");
   if (month < 0 || seconds === undefined) return null;
-  const [whole, ms = "0"] = seconds.split(".");
+  const [wholeSeconds, ms = "0"] = seconds.split(".");
   return new Date(
     Number(year),
     month,
     Number(day),
     Number(hours),
     Number(minutes),
-    Number(whole),
+    Number(wholeSeconds),
     Number(ms),
   ).getTime();
 }
@@ -117,7 +117,7 @@ function localTime(stamp: string): number | null {
  * Merges the nodes' lines by time. Each node's lines keep their own order, also where its clock was set back or
  * a line has no milliseconds.
  */
-export function mergeByTime(nodes: readonly (readonly LogLine[])[]): LogLine[] {
+export function mergeLogsByTime(nodes: readonly (readonly LogLine[])[]): LogLine[] {
   return nodes
     .flatMap((lines) => {
       let latest = -Infinity;

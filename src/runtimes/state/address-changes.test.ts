@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../topology/load.ts";
-import { allNodes, isBridged } from "../../topology/model.ts";
+import { listAllNodes, usesBridgeNetwork } from "../../topology/model.ts";
 import { explainProxyBindChange, listRestartOnlyChanges } from "./address-changes.ts";
 import type { StateMarker } from "./state-dir.ts";
 
@@ -14,9 +14,9 @@ function buildMarker(yaml: string): StateMarker {
     name: topology.name,
     topology: "vedette.yaml",
     runtime: topology.runtime,
-    nodes: allNodes(topology),
+    nodes: listAllNodes(topology),
     proxyBind: topology.proxy?.bind ?? [],
-    ...(isBridged(topology) && { subnet: topology.docker.subnet }),
+    ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
   };
 }
 

@@ -1,5 +1,5 @@
-import { allNodes, isBridged, type Topology } from "../../topology/model.ts";
-import { bindAddress, isLoopback } from "../../topology/names.ts";
+import { listAllNodes, usesBridgeNetwork, type Topology } from "../../topology/model.ts";
+import { parseBindEntry, isLoopback } from "../../topology/names.ts";
 import type { StateMarker } from "./state-dir.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { StateMarker } from "./state-dir.ts";
  * @param marker records the addresses with which the cluster was started
  */
 export function listRestartOnlyChanges(topology: Topology, marker: StateMarker | null): string[] {
-  const changes = allNodes(topology).flatMap(({ id, bind, host, port }) => {
+  const changes = listAllNodes(topology).flatMap(({ id, bind, host, port }) => {
     const before = marker?.nodes.find((node) => node.id === id);
     if (before === undefined) return [];
     if (before.bind !== undefined && before.bind.join() !== bind.join())
@@ -18,7 +18,7 @@ export function listRestartOnlyChanges(topology: Topology, marker: StateMarker |
     const hasMoved = before.host !== host || (topology.runtime === "docker" && before.port !== port);
     return hasMoved ? [`${id} ${before.host}:${before.port} → ${host}:${port}`] : [];
   });
-  const subnet = isBridged(topology) ? topology.docker.subnet : "the host network";
+  const subnet = usesBridgeNetwork(topology) ? topology.docker.subnet : "the host network";
   if (marker?.subnet === undefined || marker.subnet === subnet) return changes;
   return [...changes, `docker.subnet ${marker.subnet} → ${subnet}`];
 }
@@ -32,7 +32,7 @@ export function listRestartOnlyChanges(topology: Topology, marker: StateMarker |
 export function explainProxyBindChange({ proxy }: Topology, marker: StateMarker | null): string | null {
   if (marker?.proxyBind === undefined) return null;
   const [before, after] = [marker.proxyBind, proxy?.bind ?? []].map(
-    (bind) => bind.filter((address) => !isLoopback(bindAddress(address))).join(" ") || "none",
+    (bind) => bind.filter((address) => !isLoopback(parseBindEntry(address))).join(" ") || "none",
   );
   if (before === after) return null;
   return `the network addresses in proxy.bind change as well (${before} → ${after}), which needs a separate vedette up`;

@@ -2,20 +2,20 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { lookUp } from "./binaries.ts";
+import { findOnPath } from "./binaries.ts";
 
 test("Valkey's programs are found by their own names, after Redis' of the same directory and before those of later ones", () => {
   const [first, second] = ["a", "b"].map((name) => mkdtempSync(join(tmpdir(), `vedette-${name}-`)));
   onTestFinished(() => [first, second].forEach((dir) => rmSync(dir ?? "", { recursive: true })));
-  const program = (dir = "", name = "") => {
+  const createBinary = (dir = "", name = "") => {
     writeFileSync(join(dir, name), "", { mode: 0o755 });
     return join(dir, name);
   };
   const env = { PATH: [first, second].join(delimiter) };
-  expect(lookUp("redis-server", env)).toBeNull();
-  program(second, "redis-server");
-  const valkey = program(first, "valkey-server");
-  expect(lookUp("redis-server", env)).toBe(valkey);
-  const redis = program(first, "redis-server");
-  expect(lookUp("redis-server", env)).toBe(redis);
+  expect(findOnPath("redis-server", env)).toBeNull();
+  createBinary(second, "redis-server");
+  const valkey = createBinary(first, "valkey-server");
+  expect(findOnPath("redis-server", env)).toBe(valkey);
+  const redis = createBinary(first, "redis-server");
+  expect(findOnPath("redis-server", env)).toBe(redis);
 });

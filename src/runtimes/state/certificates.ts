@@ -1,41 +1,48 @@
 import { join } from "node:path";
-import { authorityIn } from "../../certificates/chain.ts";
+import { findTrustAnchor } from "../../certificates/chain.ts";
 import {
-  certificateFacts,
-  isDue,
-  lacking,
-  isServers,
-  whyUnfit,
-  type CertificateFacts,
-  type Pem,
+  parseCertificateInfo,
+  isRenewalDue,
+  findUncoveredHosts,
+  canActAsServer,
+  findKeyPairProblem,
+  type CertificateInfo,
+  type PemKeyPair,
 } from "../../certificates/pem.ts";
-import type { CertificateSeen } from "../runtime.ts";
-import { explain, VedetteError } from "../../errors.ts";
-import { CONSOLE, isPrivate } from "../../topology/console.ts";
-import { PROXY } from "../../topology/proxy.ts";
-import { certificateNames, consoleNames, proxyNames } from "../../topology/certificate-names.ts";
-import { allNodes, type Topology } from "../../topology/model.ts";
-import { tlsFilesOf, type TlsFiles, type TlsSettings } from "../../topology/security.ts";
-import { ownAddresses } from "../own-addresses.ts";
-import { makeDir, readText, replaceFile } from "./files.ts";
-import { assertOwn } from "./own-certificates.ts";
+import type { CertificateStatus } from "../runtime.ts";
+import { describeError, VedetteError } from "../../errors.ts";
+import { CONSOLE_ID, isConsoleOnLoopback } from "../../topology/console.ts";
+import { PROXY_ID } from "../../topology/proxy.ts";
+import {
+  listNodeCertificateNames,
+  listConsoleCertificateNames,
+  listProxyCertificateNames,
+} from "../../topology/certificate-names.ts";
+import { listAllNodes, type Topology } from "../../topology/model.ts";
+import { getTlsFiles, type TlsFiles, type TlsSettings } from "../../topology/security.ts";
+import { listHostAddresses } from "../own-addresses.ts";
+import { createPrivateDir, readText, replaceFile } from "./files.ts";
+import { assertUserCertificatesValid } from "./own-certificates.ts";
 import { DAY_MS } from "../../topology/units.ts";
 
-const AUTHORITY_DAYS = 3650;
-const CERTIFICATE_DAYS = 365;
+const CA_VALIDITY_DAYS = 3650;
+const CERTIFICATE_VALIDITY_DAYS = 365;
 
 /** The authority's, the client's and those of all nodes; null for a cluster without TLS. */
-export function readCertificates(topology: Topology): CertificateSeen[] | null {
+export function readCertificates(topology: Topology): CertificateStatus[] | null {
   const { tls } = topology.security;
   if (tls === null) return null;
-  const files = owners(topology).map(({ who }) => ({ who, file: tlsFilesOf(tls, who).cert }));
-  const all = [{ who: "authority", file: tlsFilesOf(tls, "client").ca }, ...files];
-  const once = all.filter(({ file }, at) => all.findIndex((each) => each.file === file) === at);
-  return once.flatMap(({ who, file }) => {
+  const files = listCertificateOwners(topology).map(({ owner }) => ({
+    who: owner,
+    file: getTlsFiles(tls, owner).cert,
+  }));
+  const all = [{ who: "authority", file: getTlsFiles(tls, "client").ca }, ...files];
+  const unique = all.filter(({ file }, index) => all.findIndex((each) => each.file === file) === index);
+  return unique.flatMap(({ who, file }) => {
     const text = readText(file);
     if (text === null) return [];
     const cert = who === "authority" && tls.own !== null ? readText(tls.own.cert) : null;
-    return [{ who, file, ...factsOf(file, text, cert) }];
+    return [{ who, file, ...parseCertificateFile(file, text, cert) }];
   });
 }
 
@@ -45,86 +52,111 @@ export function readCertificates(topology: Topology): CertificateSeen[] | null {
  * @param note told what is wrong with those, and keeps nobody from starting
  * @returns whose certificates are new
  */
-export async function makeCertificates(
+export async function ensureCertificates(
   topology: Topology,
   now: number,
-  { renew = false, note = () => {} }: { renew?: boolean; note?: (line: string) => void } = {},
+  { renew = false, onWarning = () => {} }: { renew?: boolean; onWarning?: (line: string) => void } = {},
 ): Promise<string[]> {
   const { tls } = topology.security;
   if (tls === null) return [];
   if (tls.own !== null) {
-    await assertOwn(topology, now, note);
+    await assertUserCertificatesValid(topology, now, onWarning);
     return [];
   }
-  const wanted = owners(topology).filter(({ who, hosts }) => renew || !isFit(tls, who, hosts, now));
-  if (wanted.length === 0) return [];
-  makeDir(tls.dir);
-  const { issue } = await import("../../certificates/authority.ts");
-  const authority = await authorityOf(topology, tls, now);
-  for (const { who, hosts } of wanted) {
-    const span = { from: now, until: now + CERTIFICATE_DAYS * DAY_MS };
-    const files = tlsFilesOf(tls, who);
-    writePair(files, await issue(authority, { name: `${topology.name} ${who}`, hosts, ...span }));
+  const toIssue = listCertificateOwners(topology).filter(
+    ({ owner, hosts }) => renew || !isCertificateUsable(tls, owner, hosts, now),
+  );
+  if (toIssue.length === 0) return [];
+  createPrivateDir(tls.dir);
+  const { issueCertificate } = await import("../../certificates/authority.ts");
+  const ca = await loadOrCreateCa(topology, tls, now);
+  for (const { owner, hosts } of toIssue) {
+    const validity = { notBefore: now, notAfter: now + CERTIFICATE_VALIDITY_DAYS * DAY_MS };
+    const files = getTlsFiles(tls, owner);
+    writeKeyPair(
+      files,
+      await issueCertificate(ca, { name: `${topology.name} ${owner}`, hosts, ...validity }),
+    );
   }
-  return wanted.map(({ who }) => who);
+  return toIssue.map(({ owner }) => owner);
 }
 
-async function authorityOf({ name }: Topology, tls: TlsSettings, now: number): Promise<Pem> {
-  const files = { cert: tlsFilesOf(tls, "client").ca, key: join(tls.dir, "ca.key") };
+async function loadOrCreateCa({ name }: Topology, tls: TlsSettings, now: number): Promise<PemKeyPair> {
+  const files = { cert: getTlsFiles(tls, "client").ca, key: join(tls.dir, "ca.key") };
   const [cert, key] = [readText(files.cert), readText(files.key)];
   if (cert !== null && key !== null) return { cert, key };
   if (cert !== null)
     throw new VedetteError(`making certificates of ${name}: the authority's key ${files.key} is not here`, {
       next: "bring it back from where it is kept; or vedette down, move its directory away, then vedette up: everybody then needs the new ca.crt",
     });
-  if (key !== null || readText(tlsFilesOf(tls, "client").cert) !== null)
+  if (key !== null || readText(getTlsFiles(tls, "client").cert) !== null)
     throw new VedetteError(`making certificates of ${name}: ${files.cert} is not here, which clients trust`, {
       next: `put it back (every client has a copy); or move ${tls.dir} away, then vedette restart --all-at-once: everybody needs the new ca.crt then`,
     });
-  const { makeAuthority } = await import("../../certificates/authority.ts");
-  const made = await makeAuthority({ name: `${name} CA`, from: now, until: now + AUTHORITY_DAYS * DAY_MS });
-  writePair(files, made);
-  return made;
+  const { createCertificateAuthority } = await import("../../certificates/authority.ts");
+  const created = await createCertificateAuthority({
+    name: `${name} CA`,
+    notBefore: now,
+    notAfter: now + CA_VALIDITY_DAYS * DAY_MS,
+  });
+  writeKeyPair(files, created);
+  return created;
 }
 
 /** The key first: a certificate without its key would be taken for one that is ready. */
-function writePair(files: Pick<TlsFiles, "cert" | "key">, { cert, key }: Pem): void {
+function writeKeyPair(files: Pick<TlsFiles, "cert" | "key">, { cert, key }: PemKeyPair): void {
   replaceFile(files.key, key);
   replaceFile(files.cert, cert);
 }
 
-function isFit(tls: TlsSettings, who: string, hosts: readonly string[], now: number): boolean {
-  const files = tlsFilesOf(tls, who);
+function isCertificateUsable(
+  tls: TlsSettings,
+  owner: string,
+  hosts: readonly string[],
+  now: number,
+): boolean {
+  const files = getTlsFiles(tls, owner);
   const [ca, cert, key] = [readText(files.ca), readText(files.cert), readText(files.key)];
   if (ca === null || cert === null || key === null) return false;
   try {
-    const client = hosts.length === 0;
-    if (client && isServers(cert)) return false; // as they were made once
-    const facts = certificateFacts(cert);
-    if (isDue(facts.until, now) || lacking(facts, hosts).length > 0) return false;
-    return whyUnfit(ca, { cert, key }, now, client) === null;
+    const isClient = hosts.length === 0;
+    if (isClient && canActAsServer(cert)) return false; // as they were made once
+    const facts = parseCertificateInfo(cert);
+    if (isRenewalDue(facts.notAfter, now) || findUncoveredHosts(facts, hosts).length > 0) return false;
+    return findKeyPairProblem(ca, { cert, key }, now, isClient) === null;
   } catch {
     return false; // not a certificate: half a file, or another one's
   }
 }
 
 /** A client's certificate names nobody: whoever has its key may come from anywhere. */
-function owners(topology: Topology): { who: string; hosts: string[] }[] {
-  const nodes = allNodes(topology).map((node) => ({ who: node.id, hosts: certificateNames(topology, node) }));
-  const proxy = topology.proxy === null ? [] : [{ who: PROXY, hosts: proxyNames(topology, topology.proxy) }];
-  const page =
-    topology.console === null || isPrivate(topology.console)
+function listCertificateOwners(topology: Topology): { owner: string; hosts: string[] }[] {
+  const nodes = listAllNodes(topology).map((node) => ({
+    owner: node.id,
+    hosts: listNodeCertificateNames(topology, node),
+  }));
+  const proxy =
+    topology.proxy === null
       ? []
-      : [{ who: CONSOLE, hosts: consoleNames(topology, topology.console, ownAddresses()) }];
-  return [...nodes, ...proxy, ...page, { who: "client", hosts: [] }];
+      : [{ owner: PROXY_ID, hosts: listProxyCertificateNames(topology, topology.proxy) }];
+  const webConsole =
+    topology.console === null || isConsoleOnLoopback(topology.console)
+      ? []
+      : [
+          {
+            owner: CONSOLE_ID,
+            hosts: listConsoleCertificateNames(topology, topology.console, listHostAddresses()),
+          },
+        ];
+  return [...nodes, ...proxy, ...webConsole, { owner: "client", hosts: [] }];
 }
 
 /** @param signed of several authorities in a file the one is meant that this certificate rests on */
-function factsOf(file: string, text: string, signed: string | null): CertificateFacts {
+function parseCertificateFile(file: string, text: string, issuedCert: string | null): CertificateInfo {
   try {
-    return certificateFacts(signed === null ? text : authorityIn(text, signed));
+    return parseCertificateInfo(issuedCert === null ? text : findTrustAnchor(text, issuedCert));
   } catch (cause) {
-    throw new VedetteError(`reading the certificate ${file}: ${explain(cause)}`, {
+    throw new VedetteError(`reading the certificate ${file}: ${describeError(cause)}`, {
       next: "it must be a PEM file; `vedette certs renew` makes those of Vedette anew",
     });
   }

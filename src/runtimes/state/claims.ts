@@ -1,11 +1,17 @@
 import { existsSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
-import { systemClock, until } from "../../clock.ts";
+import { systemClock, pollUntil } from "../../clock.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
-import { createExclusive, explained, makeDir, readJson, replaceJson } from "./files.ts";
-import { isAlive, ownIdentity, type ProcessIdentity } from "./identity.ts";
-import { namesIn } from "../file-reads.ts";
+import {
+  createFileExclusively,
+  withFileErrorAdvice,
+  createPrivateDir,
+  readJson,
+  replaceJson,
+} from "./files.ts";
+import { isProcessAlive, getOwnProcessIdentity, type ProcessIdentity } from "./identity.ts";
+import { tryReadDir } from "../file-reads.ts";
 
 /**
  * Exclusive claims: one steward per cluster, one operation at a time.
@@ -14,7 +20,7 @@ import { namesIn } from "../file-reads.ts";
  * token and only grows. A claim ends when its holder says so or is no longer alive (pid, start time and boot
  * compared), so a `kill -9` frees it at once. See docs/decisions/one-claim-mechanism.md for what was rejected.
  */
-export interface ClaimRecord extends ProcessIdentity {
+export interface LockRecord extends ProcessIdentity {
   token: number;
   name: string;
   /** Of an operation. */
@@ -26,109 +32,114 @@ export interface ClaimRecord extends ProcessIdentity {
   waits?: boolean;
 }
 
-export interface Claim {
+export interface FileLock {
   token: number;
   /** Notes whether its holder only waits. */
-  note(waits: boolean): void;
+  setWaiting(waits: boolean): void;
   release(): void;
 }
 
 /** The claim in force, or null when nobody holds one. */
-export function currentClaim(dir: string): ClaimRecord | null {
-  const last = lastClaim(dir);
-  return last !== null && holds(last) ? last : null;
+export function getLockHolder(dir: string): LockRecord | null {
+  const last = readLatestLock(dir);
+  return last !== null && isHeld(last) ? last : null;
 }
 
 /** Claims `dir` for this process, or returns the record of the holder. */
-export function claim(dir: string, name: string, now: number, kind?: OperationKind): Claim | ClaimRecord {
-  makeDir(dir);
+export function tryAcquireLock(
+  dir: string,
+  name: string,
+  now: number,
+  kind?: OperationKind,
+): FileLock | LockRecord {
+  createPrivateDir(dir);
   for (;;) {
-    const last = lastClaim(dir);
-    if (last !== null && holds(last)) return last;
+    const last = readLatestLock(dir);
+    if (last !== null && isHeld(last)) return last;
     const token = (last?.token ?? 0) + 1;
-    const record: ClaimRecord = {
+    const record: LockRecord = {
       token,
       name,
       ...(kind && { kind }),
-      ...ownIdentity(),
+      ...getOwnProcessIdentity(),
       since: now,
       released: false,
     };
-    if (!createExclusive(fileOf(dir, token), JSON.stringify(record))) continue;
-    forgetBefore(dir, token);
+    if (!createFileExclusively(getLockFile(dir, token), JSON.stringify(record))) continue;
+    deleteOlderLocks(dir, token);
     return {
       token,
-      note: (waits) => rewrite(dir, { ...record, waits }),
-      release: () => endClaim(dir, record),
+      setWaiting: (waits) => updateLockFile(dir, { ...record, waits }),
+      release: () => releaseLock(dir, record),
     };
   }
 }
 
 /** As `claim`, for what is held for a moment: waits its turn. Null when that has not come within `deadlineMs`. */
-export function claimInTurn(
+export function acquireLock(
   dir: string,
   name: string,
-  deadlineMs: number,
+  timeoutMs: number,
   clock = systemClock,
-): Promise<Claim | null> {
-  const take = async () => {
-    const held = claim(dir, name, clock.now());
-    return isClaim(held) && held;
+): Promise<FileLock | null> {
+  const tryAcquire = async () => {
+    const result = tryAcquireLock(dir, name, clock.now());
+    return isLockAcquired(result) && result;
   };
-  return until(take, { deadlineMs, everyMs: 10, clock });
+  return pollUntil(tryAcquire, { timeoutMs, intervalMs: 10, clock });
 }
 
 /** For its holder, and where that has nothing to do with this directory. */
-export function endClaim(dir: string, record: ClaimRecord): void {
+export function releaseLock(dir: string, record: LockRecord): void {
   try {
-    rewrite(dir, { ...record, released: true });
+    updateLockFile(dir, { ...record, released: true });
   } catch {
     // A steward would hold it for as long as it lives. An empty file takes no room on a full disk, and counts as released (`lastClaim`).
-    explained(`releasing ${record.name}`, () => truncateSync(fileOf(dir, record.token)));
+    withFileErrorAdvice(`releasing ${record.name}`, () => truncateSync(getLockFile(dir, record.token)));
   }
 }
 
-export function isClaim(result: Claim | ClaimRecord): result is Claim {
+export function isLockAcquired(result: FileLock | LockRecord): result is FileLock {
   return "release" in result;
 }
 
 /** A claim whose file is gone (`clean` deletes the whole state) leaves nothing to release, and nothing behind. */
-function rewrite(dir: string, record: ClaimRecord): void {
-  if (existsSync(fileOf(dir, record.token))) replaceJson(fileOf(dir, record.token), record);
+function updateLockFile(dir: string, record: LockRecord): void {
+  if (existsSync(getLockFile(dir, record.token))) replaceJson(getLockFile(dir, record.token), record);
 }
 
-function holds(record: ClaimRecord): boolean {
-  return !record.released && isAlive(record);
+function isHeld(record: LockRecord): boolean {
+  return !record.released && isProcessAlive(record);
 }
 
-function lastClaim(dir: string): ClaimRecord | null {
-  const tokens = tokensIn(dir);
+function readLatestLock(dir: string): LockRecord | null {
+  const tokens = listTokens(dir);
   const last = tokens.at(-1);
   if (last === undefined) return null;
-  const record = readJson(fileOf(dir, last));
+  const record = readJson(getLockFile(dir, last));
   // A damaged claim (a disk that was full) frees the cluster but still counts: tokens never go back.
-  return isRecord(record)
+  return isLockRecord(record)
     ? record
     : { token: last, name: "", pid: 0, start: "", boot: "", since: 0, released: true };
 }
 
-function tokensIn(dir: string): number[] {
-  return namesIn(dir)
+function listTokens(dir: string): number[] {
+  return tryReadDir(dir)
     .filter((name) => /^\d+\.json$/.test(name))
     .map((name) => Number.parseInt(name, 10))
     .sort((a, b) => a - b);
 }
 
-function forgetBefore(dir: string, token: number): void {
-  for (const old of tokensIn(dir)) if (old < token) rmSync(fileOf(dir, old), { force: true });
+function deleteOlderLocks(dir: string, token: number): void {
+  for (const old of listTokens(dir)) if (old < token) rmSync(getLockFile(dir, old), { force: true });
 }
 
-function fileOf(dir: string, token: number): string {
+function getLockFile(dir: string, token: number): string {
   return join(dir, `${String(token).padStart(8, "0")}.json`);
 }
 
 /** No more than tells whether it holds: another version of Vedette may have made it. */
-const Held = z.object({
+const minimalLockSchema = z.object({
   token: z.number(),
   pid: z.number(),
   start: z.string(),
@@ -136,6 +147,6 @@ const Held = z.object({
   released: z.boolean(),
 });
 
-function isRecord(value: unknown): value is ClaimRecord {
-  return Held.safeParse(value).success;
+function isLockRecord(value: unknown): value is LockRecord {
+  return minimalLockSchema.safeParse(value).success;
 }

@@ -5,13 +5,13 @@ import { VedetteError } from "../../errors.ts";
 import type { NodeId } from "../../topology/model.ts";
 import type { GrafanaSettings } from "../../topology/monitoring.ts";
 import { replaceFile } from "./files.ts";
-import { textOrNull } from "../file-reads.ts";
-import type { Through } from "../../render/alertmanager.ts";
+import { tryReadText } from "../file-reads.ts";
+import type { HttpProxyResolver } from "../../render/alertmanager.ts";
 import { isLoopback } from "../../topology/names.ts";
-import { proxyFor } from "../proxy-for.ts";
+import { getProxyForUrl } from "../proxy-for.ts";
 
 /** Alertmanager starts without them, and fails at the first alert. */
-export function assertReadable(id: NodeId, files: readonly string[]): void {
+export function assertServiceFilesReadable(id: NodeId, files: readonly string[]): void {
   for (const file of files) {
     try {
       accessSync(file, constants.R_OK);
@@ -25,51 +25,53 @@ export function assertReadable(id: NodeId, files: readonly string[]): void {
 }
 
 /** The secret in such a file; "" where it cannot be read, which `assertReadable` tells of. */
-export function secretIn(file: string): string {
-  return textOrNull(file)?.trim() ?? "";
+export function readSecretOrEmpty(file: string): string {
+  return tryReadText(file)?.trim() ?? "";
 }
 
 /** The administrator's password: the topology's own file, else one that is made once and kept. */
-export function grafanaPassword({ passwordFile }: GrafanaSettings, stateDir: string): string {
-  return passwordFile === null ? keptPassword(grafanaPasswordFile(stateDir)) : readSecret(passwordFile);
+export function getGrafanaPassword({ passwordFile }: GrafanaSettings, stateDir: string): string {
+  return passwordFile === null
+    ? readOrGeneratePassword(getGrafanaPasswordFile(stateDir))
+    : readGrafanaPassword(passwordFile);
 }
 
 /** With which people and Prometheus come to Alertmanager: made once and kept. */
-export function alertmanagerPassword(stateDir: string): string {
-  return keptPassword(alertmanagerPasswordFile(stateDir));
+export function getAlertmanagerPassword(stateDir: string): string {
+  return readOrGeneratePassword(getAlertmanagerPasswordFile(stateDir));
 }
 
-export function alertmanagerPasswordFile(stateDir: string): string {
+export function getAlertmanagerPasswordFile(stateDir: string): string {
   return join(stateDir, "alertmanager", "password");
 }
 
 /** With which people give orders at the console: made once and kept, until there is to be a new one. */
-export function consolePassword(stateDir: string): string {
-  return keptPassword(consolePasswordFile(stateDir));
+export function getConsolePassword(stateDir: string): string {
+  return readOrGeneratePassword(getConsolePasswordFile(stateDir));
 }
 
-export function renewConsolePassword(stateDir: string): void {
-  rmSync(consolePasswordFile(stateDir), { force: true });
+export function resetConsolePassword(stateDir: string): void {
+  rmSync(getConsolePasswordFile(stateDir), { force: true });
 }
 
-function consolePasswordFile(stateDir: string): string {
+function getConsolePasswordFile(stateDir: string): string {
   return join(stateDir, "console", "password");
 }
 
-function keptPassword(file: string): string {
-  const known = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
-  if (known !== "") return known;
-  const made = randomBytes(18).toString("base64url");
-  replaceFile(file, `${made}\n`);
-  return made;
+function readOrGeneratePassword(file: string): string {
+  const stored = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
+  if (stored !== "") return stored;
+  const generated = randomBytes(18).toString("base64url");
+  replaceFile(file, `${generated}\n`);
+  return generated;
 }
 
 /** Where the generated password is, for people. */
-export function grafanaPasswordFile(stateDir: string): string {
+export function getGrafanaPasswordFile(stateDir: string): string {
   return join(stateDir, "grafana", "admin-password");
 }
 
-function readSecret(file: string): string {
+function readGrafanaPassword(file: string): string {
   try {
     return readFileSync(file, "utf8").trim();
   } catch (cause) {
@@ -86,10 +88,10 @@ function readSecret(file: string): string {
  *
  * @param inside it runs in a container, where a proxy that listens on this machine alone is out of reach
  */
-export function throughProxy(inside: boolean): Through {
-  return (to) => {
-    const proxy = proxyFor("link" in to ? to.link : secretIn(to.file), process.env);
-    if (proxy === null || (inside && isLoopback(new URL(proxy).hostname))) return {};
+export function createHttpProxyResolver(inContainer: boolean): HttpProxyResolver {
+  return (target) => {
+    const proxy = getProxyForUrl("url" in target ? target.url : readSecretOrEmpty(target.file), process.env);
+    if (proxy === null || (inContainer && isLoopback(new URL(proxy).hostname))) return {};
     return { http_config: { proxy_url: proxy } };
   };
 }

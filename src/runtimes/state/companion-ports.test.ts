@@ -1,49 +1,60 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { afterEach, expect, it } from "vitest";
-import { companions, type Companion } from "../../topology/companions.ts";
+import { listAuxServices, type AuxService } from "../../topology/companions.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { CompanionPorts } from "./companion-ports.ts";
+import { AuxServicePortChecker } from "./companion-ports.ts";
 
 const servers: Server[] = [];
 afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
-async function listening(): Promise<{ server: Server; port: number }> {
+async function startListener(): Promise<{ server: Server; port: number }> {
   const server = createServer().listen({ host: "127.0.0.1", port: 0 });
   servers.push(server);
   await once(server, "listening");
   return { server, port: (server.address() as AddressInfo).port };
 }
 
-const topologyOf = (text: string) => parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
-const exporter = (id: string, port: number): Companion => ({ id, kind: "exporter", port, of: null });
+const parseYaml = (text: string) => parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
+const createExporter = (id: string, port: number): AuxService => ({
+  id,
+  kind: "exporter",
+  port,
+  target: null,
+});
 
 it("names whoever has the port of a companion, looks again only after a while, and at once for another question", async () => {
-  const [taken, free] = [await listening(), await listening()];
+  const [taken, free] = [await startListener(), await startListener()];
   free.server.close();
-  const ports = new CompanionPorts(topologyOf(""), "/nowhere");
-  const [one, other] = [exporter("a", taken.port), exporter("b", free.port)];
-  const found = await ports.blocked([one, other], 0);
+  const ports = new AuxServicePortChecker(parseYaml(""), "/nowhere");
+  const [one, other] = [createExporter("a", taken.port), createExporter("b", free.port)];
+  const found = await ports.findConflicts([one, other], 0);
   expect([...found.keys()]).toEqual(["a"]);
   expect(found.get("a")).toContain(`port ${taken.port} is taken by`);
   expect(found.get("a")).toContain(`(pid ${process.pid})`);
   taken.server.close();
   await once(taken.server, "close");
-  expect(await ports.blocked([one, other], 5_000)).toBe(found);
-  expect([...(await ports.blocked([one], 5_000))]).toEqual([]);
-  expect([...(await ports.blocked([one, other], 20_000))]).toEqual([]);
+  expect(await ports.findConflicts([one, other], 5_000)).toBe(found);
+  expect([...(await ports.findConflicts([one], 5_000))]).toEqual([]);
+  expect([...(await ports.findConflicts([one, other], 20_000))]).toEqual([]);
 });
 
 it("knows every port of a proxy", async () => {
-  const [write, read] = [await listening(), await listening()];
+  const [write, read] = [await startListener(), await startListener()];
   write.server.close();
-  const topology = topologyOf(`proxy: { writePort: ${write.port}, readPort: ${read.port} }`);
-  const found = await new CompanionPorts(topology, "/nowhere").blocked(companions(topology), 0);
+  const topology = parseYaml(`proxy: { writePort: ${write.port}, readPort: ${read.port} }`);
+  const found = await new AuxServicePortChecker(topology, "/nowhere").findConflicts(
+    listAuxServices(topology),
+    0,
+  );
   expect(found.get("redis-proxy")).toContain(`port ${read.port} is taken by`);
 });
 
 it("knows an address that this machine lacks, where a connection would wait for minutes", async () => {
-  const topology = topologyOf("security: { auth: password }\nproxy: { bind: 192.0.2.1 }");
-  const found = await new CompanionPorts(topology, "/nowhere").blocked(companions(topology), 0);
+  const topology = parseYaml("security: { auth: password }\nproxy: { bind: 192.0.2.1 }");
+  const found = await new AuxServicePortChecker(topology, "/nowhere").findConflicts(
+    listAuxServices(topology),
+    0,
+  );
   expect(found.get("redis-proxy")).toBe("this machine has no address 192.0.2.1");
 });

@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../secrets.ts";
-import { seedCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import type { Topology } from "../../topology/model.ts";
 import { LocalRuntime } from "../local/local-runtime.ts";
 
 const SENTINEL = "redis-sentinel-1";
 const NODE = "redis-slave-1";
-const FIRST = { master: { host: "127.0.0.1", port: 6379 }, epoch: 0 };
+const INITIAL_MASTER = { master: { host: "127.0.0.1", port: 6379 }, epoch: 0 };
 
 let dir: string;
 let topology: Topology;
@@ -22,7 +22,7 @@ beforeEach(() => {
   mkdirSync(programs, { recursive: true });
   writeFileSync(join(programs, "redis-cli"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
   writeFileSync(join(programs, "redis-server"), "#!/bin/sh\nexec sleep 60\n", { mode: 0o755 });
-  topology = { ...seedCluster().topology, stateDir: join(dir, "state"), programs };
+  topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state"), programs };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
   runtime = new LocalRuntime(topology, NO_SECRETS);
 });
@@ -34,27 +34,27 @@ afterEach(async () => {
 
 describe("notes for whoever comes next", () => {
   it("are merged, not replaced", async () => {
-    await runtime.want({ [NODE]: true });
-    await runtime.want({ [SENTINEL]: true });
-    await runtime.want({ [NODE]: false });
-    const wanted = Object.fromEntries((await runtime.inspect()).map((each) => [each.node, each.wanted]));
-    expect(wanted).toMatchObject({ [NODE]: false, [SENTINEL]: true, "redis-master": false });
+    await runtime.setDesiredState({ [NODE]: true });
+    await runtime.setDesiredState({ [SENTINEL]: true });
+    await runtime.setDesiredState({ [NODE]: false });
+    const desired = Object.fromEntries((await runtime.inspect()).map((each) => [each.node, each.wanted]));
+    expect(desired).toMatchObject({ [NODE]: false, [SENTINEL]: true, "redis-master": false });
   });
 });
 
 describe("the state directory", () => {
   it("is taken to other addresses while nothing runs, and by nobody while a node does", async () => {
-    await runtime.claimState();
-    for (const id of ["redis-master", NODE, SENTINEL]) await runtime.prepare(id, FIRST);
+    await runtime.bindStateDir();
+    for (const id of ["redis-master", NODE, SENTINEL]) await runtime.prepare(id, INITIAL_MASTER);
     topology.redis.nodes[0].port = 7000;
     const moved = new LocalRuntime(topology, NO_SECRETS);
     await moved.start(SENTINEL);
-    await expect(moved.lease("up", "change")).rejects.toThrow(/redis-master \d+ → 7000/);
+    await expect(moved.acquireLease("up", "change")).rejects.toThrow(/redis-master \d+ → 7000/);
     await moved.stop(SENTINEL, "kill", 5_000);
-    const follows = async () => (await moved.records()).redis[1]?.follows;
-    expect(await follows()).toEqual({ host: "127.0.0.1", port: 7000 });
-    await moved.claimState();
-    expect(await moved.addressDrift()).toBeNull();
-    expect(await follows()).toEqual({ host: "127.0.0.1", port: 7000 });
+    const getRecordedMaster = async () => (await moved.readRecords()).redis[1]?.follows;
+    expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });
+    await moved.bindStateDir();
+    expect(await moved.describeAddressDrift()).toBeNull();
+    expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });
   });
 });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../clock.ts";
-import type { NodeProcess, OperationKind, StewardSeen } from "../../cluster/snapshot.ts";
+import type { NodeProcess, OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../errors.ts";
 import {
   findNode,
@@ -9,43 +9,51 @@ import {
   type RedisNode,
   type Topology,
 } from "../../topology/model.ts";
-import { HALF_WAY, NOT_LIVE, wayOut } from "../../topology/apply-way.ts";
-import { BETWEEN_WAYS } from "../old-way.ts";
-import type { NodeData } from "../node-data.ts";
-import { isAppending, serverIn } from "../process-progress.ts";
-import type { OwnOrigin } from "../origin.ts";
-import type { Placed } from "../readdress.ts";
-import type { Wanted, CertificateSeen } from "../runtime.ts";
-import type { Secrets } from "../secrets.ts";
-import type { ClusterStore, Lease, LeaseWait } from "../cluster-store.ts";
-import type { User } from "../../topology/users.ts";
-import { writtenBy } from "../unread-data.ts";
-import type { InForce } from "../way-in.ts";
-import { listRestartOnlyChanges } from "./address-changes.ts";
-import { makeCertificates, readCertificates } from "./certificates.ts";
-import { adoptNext, forgetPrevious, makeNext } from "./rotation-files.ts";
-import { FileStore, readNote } from "./file-store.ts";
-import { readInForce } from "./in-force.ts";
-import { statePaths, type StatePaths } from "./paths.ts";
 import {
-  assertOwnState,
-  leftBehind,
-  movedNodes,
-  otherSecurity,
-  ownOrigin,
-  readMarker,
-  writeMarker,
+  PARTIAL_MIGRATION_MESSAGE,
+  RESTART_REQUIRED_MESSAGE,
+  getDriftAdvice,
+} from "../../topology/apply-way.ts";
+import { ACCESS_MIGRATION_RECORD } from "../old-way.ts";
+import type { NodeData } from "../node-data.ts";
+import { isAppendingToAof, findServerPid } from "../process-progress.ts";
+import type { ClusterOrigin } from "../origin.ts";
+import type { NodeAddress } from "../readdress.ts";
+import type { DesiredNodeState, CertificateStatus } from "../runtime.ts";
+import type { Secrets } from "../secrets.ts";
+import type { ClusterStore, Lease, LeaseWaitOptions } from "../cluster-store.ts";
+import type { AclUser } from "../../topology/users.ts";
+import { parsePersistenceMode } from "../unread-data.ts";
+import type { EffectiveAccess } from "../way-in.ts";
+import { listRestartOnlyChanges } from "./address-changes.ts";
+import { ensureCertificates, readCertificates } from "./certificates.ts";
+import {
+  promoteNextPasswordFiles,
+  deletePreviousPasswordFiles,
+  createNextPasswordFiles,
+} from "./rotation-files.ts";
+import { FileStore, readStateRecord } from "./file-store.ts";
+import { readEffectiveAccessSettings } from "./in-force.ts";
+import { getStatePaths, type StatePaths } from "./paths.ts";
+import {
+  assertStateDirUsable,
+  findAbandonedStateDir,
+  listChangedAddresses,
+  describeSecurityDrift,
+  getBackupOrigin,
+  readStateMarker,
+  writeStateMarker,
 } from "./state-dir.ts";
 import {
-  killStewardProcess,
-  startStewardProcess,
-  stewardClaim,
-  stopStewardProcess,
+  killSupervisorProcess,
+  startSupervisorProcess,
+  getSupervisorLock,
+  stopSupervisorProcess,
 } from "./steward-process.ts";
-import { noteWishes, readSupervision, STEWARD } from "./supervision.ts";
-import { PAUSE } from "../notes.ts";
-import { helperEnvironment } from "./environment.ts";
-import { packageFile } from "./package-root.ts";
+import { updateDesiredState, readRestartState, SUPERVISOR_RECORD_KEY } from "./supervision.ts";
+import { PAUSE_RECORD } from "../notes.ts";
+import { getHelperEnv } from "./environment.ts";
+import { resolvePackageFile } from "./package-root.ts";
 import { spawnLogged } from "./detached-process.ts";
 
 /**
@@ -61,162 +69,171 @@ export abstract class ControlPlane {
     readonly secrets: Secrets,
     protected readonly clock: Clock = systemClock,
   ) {
-    this.paths = statePaths(topology);
-    assertOwnState(topology, this.paths);
+    this.paths = getStatePaths(topology);
+    assertStateDirUsable(topology, this.paths);
     this.store = new FileStore(topology, this.paths, clock);
   }
 
-  async steward(): Promise<StewardSeen> {
-    const held = stewardClaim(this.paths);
-    if (held === null) return { running: false, pid: null, startedAt: null };
-    const unserved = readSupervision(this.paths)[STEWARD]?.reason ?? null;
-    return { running: true, pid: held.pid, startedAt: held.since, unserved };
+  async getSupervisorStatus(): Promise<SupervisorStatus> {
+    const lock = getSupervisorLock(this.paths);
+    if (lock === null) return { running: false, pid: null, startedAt: null };
+    const unserved = readRestartState(this.paths)[SUPERVISOR_RECORD_KEY]?.reason ?? null;
+    return { running: true, pid: lock.pid, startedAt: lock.since, unserved };
   }
 
   /** Whether a cluster was ever started from this state directory. */
   wasStarted(): boolean {
-    return readMarker(this.paths) !== null;
+    return readStateMarker(this.paths) !== null;
   }
 
-  async claimState(): Promise<void> {
-    const before = leftBehind(this.topology, this.paths);
-    if (before !== null) {
-      throw new UsageError(`opening ${this.paths.root}: this cluster and its data are in ${before}`, {
+  async bindStateDir(): Promise<void> {
+    const previousDir = findAbandonedStateDir(this.topology, this.paths);
+    if (previousDir !== null) {
+      throw new UsageError(`opening ${this.paths.root}: this cluster and its data are in ${previousDir}`, {
         next: "take it down if it runs, and move that directory to the new place (mv); or put stateDir back",
       });
     }
-    if (movedNodes(this.topology, this.paths).length > 0) await this.assertReaddressed("opening its state");
-    await this.takePlaces();
+    if (listChangedAddresses(this.topology, this.paths).length > 0)
+      await this.assertNoAddressDrift("opening its state");
+    await this.applyConfiguredAddresses();
   }
 
   /** From now on the nodes are where the topology has them. */
-  protected async takePlaces(): Promise<void> {
-    if (movedNodes(this.topology, this.paths).length > 0) await this.readdress(this.placed());
-    writeMarker(this.topology, this.paths);
+  protected async applyConfiguredAddresses(): Promise<void> {
+    if (listChangedAddresses(this.topology, this.paths).length > 0)
+      await this.updateAddresses(this.getRecordedAddresses());
+    writeStateMarker(this.topology, this.paths);
   }
 
   /** Where the nodes were when the cluster was last brought up. */
-  protected placed(): Placed[] {
-    return readMarker(this.paths)?.nodes ?? [];
+  protected getRecordedAddresses(): NodeAddress[] {
+    return readStateMarker(this.paths)?.nodes ?? [];
   }
 
   /** Has all that stopped nodes remember of one another say where they are now. */
-  protected abstract readdress(placed: readonly Placed[]): Promise<void>;
+  protected abstract updateAddresses(previousAddresses: readonly NodeAddress[]): Promise<void>;
 
   abstract inspect(): Promise<NodeProcess[]>;
 
   abstract readonly data: NodeData;
 
-  async inForce(of?: NodeId): Promise<InForce | null> {
+  async getEffectiveAccess(nodeId?: NodeId): Promise<EffectiveAccess | null> {
     const running = await this.inspect();
     const node = this.topology.redis.nodes.find(
       ({ id }) =>
-        (of === undefined || of === id) &&
+        (nodeId === undefined || nodeId === id) &&
         running.some((each) => each.node === id && each.state === "running"),
     );
-    return node === undefined ? null : this.wayIn(await this.data.configuration(node));
+    return node === undefined ? null : this.readEffectiveAccess(await this.data.readConfig(node));
   }
 
   /** @param conf what a running node has rewritten its configuration to */
-  protected wayIn(conf: string | null): InForce | null {
-    const marker = readMarker(this.paths);
-    return marker === null ? null : readInForce(this.topology, this.paths, marker, conf ?? "");
+  protected readEffectiveAccess(conf: string | null): EffectiveAccess | null {
+    const marker = readStateMarker(this.paths);
+    return marker === null
+      ? null
+      : readEffectiveAccessSettings(this.topology, this.paths, marker, conf ?? "");
   }
 
-  async leavesData(id: NodeId): Promise<boolean> {
+  async persistsOnShutdown(id: NodeId): Promise<boolean> {
     const pid = (await this.inspect()).find(({ node }) => node === id)?.pid ?? null;
-    const { appends, saves } = writtenBy((await this.data.configuration(this.redis(id))) ?? "");
-    return appends === null ? saves : pid !== null && isAppending(serverIn(pid) ?? pid, appends);
+    const { aofName, hasSavePoints } = parsePersistenceMode(
+      (await this.data.readConfig(this.requireRedisNode(id))) ?? "",
+    );
+    return aofName === null
+      ? hasSavePoints
+      : pid !== null && isAppendingToAof(findServerPid(pid) ?? pid, aofName);
   }
 
-  async startsFromAppendOnly(id: NodeId): Promise<boolean> {
-    const node = this.redis(id);
-    const conf = await this.data.configuration(node);
-    return conf === null ? node.appendOnly : writtenBy(conf).appends !== null;
+  async startsFromAof(id: NodeId): Promise<boolean> {
+    const node = this.requireRedisNode(id);
+    const conf = await this.data.readConfig(node);
+    return conf === null ? node.appendOnly : parsePersistenceMode(conf).aofName !== null;
   }
 
-  async addressDrift(): Promise<string | null> {
-    const between = await this.store.read(BETWEEN_WAYS);
-    if (between !== null && (await this.inspect()).some(({ pid }) => pid !== null)) return HALF_WAY;
-    const restartOnly = listRestartOnlyChanges(this.topology, readMarker(this.paths));
-    const moved = restartOnly.length > 0 ? restartOnly : movedNodes(this.topology, this.paths);
-    const security = otherSecurity(this.topology, this.paths);
+  async describeAddressDrift(): Promise<string | null> {
+    const migration = await this.store.read(ACCESS_MIGRATION_RECORD);
+    if (migration !== null && (await this.inspect()).some(({ pid }) => pid !== null))
+      return PARTIAL_MIGRATION_MESSAGE;
+    const restartOnly = listRestartOnlyChanges(this.topology, readStateMarker(this.paths));
+    const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(this.topology, this.paths);
+    const security = describeSecurityDrift(this.topology, this.paths);
     if (moved.length === 0 && security === null) return null;
     if ((await this.inspect()).every(({ pid }) => pid === null)) return null;
     const [first, ...others] = moved;
     if (first === undefined) return security;
     const more = others.length === 0 ? "" : `, ${others.length} more`;
     const drift = `the addresses in vedette.yaml have changed (${first}${more}), and it runs with the old ones`;
-    return restartOnly.length > 0 ? `${drift}; ${NOT_LIVE}` : drift;
+    return restartOnly.length > 0 ? `${drift}; ${RESTART_REQUIRED_MESSAGE}` : drift;
   }
 
-  private async assertReaddressed(doing: string): Promise<void> {
-    const drift = await this.addressDrift();
+  private async assertNoAddressDrift(action: string): Promise<void> {
+    const drift = await this.describeAddressDrift();
     if (drift === null) return;
-    throw new UsageError(`${doing} (cluster ${this.topology.name}): ${drift}`, {
-      next: wayOut(drift),
+    throw new UsageError(`${action} (cluster ${this.topology.name}): ${drift}`, {
+      next: getDriftAdvice(drift),
     });
   }
 
-  async origin(): Promise<OwnOrigin | null> {
-    return ownOrigin(this.topology, this.paths);
+  async getOrigin(): Promise<ClusterOrigin | null> {
+    return getBackupOrigin(this.topology, this.paths);
   }
 
-  async timePause(): Promise<void> {
+  async startPauseTimer(): Promise<void> {
     startPauseTimer(this.topology, this.paths);
   }
 
-  async makeNextPasswords(users: readonly User[], given: string | null): Promise<void> {
-    makeNext(this.topology, users, given);
+  async generateNextPasswords(users: readonly AclUser[], given: string | null): Promise<void> {
+    createNextPasswordFiles(this.topology, users, given);
   }
 
-  async adoptNextPasswords(users: readonly User[]): Promise<void> {
-    adoptNext(this.topology, users);
+  async activateNextPasswords(users: readonly AclUser[]): Promise<void> {
+    promoteNextPasswordFiles(this.topology, users);
   }
 
-  async forgetPreviousPasswords(users: readonly User[]): Promise<void> {
-    forgetPrevious(this.topology, users);
+  async deletePreviousPasswords(users: readonly AclUser[]): Promise<void> {
+    deletePreviousPasswordFiles(this.topology, users);
   }
 
-  certificates(): CertificateSeen[] | null {
+  readCertificates(): CertificateStatus[] | null {
     return readCertificates(this.topology);
   }
 
   async renewCertificates(): Promise<void> {
-    await makeCertificates(this.topology, this.clock.now(), { renew: true });
+    await ensureCertificates(this.topology, this.clock.now(), { renew: true });
   }
 
-  async want(wishes: Partial<Record<NodeId, Wanted>>): Promise<void> {
-    noteWishes(this.paths, wishes);
+  async setDesiredState(desired: Partial<Record<NodeId, DesiredNodeState>>): Promise<void> {
+    updateDesiredState(this.paths, desired);
   }
 
-  async lease(name: string, kind: OperationKind, wait?: LeaseWait): Promise<Lease> {
+  async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
     // Stopping is about processes, wherever they listen.
-    if (kind !== "stop" && kind !== "new-way") await this.assertReaddressed(`beginning ${name}`);
-    return this.store.lease(name, kind, wait);
+    if (kind !== "stop" && kind !== "new-way") await this.assertNoAddressDrift(`beginning ${name}`);
+    return this.store.acquireLease(name, kind, wait);
   }
 
-  async startSteward(): Promise<{ pid: number; already: boolean }> {
-    return startStewardProcess(this.topology, this.secrets, this.paths);
+  async startSupervisor(): Promise<{ pid: number; already: boolean }> {
+    return startSupervisorProcess(this.topology, this.secrets, this.paths);
   }
 
-  async stopSteward(deadlineMs: number): Promise<void> {
-    await stopStewardProcess(this.paths, deadlineMs);
+  async stopSupervisor(timeoutMs: number): Promise<void> {
+    await stopSupervisorProcess(this.paths, timeoutMs);
   }
 
-  async killSteward(): Promise<void> {
-    await killStewardProcess(this.paths);
+  async killSupervisor(): Promise<void> {
+    await killSupervisorProcess(this.paths);
   }
 
-  protected node(id: NodeId): ClusterNode {
+  protected requireNode(id: NodeId): ClusterNode {
     const node = findNode(this.topology, id);
     if (node === null)
       throw new VedetteError(`looking for node ${id}: cluster ${this.topology.name} has none of that name`);
     return node;
   }
 
-  protected redis(id: NodeId): RedisNode {
-    const node = this.node(id);
+  protected requireRedisNode(id: NodeId): RedisNode {
+    const node = this.requireNode(id);
     if (node.kind === "redis") return node;
     throw new VedetteError(`looking for the data of ${id}: it is a Sentinel`);
   }
@@ -227,15 +244,21 @@ export abstract class ControlPlane {
  * a script as it goes, and in the hours of a pause the package may be replaced.
  */
 function startPauseTimer(topology: Topology, paths: StatePaths): void {
-  const record = readNote(paths.root, PAUSE);
+  const record = readStateRecord(paths.root, PAUSE_RECORD);
   if (record === null) return;
-  const where = topology.file === null ? [] : ["-f", topology.file];
-  const resume = [process.execPath, packageFile("dist/vedette.js"), "resume", "--expired", ...where];
-  const script = readFileSync(packageFile("assets/pause-timer.sh"), "utf8");
+  const fileArgs = topology.file === null ? [] : ["-f", topology.file];
+  const resume = [
+    process.execPath,
+    resolvePackageFile("dist/vedette.js"),
+    "resume",
+    "--expired",
+    ...fileArgs,
+  ];
+  const script = readFileSync(resolvePackageFile("assets/pause-timer.sh"), "utf8");
   const child = spawnLogged("sh", ["-c", script, "pause-timer", paths.pause, record.id, ...resume], {
     cwd: topology.baseDir,
     log: paths.log("pause"),
-    env: helperEnvironment(),
+    env: getHelperEnv(),
   });
   child.on("error", () => {}); // there is no sh: the steward and every command put things back as well
 }

@@ -1,12 +1,12 @@
 import { spawn, type ChildProcess, type SpawnOptions } from "node:child_process";
 import { readdirSync, openSync, closeSync } from "node:fs";
 import { dirname } from "node:path";
-import { textOrNull } from "../file-reads.ts";
-import { lookUp } from "./binaries.ts";
-import { makeDir } from "./files.ts";
+import { tryReadText } from "../file-reads.ts";
+import { findOnPath } from "./binaries.ts";
+import { createPrivateDir } from "./files.ts";
 
 /** O_CLOEXEC as /proc/PID/fdinfo shows it. */
-const CLOSED_ON_EXEC = 0o2000000;
+const O_CLOEXEC = 0o2000000;
 
 /**
  * Starts a process that outlives us, and hands it no open files but its own 0, 1 and 2.
@@ -17,15 +17,15 @@ const CLOSED_ON_EXEC = 0o2000000;
  */
 export function spawnDetached(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
   const detached = { ...options, detached: true };
-  const files = inheritable();
-  const bash = files.length === 0 ? null : lookUp("bash", process.env);
+  const fds = listInheritableFds();
+  const bash = fds.length === 0 ? null : findOnPath("bash", process.env);
   if (bash === null) return spawn(command, args, detached);
-  const closing = files.map((file) => `${file}>&-`).join(" ");
-  return spawn(bash, ["-c", `exec "$0" "$@" ${closing}`, command, ...args], detached);
+  const redirections = fds.map((fd) => `${fd}>&-`).join(" ");
+  return spawn(bash, ["-c", `exec "$0" "$@" ${redirections}`, command, ...args], detached);
 }
 
 /** Where a process writes, and what else it is started with. */
-interface Logged extends Pick<SpawnOptions, "cwd" | "env"> {
+interface LoggedSpawnOptions extends Pick<SpawnOptions, "cwd" | "env"> {
   /** Its output is appended to this file. */
   log: string;
   stdin?: "ignore" | "pipe";
@@ -35,9 +35,9 @@ interface Logged extends Pick<SpawnOptions, "cwd" | "env"> {
 export function spawnLogged(
   command: string,
   args: readonly string[],
-  { log, stdin = "ignore", ...options }: Logged,
+  { log, stdin = "ignore", ...options }: LoggedSpawnOptions,
 ): ChildProcess {
-  makeDir(dirname(log));
+  createPrivateDir(dirname(log));
   const fd = openSync(log, "a", 0o600);
   const child = spawnDetached(command, args, { ...options, stdio: [stdin, fd, fd] });
   closeSync(fd);
@@ -46,19 +46,19 @@ export function spawnLogged(
 }
 
 /** How a child has ended, by what its `exit` event tells. */
-export function exitWords(code: number | null, signal: NodeJS.Signals | null): string {
+export function describeProcessExit(code: number | null, signal: NodeJS.Signals | null): string {
   return signal === null ? `exit code ${code}` : `ended by ${signal}`;
 }
 
 /** Files of ours that a child would get, beside 0, 1 and 2. Where the system does not tell, all that are open. */
-function inheritable(): number[] {
+function listInheritableFds(): number[] {
   const linux = process.platform === "linux";
   const open = readdirSync(linux ? "/proc/self/fd" : "/dev/fd").map(Number);
-  return open.filter((file) => file > 2 && (!linux || isHandedOn(file)));
+  return open.filter((fd) => fd > 2 && (!linux || isInheritable(fd)));
 }
 
-function isHandedOn(file: number): boolean {
+function isInheritable(fd: number): boolean {
   // There is nothing of the directory that was just read.
-  const flags = /^flags:\s*(\d+)/m.exec(textOrNull(`/proc/self/fdinfo/${file}`) ?? "")?.[1];
-  return flags !== undefined && (Number.parseInt(flags, 8) & CLOSED_ON_EXEC) === 0;
+  const flags = /^flags:\s*(\d+)/m.exec(tryReadText(`/proc/self/fdinfo/${fd}`) ?? "")?.[1];
+  return flags !== undefined && (Number.parseInt(flags, 8) & O_CLOEXEC) === 0;
 }

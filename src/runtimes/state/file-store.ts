@@ -9,52 +9,59 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { until, type Clock } from "../../clock.ts";
+import { pollUntil, type Clock } from "../../clock.ts";
 import {
-  appendHistory,
-  historyFiles,
+  appendToHistoryFile,
+  listHistoryFiles,
   parseHistoryLine,
-  readHistory,
-  behalfIn,
-  onBehalf,
+  readHistoryFile,
+  readAttribution,
+  withAttribution,
   type HistoryEvent,
 } from "../history.ts";
-import type { OperationKind, OperationSeen } from "../../cluster/snapshot.ts";
+import type { OperationKind, OperationStatus } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type {
   ClusterStore,
-  Exclusive,
+  Lock,
   HistoryReader,
   Lease,
-  LeaseWait,
-  Note,
-  SideWork,
-  StoredBytes,
+  LeaseWaitOptions,
+  StateRecord,
+  ExclusiveTask,
+  StoredBlob,
 } from "../cluster-store.ts";
 import { syncToDisk } from "../disk-sync.ts";
-import { jsonOrNull } from "../file-reads.ts";
+import { tryParseJson } from "../file-reads.ts";
 import type { LogLine } from "../logs/log-lines.ts";
 import { LogReader } from "../logs/log-reader.ts";
-import { claim, claimInTurn, currentClaim, isClaim, type Claim, type ClaimRecord } from "./claims.ts";
-import { makeDir, readText, replaceJson } from "./files.ts";
+import {
+  tryAcquireLock,
+  acquireLock,
+  getLockHolder,
+  isLockAcquired,
+  type FileLock,
+  type LockRecord,
+} from "./claims.ts";
+import { createPrivateDir, readText, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
-import { stewardClaim } from "./steward-process.ts";
+import { getSupervisorLock } from "./steward-process.ts";
 
 /** A change takes milliseconds, and its right ends with the process that has it: ms. */
-const CHANGED_WITHIN_MS = 5_000;
+const RECORD_LOCK_TIMEOUT_MS = 5_000;
 
 /** How long a command waits for another one that is about to end: ms. */
-const PATIENCE_MS = 3_000;
+const LEASE_TIMEOUT_MS = 3_000;
 /**
  * How long it waits for the steward, whose repairs end by themselves. One after an `up` that was killed may start node
  * after node, and a container takes seconds where the machine is busy: ms.
  */
-const PATIENCE_WITH_STEWARD_MS = 60_000;
+const REPAIR_WAIT_TIMEOUT_MS = 60_000;
 /** People take a shorter silence for the command's own work: ms. */
-const WORTH_TELLING_MS = 1_000;
+const WAIT_NOTICE_DELAY_MS = 1_000;
 
-interface Operation {
+interface LeaseRequest {
   name: string;
   kind: OperationKind;
 }
@@ -67,81 +74,95 @@ export class FileStore implements ClusterStore {
     protected readonly clock: Clock,
   ) {}
 
-  async lease(name: string, kind: OperationKind, { onWait, signal }: LeaseWait = {}): Promise<Lease> {
+  async acquireLease(
+    name: string,
+    kind: OperationKind,
+    { onWait, signal }: LeaseWaitOptions = {},
+  ): Promise<Lease> {
     const { topology, paths, clock } = this;
     const operation = { name, kind };
-    const begun = clock.monotonic();
-    let told = false;
+    const startedAt = clock.monotonic();
+    let reported = false;
     for (;;) {
-      const held = (kind === "repair" ? claimRepair : claimOperation)(paths, operation, clock.now());
-      if (isClaim(held)) return leaseOf(topology, paths, name, clock, held);
-      const awaited = worthWaitingFor(held, operation, paths);
-      const waited = clock.monotonic() - begun;
-      if (waited >= (awaited === null ? PATIENCE_MS : PATIENCE_WITH_STEWARD_MS))
-        throw busy(topology, name, held);
-      if (awaited !== null && waited >= WORTH_TELLING_MS && !told) {
-        told = true;
-        onWait?.(awaited);
+      const lock = (kind === "repair" ? tryLockRepair : tryLockOperation)(paths, operation, clock.now());
+      if (isLockAcquired(lock)) return createLease(topology, paths, name, clock, lock);
+      const holderDescription = describeBackgroundHolder(lock, operation, paths);
+      const waited = clock.monotonic() - startedAt;
+      if (waited >= (holderDescription === null ? LEASE_TIMEOUT_MS : REPAIR_WAIT_TIMEOUT_MS))
+        throw createBusyError(topology, name, lock);
+      if (holderDescription !== null && waited >= WAIT_NOTICE_DELAY_MS && !reported) {
+        reported = true;
+        onWait?.(holderDescription);
       }
       await clock.sleep(50, signal);
       signal?.throwIfAborted();
     }
   }
 
-  async operation(): Promise<OperationSeen | null> {
-    const first = currentClaim(this.paths.claims("operation"));
+  async getOperation(): Promise<OperationStatus | null> {
+    const operationLock = getLockHolder(this.paths.lockDir("operation"));
     // A repair beside an operation that waits is what acts.
-    const held = first?.waits ? (currentClaim(this.paths.claims("repair")) ?? first) : first;
-    if (held === null) return null;
-    const { name, kind = "change", pid, since, token, waits = false } = held;
+    const lock = operationLock?.waits
+      ? (getLockHolder(this.paths.lockDir("repair")) ?? operationLock)
+      : operationLock;
+    if (lock === null) return null;
+    const { name, kind = "change", pid, since, token, waits = false } = lock;
     return { name, kind, pid, since, token, waits };
   }
 
-  async exclusive(work: SideWork): Promise<Exclusive> {
-    const held = claim(this.paths.claims(work), work, this.clock.now());
-    if (isClaim(held)) return { token: held.token, release: async () => held.release() };
+  async acquireLock(work: ExclusiveTask): Promise<Lock> {
+    const lock = tryAcquireLock(this.paths.lockDir(work), work, this.clock.now());
+    if (isLockAcquired(lock)) return { token: lock.token, release: async () => lock.release() };
     throw new VedetteError(
-      `beginning a ${work}: another one (pid ${held.pid}) is under way on cluster ${this.topology.name}`,
+      `beginning a ${work}: another one (pid ${lock.pid}) is under way on cluster ${this.topology.name}`,
       { next: "wait until it has ended, or end it" },
     );
   }
 
-  async read<T>(note: Note<T>): Promise<T | null> {
-    return readNote(this.paths.root, note);
+  async read<T>(record: StateRecord<T>): Promise<T | null> {
+    return readStateRecord(this.paths.root, record);
   }
 
-  async write<T>({ name }: Note<T>, value: T | null, { synced } = { synced: true }): Promise<void> {
-    const file = fileOf(this.paths.root, name);
+  async write<T>({ name }: StateRecord<T>, value: T | null, { synced } = { synced: true }): Promise<void> {
+    const file = getRecordFile(this.paths.root, name);
     if (value === null) rmSync(file, { force: true });
     else replaceJson(file, value, synced);
   }
 
-  async change<T>(note: Note<T>, change: (before: T | null) => T | null): Promise<void> {
-    const mine = await claimInTurn(this.paths.claims("notes"), note.name, CHANGED_WITHIN_MS, this.clock);
-    if (mine === null)
-      throw new VedetteError(`writing to ${fileOf(this.paths.root, note.name)}: somebody else is at it`, {
-        next: "type it again",
-      });
+  async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
+    const lock = await acquireLock(
+      this.paths.lockDir("notes"),
+      record.name,
+      RECORD_LOCK_TIMEOUT_MS,
+      this.clock,
+    );
+    if (lock === null)
+      throw new VedetteError(
+        `writing to ${getRecordFile(this.paths.root, record.name)}: somebody else is at it`,
+        {
+          next: "type it again",
+        },
+      );
     try {
-      await this.write(note, change(await this.read(note)));
+      await this.write(record, change(await this.read(record)));
     } finally {
-      mine.release();
+      lock.release();
     }
   }
 
-  async notesIn(folder: string): Promise<string[]> {
+  async listRecords(folder: string): Promise<string[]> {
     const dir = join(this.paths.root, folder);
     return (existsSync(dir) ? readdirSync(dir) : []).flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []);
   }
 
-  bytes(name: string): StoredBytes {
+  getBlob(name: string): StoredBlob {
     const file = join(this.paths.root, name);
     const part = `${file}.part`;
     return {
       exists: async () => existsSync(file),
       read: () => createReadStream(file, { highWaterMark: 1024 * 1024 }),
       write: async (chunks, { synced } = { synced: true }) => {
-        makeDir(dirname(file));
+        createPrivateDir(dirname(file));
         // Now: a stream that opens it by itself would make it after it was removed, where `chunks` throws at once.
         const fd = openSync(part, "w", 0o600);
         try {
@@ -156,48 +177,51 @@ export class FileStore implements ClusterStore {
     };
   }
 
-  async tell(event: HistoryEvent): Promise<void> {
-    appendHistory(this.paths.history, onBehalf(event, behalfIn(process.env)));
+  async appendEvent(event: HistoryEvent): Promise<void> {
+    appendToHistoryFile(this.paths.history, withAttribution(event, readAttribution(process.env)));
   }
 
-  async history(): Promise<HistoryEvent[]> {
-    return readHistory(this.paths.history);
+  async readHistory(): Promise<HistoryEvent[]> {
+    return readHistoryFile(this.paths.history);
   }
 
   followHistory(): HistoryReader {
-    const reader = new LogReader("history", async () => historyFiles(this.paths.history));
-    const events = (lines: LogLine[]) => lines.flatMap(({ message }) => parseHistoryLine(message) ?? []);
+    const reader = new LogReader("history", async () => listHistoryFiles(this.paths.history));
+    const parseEvents = (lines: LogLine[]) => lines.flatMap(({ message }) => parseHistoryLine(message) ?? []);
     return {
-      tail: async (count) => events(await reader.tail(count)),
-      fresh: async () => events(await reader.fresh()),
+      tail: async (count) => parseEvents(await reader.tail(count)),
+      readNew: async () => parseEvents(await reader.readNewLines()),
     };
   }
 }
 
 /** @param root the state directory */
-export function readNote<T>(root: string, { name, shape, guards }: Note<T>): T | null {
-  const file = fileOf(root, name);
+export function readStateRecord<T>(root: string, { name, schema, critical }: StateRecord<T>): T | null {
+  const file = getRecordFile(root, name);
   const text = readText(file);
   if (text === null) return null;
-  if (guards === undefined) return shape.safeParse(jsonOrNull(text)).data ?? null;
+  if (critical === undefined) return schema.safeParse(tryParseJson(text)).data ?? null;
   try {
-    const read = shape.safeParse(JSON.parse(text));
-    if (read.success) return read.data;
-    const [first] = read.error.issues; // its own message is all of them, as JSON
+    const parsed = schema.safeParse(JSON.parse(text));
+    if (parsed.success) return parsed.data;
+    const [first] = parsed.error.issues; // its own message is all of them, as JSON
     throw new Error(`${first?.path.join(".") || "all of it"} is wrong (${first?.message})`);
   } catch (cause) {
-    throw new VedetteError(`reading ${file}, which tells ${guards.tells}`, { cause, next: guards.next });
+    throw new VedetteError(`reading ${file}, which tells ${critical.description}`, {
+      cause,
+      next: critical.next,
+    });
   }
 }
 
-const fileOf = (root: string, name: string) => join(root, `${name}.json`);
+const getRecordFile = (root: string, name: string) => join(root, `${name}.json`);
 
 /** Nobody begins to act while the steward still repairs what it began beside an operation that only waited. */
-function claimOperation(paths: StatePaths, operation: Operation, now: number): Claim | ClaimRecord {
-  const held = claim(paths.claims("operation"), operation.name, now, operation.kind);
-  const repair = currentClaim(paths.claims("repair"));
-  if (!isClaim(held) || repair === null) return held;
-  held.release();
+function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: number): FileLock | LockRecord {
+  const lock = tryAcquireLock(paths.lockDir("operation"), operation.name, now, operation.kind);
+  const repair = getLockHolder(paths.lockDir("repair"));
+  if (!isLockAcquired(lock) || repair === null) return lock;
+  lock.release();
   return repair;
 }
 
@@ -205,34 +229,42 @@ function claimOperation(paths: StatePaths, operation: Operation, now: number): C
  * A repair has the lease like any operation, or a place beside one that only waits. Whoever waits says that it acts again
  * before it looks for repairs, and we look again once we have our place: of two that meet, at least one gives way.
  */
-function claimRepair(paths: StatePaths, repair: Operation, now: number): Claim | ClaimRecord {
-  const waiting = currentClaim(paths.claims("operation"));
-  if (waiting?.waits !== true) return claimOperation(paths, repair, now);
-  const held = claim(paths.claims("repair"), repair.name, now, repair.kind);
-  if (!isClaim(held)) return held;
-  const then = currentClaim(paths.claims("operation"));
-  if (then?.token === waiting.token && then.waits === true) return held;
-  held.release();
-  return then ?? waiting;
+function tryLockRepair(paths: StatePaths, repair: LeaseRequest, now: number): FileLock | LockRecord {
+  const waiting = getLockHolder(paths.lockDir("operation"));
+  if (waiting?.waits !== true) return tryLockOperation(paths, repair, now);
+  const lock = tryAcquireLock(paths.lockDir("repair"), repair.name, now, repair.kind);
+  if (!isLockAcquired(lock)) return lock;
+  const current = getLockHolder(paths.lockDir("operation"));
+  if (current?.token === waiting.token && current.waits === true) return lock;
+  lock.release();
+  return current ?? waiting;
 }
 
-function leaseOf(topology: Topology, paths: StatePaths, name: string, clock: Clock, held: Claim): Lease {
+function createLease(
+  topology: Topology,
+  paths: StatePaths,
+  name: string,
+  clock: Clock,
+  lock: FileLock,
+): Lease {
   return {
-    token: held.token,
-    release: async () => held.release(),
-    waiting: async (work) => {
-      held.note(true);
-      const result = await work().finally(() => held.note(false));
-      const repair = () => currentClaim(paths.claims("repair"));
-      const done = async () => repair() === null;
-      const left = (await until(done, { deadlineMs: PATIENCE_WITH_STEWARD_MS, clock })) ? null : repair();
-      if (left !== null) throw busy(topology, name, left);
+    token: lock.token,
+    release: async () => lock.release(),
+    whileWaiting: async (work) => {
+      lock.setWaiting(true);
+      const result = await work().finally(() => lock.setWaiting(false));
+      const getRepair = () => getLockHolder(paths.lockDir("repair"));
+      const isRepairDone = async () => getRepair() === null;
+      const unfinished = (await pollUntil(isRepairDone, { timeoutMs: REPAIR_WAIT_TIMEOUT_MS, clock }))
+        ? null
+        : getRepair();
+      if (unfinished !== null) throw createBusyError(topology, name, unfinished);
       return result;
     },
   };
 }
 
-function busy({ name }: Topology, operation: string, holder: ClaimRecord): VedetteError {
+function createBusyError({ name }: Topology, operation: string, holder: LockRecord): VedetteError {
   return new VedetteError(
     `beginning ${operation}: \`${holder.name}\` (pid ${holder.pid}) is at work on cluster ${name}`,
     { next: "wait until it has ended, or end it; one operation at a time" },
@@ -240,11 +272,15 @@ function busy({ name }: Topology, operation: string, holder: ClaimRecord): Vedet
 }
 
 /** The holder in words, where no person may know of it and it ends by itself; else null. */
-function worthWaitingFor(holder: ClaimRecord, { kind }: Operation, paths: StatePaths): string | null {
+function describeBackgroundHolder(
+  holder: LockRecord,
+  { kind }: LeaseRequest,
+  paths: StatePaths,
+): string | null {
   // The steward itself looks again soon, and must not wait for its own other hand.
   if (holder.pid === process.pid) return null;
-  if (holder.pid === stewardClaim(paths)?.pid) return `the steward, which is at work: ${holder.name}`;
+  if (holder.pid === getSupervisorLock(paths)?.pid) return `the steward, which is at work: ${holder.name}`;
   // It may be the stand-in of one that was killed.
-  const isChanging = holder.kind === "new-way" && kind !== "repair";
-  return isChanging ? `\`${holder.name}\` (pid ${holder.pid}), which changes how clients come in` : null;
+  const isMigrating = holder.kind === "new-way" && kind !== "repair";
+  return isMigrating ? `\`${holder.name}\` (pid ${holder.pid}), which changes how clients come in` : null;
 }

@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, statSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../clock.ts";
+import { pollUntil } from "../../clock.ts";
 import { VedetteError } from "../../errors.ts";
 import {
-  createExclusive,
-  explained,
-  makeDir,
+  createFileExclusively,
+  withFileErrorAdvice,
+  createPrivateDir,
   readJson,
   readText,
   removeTree,
@@ -49,19 +49,19 @@ describe("files", () => {
 
   it("are made by one of two, and leave nothing beside them", () => {
     const file = join(dir, "claim");
-    expect(createExclusive(file, "first")).toBe(true);
-    expect(createExclusive(file, "second")).toBe(false);
+    expect(createFileExclusively(file, "first")).toBe(true);
+    expect(createFileExclusively(file, "second")).toBe(false);
     expect(readText(file)).toBe("first");
     expect(readdirSync(dir)).toEqual(["claim"]);
   });
 
-  const refused = (code: string) =>
-    explained("writing wanted.json", () => {
+  const failWithCode = (code: string) =>
+    withFileErrorAdvice("writing wanted.json", () => {
       throw Object.assign(new Error(`${code}: it refuses`), { code });
     });
 
   it.each(["EACCES", "EROFS", "ENOSPC"])("that the disk refuses (%s) are explained", (code) => {
-    const write = () => refused(code);
+    const write = () => failWithCode(code);
     expect(write).toThrow(VedetteError);
     expect(write).toThrow("writing wanted.json");
     try {
@@ -72,14 +72,14 @@ describe("files", () => {
   });
 
   // Nobody may make files there, root neither.
-  it.each(["/sys/kernel", "/sys/kernel/vedette"])("in %s are explained as well", (place) => {
-    const file = join(place, "wanted.json");
+  it.each(["/sys/kernel", "/sys/kernel/vedette"])("in %s are explained as well", (parentDir) => {
+    const file = join(parentDir, "wanted.json");
     expect(() => replaceFile(file, "x")).toThrow(VedetteError);
-    expect(() => replaceFile(file, "x")).toThrow(place);
+    expect(() => replaceFile(file, "x")).toThrow(parentDir);
   });
 
   it("that fail in a way nobody foresaw are left to tell it themselves", () => {
-    expect(() => refused("EMFILE")).toThrow("EMFILE: it refuses");
+    expect(() => failWithCode("EMFILE")).toThrow("EMFILE: it refuses");
   });
 
   it("go with their directory, though somebody writes there for another moment", async () => {
@@ -87,17 +87,17 @@ describe("files", () => {
     mkdirSync(busy);
     const script = 'n=0; while [ $n -lt 3000 ]; do : >"$0/$n"; n=$((n + 1)); done';
     const writer = spawn("sh", ["-c", script, busy], { stdio: "ignore" });
-    const ended = once(writer, "exit");
-    await until(async () => readdirSync(busy).length > 20, { deadlineMs: 10_000, everyMs: 1 });
+    const exited = once(writer, "exit");
+    await pollUntil(async () => readdirSync(busy).length > 20, { timeoutMs: 10_000, intervalMs: 1 });
     await removeTree(busy);
-    await ended;
+    await exited;
     expect(existsSync(busy)).toBe(false);
   });
 
   it("need a directory, which may be there already", () => {
     mkdirSync(join(dir, "there"));
-    makeDir(join(dir, "there"));
-    makeDir(join(dir, "there", "deep", "er"));
+    createPrivateDir(join(dir, "there"));
+    createPrivateDir(join(dir, "there", "deep", "er"));
     expect(existsSync(join(dir, "there", "deep", "er"))).toBe(true);
   });
 });

@@ -2,13 +2,13 @@ import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import writeFileAtomic from "write-file-atomic";
-import { errorCode, VedetteError } from "../../errors.ts";
-import { jsonOrNull } from "../file-reads.ts";
+import { getErrorCode, VedetteError } from "../../errors.ts";
+import { tryParseJson } from "../file-reads.ts";
 
 /** Nobody but the owner reads what Vedette keeps: configurations may hold passwords. */
-const PRIVATE_FILE = 0o600;
-const SHARED_FILE = 0o644;
-const PRIVATE_DIR = 0o700;
+const PRIVATE_FILE_MODE = 0o600;
+const SHARED_FILE_MODE = 0o644;
+const PRIVATE_DIR_MODE = 0o700;
 
 /** Advice for a file system that refuses. */
 const REMEDIES: Record<string, string> = {
@@ -21,17 +21,19 @@ const REMEDIES: Record<string, string> = {
   EDQUOT: "the quota is used up: make room",
 };
 
-export function makeDir(path: string): void {
-  explained(`making the directory ${path}`, () => mkdirSync(path, { recursive: true, mode: PRIVATE_DIR }));
+export function createPrivateDir(path: string): void {
+  withFileErrorAdvice(`making the directory ${path}`, () =>
+    mkdirSync(path, { recursive: true, mode: PRIVATE_DIR_MODE }),
+  );
 }
 
 /** Has a refusal of the file system say what was being done, and what helps; other errors are left as they are. */
-export function explained<T>(doing: string, work: () => T): T {
+export function withFileErrorAdvice<T>(action: string, work: () => T): T {
   try {
     return work();
   } catch (cause) {
-    const next = REMEDIES[errorCode(cause) ?? ""];
-    throw next === undefined ? cause : new VedetteError(doing, { cause, next });
+    const next = REMEDIES[getErrorCode(cause) ?? ""];
+    throw next === undefined ? cause : new VedetteError(action, { cause, next });
   }
 }
 
@@ -45,12 +47,14 @@ export async function removeTree(path: string): Promise<void> {
 
 /** Readers see the old content or the new one, also after a power cut (written aside, synced, renamed). */
 export function replaceFile(path: string, content: string, fsync = true): void {
-  makeDir(dirname(path));
-  explained(`writing ${path}`, () => writeFileAtomic.sync(path, content, { mode: PRIVATE_FILE, fsync }));
+  createPrivateDir(dirname(path));
+  withFileErrorAdvice(`writing ${path}`, () =>
+    writeFileAtomic.sync(path, content, { mode: PRIVATE_FILE_MODE, fsync }),
+  );
 }
 
 /** As `replaceFile`, unless the file says so already. */
-export function updateFile(path: string, content: string): void {
+export function replaceFileIfChanged(path: string, content: string): void {
   if (readText(path) !== content) replaceFile(path, content);
 }
 
@@ -58,9 +62,11 @@ export function updateFile(path: string, content: string): void {
  * As `replaceFile`, but not synced: for hints that are written every second and may be a little old after a power cut.
  * Its directory must be there: one that was deleted a moment ago (`clean`) must not come back.
  */
-export function replaceHint(path: string, value: unknown): void {
-  const options = { mode: PRIVATE_FILE, fsync: false };
-  explained(`writing ${path}`, () => writeFileAtomic.sync(path, `${JSON.stringify(value)}\n`, options));
+export function replaceAdvisoryJson(path: string, value: unknown): void {
+  const options = { mode: PRIVATE_FILE_MODE, fsync: false };
+  withFileErrorAdvice(`writing ${path}`, () =>
+    writeFileAtomic.sync(path, `${JSON.stringify(value)}\n`, options),
+  );
 }
 
 export function replaceJson(path: string, value: unknown, fsync = true): void {
@@ -72,9 +78,9 @@ export function readText(path: string): string | null {
   // The steward asks several times a second for files that are mostly absent; an exception costs more than a look.
   if (!existsSync(path)) return null;
   try {
-    return explained(`reading ${path}`, () => readFileSync(path, "utf8"));
+    return withFileErrorAdvice(`reading ${path}`, () => readFileSync(path, "utf8"));
   } catch (error) {
-    if (errorCode(error) === "ENOENT" || errorCode(error) === "ENOTDIR") return null;
+    if (getErrorCode(error) === "ENOENT" || getErrorCode(error) === "ENOTDIR") return null;
     throw error;
   }
 }
@@ -86,26 +92,30 @@ export function readNonEmptyText(path: string): string | null {
 
 /** The file's JSON, or null if there is none or it is damaged: such files hold hints, never the only truth. */
 export function readJson(path: string): unknown {
-  return jsonOrNull(readText(path));
+  return tryParseJson(readText(path));
 }
 
 /** Makes `path` with `content` unless it exists already; false if it does. Of two callers one wins. */
-export function createExclusive(path: string, content: string): boolean {
-  const aside = `${path}.${process.pid}.${Math.random().toString(36).slice(2)}`;
+export function createFileExclusively(path: string, content: string): boolean {
+  const tempPath = `${path}.${process.pid}.${Math.random().toString(36).slice(2)}`;
   try {
-    explained(`writing ${path}`, () => writeFileSync(aside, content, { mode: PRIVATE_FILE }));
-    linkSync(aside, path);
+    withFileErrorAdvice(`writing ${path}`, () =>
+      writeFileSync(tempPath, content, { mode: PRIVATE_FILE_MODE }),
+    );
+    linkSync(tempPath, path);
     return true;
   } catch (error) {
-    if (errorCode(error) === "EEXIST") return false;
+    if (getErrorCode(error) === "EEXIST") return false;
     throw error;
   } finally {
-    rmSync(aside, { force: true });
+    rmSync(tempPath, { force: true });
   }
 }
 
 /** As `replaceFile`, for what a container reads as another user; the directories above keep everybody else out. */
-export function replaceShared(path: string, content: string): void {
-  makeDir(dirname(path));
-  explained(`writing ${path}`, () => writeFileAtomic.sync(path, content, { mode: SHARED_FILE }));
+export function replaceSharedFile(path: string, content: string): void {
+  createPrivateDir(dirname(path));
+  withFileErrorAdvice(`writing ${path}`, () =>
+    writeFileAtomic.sync(path, content, { mode: SHARED_FILE_MODE }),
+  );
 }

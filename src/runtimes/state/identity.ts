@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { textOrNull } from "../file-reads.ts";
+import { tryReadText } from "../file-reads.ts";
 
 /**
  * The identity that tells one process from a later one that got the same pid: its start time (clock ticks since boot on
@@ -13,30 +13,30 @@ export interface ProcessIdentity {
 
 let bootId: string | undefined;
 
-export function currentBoot(): string {
-  bootId ??= textOrNull("/proc/sys/kernel/random/boot_id")?.trim() ?? "none";
+export function getBootId(): string {
+  bootId ??= tryReadText("/proc/sys/kernel/random/boot_id")?.trim() ?? "none";
   return bootId;
 }
 
 /** The identity of a living process, or null. A zombie is dead: nobody but its parent can reap it. */
-export function identify(pid: number): ProcessIdentity | null {
-  const stat = textOrNull(`/proc/${pid}/stat`);
+export function getProcessIdentity(pid: number): ProcessIdentity | null {
+  const stat = tryReadText(`/proc/${pid}/stat`);
   if (stat === null) return process.platform === "linux" ? null : identifyByPs(pid);
   // The command stands in parentheses and may hold spaces and parentheses itself: the fields follow the last one.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const state = fields[0];
   const start = fields[19];
   if (state === "Z" || state === "X" || start === undefined) return null;
-  return { pid, start, boot: currentBoot() };
+  return { pid, start, boot: getBootId() };
 }
 
-export function isAlive(identity: ProcessIdentity): boolean {
-  const now = identify(identity.pid);
-  return now !== null && now.start === identity.start && now.boot === identity.boot;
+export function isProcessAlive(identity: ProcessIdentity): boolean {
+  const current = getProcessIdentity(identity.pid);
+  return current !== null && current.start === identity.start && current.boot === identity.boot;
 }
 
-export function ownIdentity(): ProcessIdentity {
-  return identify(process.pid) ?? { pid: process.pid, start: "unknown", boot: currentBoot() };
+export function getOwnProcessIdentity(): ProcessIdentity {
+  return getProcessIdentity(process.pid) ?? { pid: process.pid, start: "unknown", boot: getBootId() };
 }
 
 function identifyByPs(pid: number): ProcessIdentity | null {
@@ -44,7 +44,7 @@ function identifyByPs(pid: number): ProcessIdentity | null {
     const options = { encoding: "utf8", env: { ...process.env, LC_ALL: "C" } } as const;
     const lstart = execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], options);
     const start = lstart.trim().replace(/\s+/g, "_"); // as assets/node-start.sh writes it
-    return start === "" ? null : { pid, start, boot: currentBoot() };
+    return start === "" ? null : { pid, start, boot: getBootId() };
   } catch {
     return null; // ps exits 1 when there is no such process
   }

@@ -1,37 +1,38 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ASKED } from "../../render/conf-file.ts";
-import { parseConf } from "../../topology/conf-lines.ts";
+import { TLS_AUTH_CLIENTS_VALUES } from "../../render/conf-file.ts";
+import { parseRedisConf } from "../../topology/conf-lines.ts";
 import type { Topology } from "../../topology/model.ts";
-import { CLIENT_CERTIFICATES, tlsFilesOf, type TlsFiles, type TlsSettings } from "../../topology/security.ts";
-import { loginIn, type InForce } from "../way-in.ts";
+import { CLIENT_CERT_MODES, getTlsFiles, type TlsFiles, type TlsSettings } from "../../topology/security.ts";
+import { findOperatorLogin, type EffectiveAccess } from "../way-in.ts";
 import { readText } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
-import { ownFile } from "./rotation-files.ts";
-import { tlsFrom, serverOwners } from "./secrets.ts";
+import { getManagedPasswordFile } from "./rotation-files.ts";
+import { loadClientTls, getTrustedServerUids } from "./secrets.ts";
 import type { StateMarker } from "./state-dir.ts";
 
 /** @param conf what a running node has rewritten its configuration to */
-export function readInForce(
+export function readEffectiveAccessSettings(
   topology: Topology,
   paths: StatePaths,
   marker: StateMarker,
   conf: string,
-): InForce {
-  const files = tlsFiles(topology, marker);
+): EffectiveAccess {
+  const files = resolveTlsFiles(topology, marker);
   const nodes = marker.nodes.map(({ id, host, port, reach = { host, port } }) => {
     return [id, { host, port, reach }] as const;
   });
-  const login = loginIn(conf, knownPasswords(topology, paths));
-  const tls = files && tlsFrom(files).options;
-  const access = { ...login, tls, owners: serverOwners(topology) };
-  return { nodes: new Map(nodes), access, tls: files && tlsSettings(topology, files, conf) };
+  const login = findOperatorLogin(conf, listKnownPasswords(topology, paths));
+  const tls = files && loadClientTls(files).options;
+  const access = { ...login, tls, owners: getTrustedServerUids(topology) };
+  return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
 }
 
 /** The TLS settings that the topology file had, by the files with which Vedette comes in. */
-function tlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
-  const asked = parseConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
-  const clients = CLIENT_CERTIFICATES.find((each) => ASKED[each] === asked) ?? "required";
+function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
+  const authClients = parseRedisConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
+  const clients =
+    CLIENT_CERT_MODES.find((each) => TLS_AUTH_CLIENTS_VALUES[each] === authClients) ?? "required";
   return {
     clients,
     own: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
@@ -40,15 +41,21 @@ function tlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): Tls
 }
 
 /** As noted; where the topology has them when none were noted, or when they were moved together with the state directory. */
-function tlsFiles({ security: { tls } }: Topology, { tls: noted }: StateMarker): TlsFiles | null {
-  if (noted === null || (noted !== undefined && existsSync(noted.ca))) return noted;
-  return tls && tlsFilesOf(tls, "client");
+function resolveTlsFiles({ security: { tls } }: Topology, { tls: recorded }: StateMarker): TlsFiles | null {
+  if (recorded === null || (recorded !== undefined && existsSync(recorded.ca))) return recorded;
+  return tls && getTlsFiles(tls, "client");
 }
 
 /** Also those that nodes and containers were started with: the operator's own file may have been made anew since. */
-function knownPasswords(topology: Topology, paths: StatePaths): string[] {
-  const own = ownFile(topology, "operator");
-  const started = topology.redis.nodes.map(({ id }) => join(paths.redis(id), "secret"));
-  const files = [own, `${own}.previous`, `${own}.next`, ...started, join(paths.root, "docker", "secret")];
+function listKnownPasswords(topology: Topology, paths: StatePaths): string[] {
+  const operatorFile = getManagedPasswordFile(topology, "operator");
+  const nodeSecretFiles = topology.redis.nodes.map(({ id }) => join(paths.redis(id), "secret"));
+  const files = [
+    operatorFile,
+    `${operatorFile}.previous`,
+    `${operatorFile}.next`,
+    ...nodeSecretFiles,
+    join(paths.root, "docker", "secret"),
+  ];
   return files.flatMap((file) => readText(file)?.trim() ?? []);
 }

@@ -2,15 +2,15 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { logFilesOf, rotateLog } from "./log-files.ts";
+import { listLogFiles, rotateLog } from "./log-files.ts";
 
 let log: string;
 beforeEach(() => {
   log = join(mkdtempSync(join(tmpdir(), "vedette-log-")), "a.log");
 });
 
-function contents(): string[] {
-  return logFilesOf(log).map((file) => readFileSync(file, "utf8"));
+function readLogs(): string[] {
+  return listLogFiles(log).map((file) => readFileSync(file, "utf8"));
 }
 
 describe("logs", () => {
@@ -19,27 +19,27 @@ describe("logs", () => {
       writeFileSync(log, text);
       expect(rotateLog(log, 2, 2)).toBe(true);
     }
-    expect(contents()).toEqual(["three", "four"]);
+    expect(readLogs()).toEqual(["three", "four"]);
     expect(existsSync(`${log}.3`)).toBe(false);
     writeFileSync(log, "five");
-    expect(contents()).toEqual(["three", "four", "five"]);
+    expect(readLogs()).toEqual(["three", "four", "five"]);
   });
 
   it("are left alone up to the limit, and when there are none", () => {
     expect(rotateLog(log, 2, 2)).toBe(false);
     writeFileSync(log, "ab");
     expect(rotateLog(log, 2, 2)).toBe(false);
-    expect(contents()).toEqual(["ab"]);
+    expect(readLogs()).toEqual(["ab"]);
   });
 
   it("may be kept not at all, or once", () => {
     writeFileSync(log, "long");
     expect(rotateLog(log, 2, 0)).toBe(true);
-    expect(logFilesOf(log)).toEqual([]);
+    expect(listLogFiles(log)).toEqual([]);
     for (const text of ["one", "two"]) {
       writeFileSync(log, text);
       rotateLog(log, 2, 1);
     }
-    expect(contents()).toEqual(["two"]);
+    expect(readLogs()).toEqual(["two"]);
   });
 });

@@ -1,9 +1,9 @@
 import { renameSync, rmSync, statSync } from "node:fs";
 
 /** A node's log and its rotated predecessors (`.1` is the youngest), oldest first; only those that exist. */
-export function logFilesOf(path: string, most = 100): string[] {
+export function listLogFiles(path: string, maxRotated = 100): string[] {
   const rotated: string[] = [];
-  for (let n = 1; n <= most && exists(`${path}.${n}`); n++) rotated.unshift(`${path}.${n}`);
+  for (let n = 1; n <= maxRotated && exists(`${path}.${n}`); n++) rotated.unshift(`${path}.${n}`);
   return exists(path) ? [...rotated, path] : rotated;
 }
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { clusterAround } from "./other-clusters.ts";
+import { findClusterByPath } from "./other-clusters.ts";
 
 /** A process that has taken a port of ours says by its output where we look for whose it is: what lies there is its own. */
 it.each<[string, (file: string) => void]>([
@@ -16,9 +16,9 @@ it.each<[string, (file: string) => void]>([
       truncateSync(file, 3 * 1024 ** 3);
     },
   ],
-])("the cluster of another process is not asked of %s", (_, make) => {
+])("the cluster of another process is not asked of %s", (_, createMarker) => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-other-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  make(join(dir, "cluster.json"));
-  expect(clusterAround(dir)).toBeNull();
+  createMarker(join(dir, "cluster.json"));
+  expect(findClusterByPath(dir)).toBeNull();
 });

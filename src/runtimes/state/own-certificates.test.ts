@@ -3,70 +3,77 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { issueChain, type IssuedChain } from "../../../test/kit/issued-chain.ts";
+import { issueCertificateChain, type CertificateChain } from "../../../test/kit/issued-chain.ts";
 import { parseTopology } from "../../topology/load.ts";
 import type { Topology } from "../../topology/model.ts";
-import { makeCertificates } from "./certificates.ts";
-import { statePaths } from "./paths.ts";
-import { tlsFrom } from "./secrets.ts";
-import { writeMarker } from "./state-dir.ts";
+import { ensureCertificates } from "./certificates.ts";
+import { getStatePaths } from "./paths.ts";
+import { loadClientTls } from "./secrets.ts";
+import { writeStateMarker } from "./state-dir.ts";
 
 const now = Date.now();
 let dir: string;
 beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-own-"))));
 afterEach(() => rmSync(dir, { recursive: true }));
 
-function given({ root, issuing, own }: IssuedChain, ca = root): void {
+function writeCertificates({ root, issuing, own }: CertificateChain, ca = root): void {
   writeFileSync(join(dir, "ca.crt"), ca);
   writeFileSync(join(dir, "redis.crt"), own.cert + issuing);
   writeFileSync(join(dir, "redis.key"), own.key);
 }
 
-function topologyWith(more = "", text = ""): Topology {
+function createTopology(extraSecurity = "", extraYaml = ""): Topology {
   const files = "certificates: { ca: ca.crt, cert: redis.crt, key: redis.key }";
-  return parseTopology(`security: { tls: on, ${files}${more} }\n${text}`, join(dir, "vedette.yaml"), "x")
-    .topology;
+  return parseTopology(
+    `security: { tls: on, ${files}${extraSecurity} }\n${extraYaml}`,
+    join(dir, "vedette.yaml"),
+    "x",
+  ).topology;
 }
 
-async function start(topology: Topology): Promise<string> {
-  const notes: string[] = [];
-  await makeCertificates(topology, now, { note: (line) => notes.push(line) });
-  return notes.join("\n");
+async function collectStartWarnings(topology: Topology): Promise<string> {
+  const warnings: string[] = [];
+  await ensureCertificates(topology, now, { onWarning: (line) => warnings.push(line) });
+  return warnings.join("\n");
 }
 
 it("may be a whole chain, for servers alone, of an authority whose root is named", async () => {
-  const chain = await issueChain({ uses: ["server"] });
-  given(chain);
-  expect(await start(topologyWith())).toBe("");
-  expect(await start(topologyWith(", clientCertificates: off"))).toBe("");
-  await expect(start(topologyWith(", clientCertificates: required"))).rejects.toMatchObject({
+  const chain = await issueCertificateChain({ usages: ["server"] });
+  writeCertificates(chain);
+  expect(await collectStartWarnings(createTopology())).toBe("");
+  expect(await collectStartWarnings(createTopology(", clientCertificates: off"))).toBe("");
+  await expect(collectStartWarnings(createTopology(", clientCertificates: required"))).rejects.toMatchObject({
     message: expect.stringContaining("may not be used for clientAuth"),
     next: expect.stringContaining("clientCertificates: off"),
   });
-  given(chain, chain.issuing);
-  await expect(start(topologyWith())).rejects.toThrow(/ca\.crt: Example Issuing was signed by Example Root/);
+  writeCertificates(chain, chain.issuing);
+  await expect(collectStartWarnings(createTopology())).rejects.toThrow(
+    /ca\.crt: Example Issuing was signed by Example Root/,
+  );
 });
 
 it("must have the names of nodes, also as *.example.com, but for those that ran with them before", async () => {
   const names = "redis: { replicas: 1 }\nsentinel: { count: 1 }\nannounce: a.example.com\nbind: 127.0.0.1\n";
-  const topology = topologyWith("", names);
-  given(await issueChain({ hosts: ["*.example.com"] }));
-  expect(await start(topology)).toBe("");
-  given(await issueChain({ hosts: ["b.example.com"] }));
-  await expect(start(topology)).rejects.toThrow("not good for a.example.com, where redis-master is");
-  writeMarker(topology, statePaths(topology));
-  expect(await start(topology)).toContain("not good for a.example.com");
+  const topology = createTopology("", names);
+  writeCertificates(await issueCertificateChain({ hosts: ["*.example.com"] }));
+  expect(await collectStartWarnings(topology)).toBe("");
+  writeCertificates(await issueCertificateChain({ hosts: ["b.example.com"] }));
+  await expect(collectStartWarnings(topology)).rejects.toThrow(
+    "not good for a.example.com, where redis-master is",
+  );
+  writeStateMarker(topology, getStatePaths(topology));
+  expect(await collectStartWarnings(topology)).toContain("not good for a.example.com");
 });
 
 it("are how Vedette knows its nodes, and are not shown to who would refuse them", async () => {
-  const chain = await issueChain({ uses: ["server"], hosts: ["redis.example.com"] });
-  given(chain);
+  const chain = await issueCertificateChain({ usages: ["server"], hosts: ["redis.example.com"] });
+  writeCertificates(chain);
   const [ca, cert, key] = ["ca.crt", "redis.crt", "redis.key"].map((name) => join(dir, name));
-  const { options } = tlsFrom({ ca: ca ?? "", cert: cert ?? "", key: key ?? "" });
+  const { options } = loadClientTls({ ca: ca ?? "", cert: cert ?? "", key: key ?? "" });
   expect(options).not.toHaveProperty("cert");
   const check = (pem: string) =>
     options.checkServerIdentity?.("10.0.0.5", new X509Certificate(pem).toLegacyObject());
   expect(check(chain.own.cert)).toBeUndefined();
-  expect(check((await chain.renewed({ hosts: ["redis.example.com"] })).own.cert)).toBeUndefined();
-  expect(check((await chain.renewed({ hosts: ["mail.example.com"] })).own.cert)).toBeInstanceOf(Error);
+  expect(check((await chain.renew({ hosts: ["redis.example.com"] })).own.cert)).toBeUndefined();
+  expect(check((await chain.renew({ hosts: ["mail.example.com"] })).own.cert)).toBeInstanceOf(Error);
 });

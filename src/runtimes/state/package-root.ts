@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { VedetteError } from "../../errors.ts";
 
 /** A file that ships with the package, whether we run from `src/` or bundled from `dist/`. */
-export function packageFile(relative: string): string {
+export function resolvePackageFile(relative: string): string {
   let dir = dirname(fileURLToPath(import.meta.url));
   for (;;) {
     const candidate = join(dir, relative);

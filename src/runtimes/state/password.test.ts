@@ -4,41 +4,41 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { UsageError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { SecretSource } from "../../topology/security.ts";
-import { makePassword, readPassword } from "./password.ts";
+import { ensureGeneratedPassword, readPassword } from "./password.ts";
 
 let file: string;
 beforeEach(() => {
   file = join(mkdtempSync(join(tmpdir(), "vedette-password-")), "password");
 });
 
-function withSource(password: SecretSource | null): Topology {
+function createTopology(password: SecretSource | null): Topology {
   return {
-    ...seedCluster().topology,
+    ...buildDefaultCluster().topology,
     baseDir: tmpdir(),
     security: { ...OPEN_SECURITY, auth: password === null ? "off" : "password", password },
   };
 }
 
-function read(path: string | null): string | null {
-  return readPassword(withSource(path === null ? null : { from: "file", path }));
+function readFromFile(path: string | null): string | null {
+  return readPassword(createTopology(path === null ? null : { from: "file", path }));
 }
 
 describe("a password that is generated", () => {
   it("is made once, for its owner alone, and is none before", () => {
     const path = join(file, "..", "secrets", "password");
-    const topology = withSource({ from: "generated", path });
+    const topology = createTopology({ from: "generated", path });
     expect(readPassword(topology)).toBeNull();
-    makePassword(topology);
-    const made = readPassword(topology);
-    expect(made).toMatch(/^[0-9a-f]{48}$/);
+    ensureGeneratedPassword(topology);
+    const generated = readPassword(topology);
+    expect(generated).toMatch(/^[0-9a-f]{48}$/);
     expect([statSync(path).mode & 0o777, statSync(join(path, "..")).mode & 0o777]).toEqual([0o600, 0o700]);
-    makePassword(topology);
-    expect(readPassword(topology)).toBe(made);
-    makePassword(withSource({ from: "file", path: `${path}-other` }));
+    ensureGeneratedPassword(topology);
+    expect(readPassword(topology)).toBe(generated);
+    ensureGeneratedPassword(createTopology({ from: "file", path: `${path}-other` }));
     expect(existsSync(`${path}-other`)).toBe(false);
   });
 });
@@ -47,7 +47,7 @@ describe("a password from elsewhere", () => {
   afterEach(() => vi.unstubAllEnvs());
 
   it("is what an environment variable holds", () => {
-    const topology = withSource({ from: "environment", name: "VEDETTE_TEST_PASSWORD" });
+    const topology = createTopology({ from: "environment", name: "VEDETTE_TEST_PASSWORD" });
     expect(() => readPassword(topology)).toThrow(/\$VEDETTE_TEST_PASSWORD: it is not set/);
     vi.stubEnv("VEDETTE_TEST_PASSWORD", "from-outside");
     expect(readPassword(topology)).toBe("from-outside");
@@ -56,20 +56,20 @@ describe("a password from elsewhere", () => {
   });
 
   it("is the first line that a command prints, and no error tells it", () => {
-    const from = (command: string) => readPassword(withSource({ from: "command", command }));
-    expect(from("echo s3cret; echo more")).toBe("s3cret");
-    expect(() => from("echo s3cret; exit 3")).toThrow(/ended with 3/);
+    const readFromCommand = (command: string) => readPassword(createTopology({ from: "command", command }));
+    expect(readFromCommand("echo s3cret; echo more")).toBe("s3cret");
+    expect(() => readFromCommand("echo s3cret; exit 3")).toThrow(/ended with 3/);
     try {
-      from("printf s3cr; printf et; exit 3");
+      readFromCommand("printf s3cr; printf et; exit 3");
     } catch (error) {
       expect(inspect(error, { depth: 9 })).not.toContain("s3cret");
     }
-    expect(() => from("true")).toThrow(/one line/);
+    expect(() => readFromCommand("true")).toThrow(/one line/);
   });
 });
 
 describe("the password", () => {
-  it("is none without a file", () => expect(read(null)).toBeNull());
+  it("is none without a file", () => expect(readFromFile(null)).toBeNull());
 
   it.each([
     ["secret\n", "secret"],
@@ -77,27 +77,27 @@ describe("the password", () => {
     ["c3Vy/ZQ+=#$", "c3Vy/ZQ+=#$"],
   ])("is the one line of %j", (text, password) => {
     writeFileSync(file, text, { mode: 0o600 });
-    expect(read(file)).toBe(password);
+    expect(readFromFile(file)).toBe(password);
   });
 
   it.each([["\n"], [""], ["one\ntwo\n"], ["nul\0\n"]])("is not %j", (text) => {
     writeFileSync(file, text, { mode: 0o600 });
-    expect(() => read(file)).toThrow(/one line, the password/);
+    expect(() => readFromFile(file)).toThrow(/one line, the password/);
   });
 
   it.each(["two words", 'a"quote', "it's", "back\\slash", "end "])(
     "is not %j, which Sentinel cannot keep",
     (text) => {
       writeFileSync(file, text, { mode: 0o600 });
-      expect(() => read(file)).toThrow(/which Sentinel cannot keep/);
+      expect(() => readFromFile(file)).toThrow(/which Sentinel cannot keep/);
     },
   );
 
   it("is refused from a file that others may read, that is missing or is a directory", () => {
     writeFileSync(file, "secret\n", { mode: 0o640 });
-    expect(() => read(file)).toThrow(/others than its owner may read it/);
-    expect(() => read(`${file}.none`)).toThrow(/no such file/);
+    expect(() => readFromFile(file)).toThrow(/others than its owner may read it/);
+    expect(() => readFromFile(`${file}.none`)).toThrow(/no such file/);
     const directory = mkdtempSync(join(tmpdir(), "vedette-password-"));
-    expect(() => read(directory)).toThrow(UsageError);
+    expect(() => readFromFile(directory)).toThrow(UsageError);
   });
 });

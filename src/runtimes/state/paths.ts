@@ -1,32 +1,32 @@
 import { join } from "node:path";
 import type { NodeId, Topology, ClusterNode } from "../../topology/model.ts";
-import type { SideWork } from "../cluster-store.ts";
+import type { ExclusiveTask } from "../cluster-store.ts";
 
 /** Where everything of one cluster lives on this machine. All paths are absolute. */
-export type StatePaths = ReturnType<typeof statePaths>;
+export type StatePaths = ReturnType<typeof getStatePaths>;
 
-export const logsIn = (root: string): string => join(root, "log");
+export const getLogDir = (root: string): string => join(root, "log");
 
-export function statePaths(topology: Topology) {
+export function getStatePaths(topology: Topology) {
   const root = topology.stateDir;
   const run = join(root, "run");
   return {
     root,
     run,
-    logs: logsIn(root),
+    logs: getLogDir(root),
     history: join(root, "history.jsonl"),
-    script: join(root, "bin", "node-start.sh"),
+    startScript: join(root, "bin", "node-start.sh"),
     /** Servers that a newer package has replaced, for the way back. */
-    programs: join(root, "bin", "replaced"),
+    replacedBinaries: join(root, "bin", "replaced"),
     positions: join(run, "positions.json"),
     pause: join(run, "pause.json"),
     /** There as long as a rotation of passwords is under way; see runtimes/rotation-record.ts. */
     rotation: join(root, "rotation.json"),
-    wanted: join(run, "wanted.json"),
-    supervision: join(run, "supervision.json"),
+    desiredState: join(run, "wanted.json"),
+    restartState: join(run, "supervision.json"),
     marker: join(root, "cluster.json"),
-    claims: (what: "operation" | "repair" | "steward" | "notes" | "proxy" | SideWork) =>
-      join(run, "claims", what),
+    lockDir: (name: "operation" | "repair" | "steward" | "notes" | "proxy" | ExclusiveTask) =>
+      join(run, "claims", name),
     pid: (node: NodeId) => join(run, `${node}.pid`),
     wait: (node: NodeId) => join(run, `${node}.wait`),
     hold: (node: NodeId) => join(run, `${node}.hold`),
@@ -35,7 +35,7 @@ export function statePaths(topology: Topology) {
     redis: (node: NodeId) => join(root, "redis", node),
     sentinel: (node: NodeId) => join(root, "sentinel", node),
     /** Either of the two. */
-    home: ({ kind, id }: ClusterNode) => join(root, kind, id),
+    nodeDir: ({ kind, id }: ClusterNode) => join(root, kind, id),
     conf: ({ kind, id }: ClusterNode) => join(root, kind, id, `${kind}.conf`),
   };
 }

@@ -1,27 +1,27 @@
 import { existsSync } from "node:fs";
-import { lookedForAt } from "../../render/haproxy-checks.ts";
+import { addExternalMasterToProxy } from "../../render/haproxy-checks.ts";
 import type { Topology } from "../../topology/model.ts";
-import { PROXY } from "../../topology/proxy.ts";
-import { tlsFilesOf, type TlsSettings } from "../../topology/security.ts";
-import { GUEST } from "../notes.ts";
-import { OLD_WAY } from "../old-way.ts";
-import { readNote } from "./file-store.ts";
+import { PROXY_ID } from "../../topology/proxy.ts";
+import { getTlsFiles, type TlsSettings } from "../../topology/security.ts";
+import { EXTERNAL_MASTER_RECORD } from "../notes.ts";
+import { LEGACY_ACCESS_RECORD } from "../old-way.ts";
+import { readStateRecord } from "./file-store.ts";
 
 /** The topology from which the proxy's configuration is rendered: with a server that is adopted, and with clients that come in the old way. */
-export function withProxyForNow(topology: Topology): Topology {
+export function withProxyOverrides(topology: Topology): Topology {
   if (topology.proxy === null) return topology;
-  const guest = readNote(topology.stateDir, GUEST);
+  const externalMaster = readStateRecord(topology.stateDir, EXTERNAL_MASTER_RECORD);
   return {
     ...topology,
-    ...(guest !== null && { proxied: lookedForAt(topology, guest) }),
-    proxiesBothWays: tlsBesidePlainText(topology),
+    ...(externalMaster !== null && { proxied: addExternalMasterToProxy(topology, externalMaster) }),
+    proxiesBothWays: getMixedModeTls(topology),
   };
 }
 
-function tlsBesidePlainText({ stateDir, security }: Topology): TlsSettings | null {
-  const doors = readNote(stateDir, OLD_WAY)?.doors ?? [];
-  if (security.tls !== null) return doors.some(({ plain }) => plain) ? security.tls : null;
-  const before = doors.find(({ tls }) => tls !== undefined)?.tls;
+function getMixedModeTls({ stateDir, security }: Topology): TlsSettings | null {
+  const forwarders = readStateRecord(stateDir, LEGACY_ACCESS_RECORD)?.doors ?? [];
+  if (security.tls !== null) return forwarders.some(({ plain }) => plain) ? security.tls : null;
+  const legacyTls = forwarders.find(({ tls }) => tls !== undefined)?.tls;
   // They are not the topology's any more, and may have been thrown away: then HAProxy would not start, for anybody.
-  return before && Object.values(tlsFilesOf(before, PROXY)).every(existsSync) ? before : null;
+  return legacyTls && Object.values(getTlsFiles(legacyTls, PROXY_ID)).every(existsSync) ? legacyTls : null;
 }

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import path from "node:path";
-import { orNull, UsageError } from "../../errors.ts";
-import { findOwners, isInPod, WORLD_WRITABLE } from "../../topology/load.ts";
+import { tryOrNull, UsageError } from "../../errors.ts";
+import { findPathOwners, isInPod, WORLD_WRITABLE } from "../../topology/load.ts";
 import type { Topology } from "../../topology/model.ts";
 import { assertTrustedOwners } from "../../topology/ownership.ts";
 
@@ -18,14 +18,14 @@ export function assertStateDirReserved(topology: Topology): void {
   let parent: string = path.sep;
   for (const name of topology.stateDir.split(path.sep).slice(1)) {
     const entry = path.join(parent, name);
-    const mode = orNull(() => statSync(parent).mode) ?? 0;
+    const mode = tryOrNull(() => statSync(parent).mode) ?? 0;
     if ((mode & WORLD_WRITABLE) !== 0) assertEntryReserved(self, entry);
     parent = entry;
   }
 }
 
 function assertEntryReserved(self: number, entry: string): void {
-  const owners = findOwners(entry, "other");
+  const owners = findPathOwners(entry, "other");
   if (owners.length === 0)
     throw new UsageError(
       `opening the cluster: ${path.dirname(entry)} is world-writable, so another user could create ${entry} and run commands as you`,

@@ -2,61 +2,70 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { OPEN_SECURITY } from "../../../test/kit/secrets.ts";
 import { UsageError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { SecretSource } from "../../topology/security.ts";
-import { adoptedFiles, adoptNext, forgetPrevious, makeNext, readAlso } from "./rotation-files.ts";
-import { followSecrets, makePasswords, readSecrets } from "./secrets.ts";
+import {
+  previewPromotedPasswordFiles,
+  promoteNextPasswordFiles,
+  deletePreviousPasswordFiles,
+  createNextPasswordFiles,
+  readRotationPasswords,
+} from "./rotation-files.ts";
+import { createReloadingSecrets, ensurePasswords, readSecrets } from "./secrets.ts";
 
 let stateDir: string;
 beforeEach(() => {
   stateDir = mkdtempSync(join(tmpdir(), "vedette-rotation-"));
 });
 
-function topology(password?: SecretSource): Topology {
+function createTopology(password?: SecretSource): Topology {
   const source = password ?? { from: "generated", path: join(stateDir, "secrets", "app") };
   return {
-    ...seedCluster().topology,
+    ...buildDefaultCluster().topology,
     stateDir,
     security: { ...OPEN_SECURITY, auth: "acl", password: source },
   };
 }
 
-const underWay = () => writeFileSync(join(stateDir, "rotation.json"), "{}");
+const startRotation = () => writeFileSync(join(stateDir, "rotation.json"), "{}");
 
 it("gives a Secret the passwords alone, and keeps the old one though they come back from there half way", () => {
-  const of = topology();
-  makePasswords(of);
-  const old = readSecrets(of).passwords?.application;
-  makeNext(of, ["application"], null);
-  underWay();
-  const next = readSecrets(of).also.application;
-  const secret = adoptedFiles(of, ["application"]);
+  const topology = createTopology();
+  ensurePasswords(topology);
+  const old = readSecrets(topology).passwords?.application;
+  createNextPasswordFiles(topology, ["application"], null);
+  startRotation();
+  const next = readSecrets(topology).also.application;
+  const secret = previewPromotedPasswordFiles(topology, ["application"]);
   expect(secret).toEqual({ app: next, "application.previous": old });
   for (const [name, text] of Object.entries(secret)) writeFileSync(join(stateDir, "secrets", name), text);
-  expect(adoptedFiles(of, ["application"])).toEqual({});
-  adoptNext(of, ["application"]);
-  expect(readSecrets(of)).toMatchObject({ passwords: { application: next }, also: { application: old } });
+  expect(previewPromotedPasswordFiles(topology, ["application"])).toEqual({});
+  promoteNextPasswordFiles(topology, ["application"]);
+  expect(readSecrets(topology)).toMatchObject({
+    passwords: { application: next },
+    also: { application: old },
+  });
 });
 
 it("goes from the old passwords over both to the new ones, and may stop and go on anywhere", () => {
-  const of = topology();
-  makePasswords(of);
-  const old = readSecrets(of);
+  const topology = createTopology();
+  ensurePasswords(topology);
+  const old = readSecrets(topology);
   const users = ["operator", "application"] as const;
-  makeNext(of, users, null);
-  expect(readSecrets(of)).toEqual(old); // nothing has begun
-  underWay();
-  const both = readSecrets(of);
+  createNextPasswordFiles(topology, users, null);
+  expect(readSecrets(topology)).toEqual(old); // nothing has begun
+  startRotation();
+  const both = readSecrets(topology);
   expect(both.passwords).toEqual(old.passwords);
   expect(Object.keys(both.also).toSorted()).toEqual(["application", "operator"]);
-  makeNext(of, users, null);
-  expect(readSecrets(of)).toEqual(both);
+  createNextPasswordFiles(topology, users, null);
+  expect(readSecrets(topology)).toEqual(both);
   for (let again = 0; again < 2; again++) {
-    adoptNext(of, users);
-    const fresh = readSecrets(of);
+    promoteNextPasswordFiles(topology, users);
+    const fresh = readSecrets(topology);
     expect([fresh.passwords?.operator, fresh.also.operator]).toEqual([
       both.also.operator,
       old.passwords?.operator,
@@ -64,44 +73,46 @@ it("goes from the old passwords over both to the new ones, and may stop and go o
     expect(fresh.also.application).toBe(old.passwords?.application);
     expect(fresh.passwords?.backup).toBe(old.passwords?.backup);
   }
-  forgetPrevious(of, users);
-  expect(readAlso(of)).toEqual({});
+  deletePreviousPasswordFiles(topology, users);
+  expect(readRotationPasswords(topology)).toEqual({});
 });
 
 it("changes all or none: a password that somebody else keeps stops it before anything is written", () => {
   mkdirSync(join(stateDir, "secrets"));
-  const of = topology({ from: "command", command: "pass show redis" });
-  expect(() => makeNext(of, ["operator", "application"], null)).toThrow(UsageError);
+  const topology = createTopology({ from: "command", command: "pass show redis" });
+  expect(() => createNextPasswordFiles(topology, ["operator", "application"], null)).toThrow(UsageError);
   expect(existsSync(join(stateDir, "secrets", "operator.next"))).toBe(false);
   const readable = join(stateDir, "given");
   writeFileSync(readable, "new\n", { mode: 0o644 });
-  expect(() => makeNext(topology(), ["application"], readable)).toThrow(/others than its owner/);
+  expect(() => createNextPasswordFiles(createTopology(), ["application"], readable)).toThrow(
+    /others than its owner/,
+  );
 });
 
 it("leaves the user's own file with the new one in it", () => {
-  const [own, given] = [join(stateDir, "own"), join(stateDir, "given")];
-  writeFileSync(own, "first\n", { mode: 0o600 });
-  writeFileSync(given, "second\n", { mode: 0o600 });
-  const of = topology({ from: "file", path: own });
-  makeNext(of, ["application"], given);
-  underWay();
-  adoptNext(of, ["application"]);
-  expect(readFileSync(own, "utf8")).toBe("second\n");
-  expect(readAlso(of)).toEqual({ application: "first" });
+  const [userFile, newPasswordFile] = [join(stateDir, "own"), join(stateDir, "given")];
+  writeFileSync(userFile, "first\n", { mode: 0o600 });
+  writeFileSync(newPasswordFile, "second\n", { mode: 0o600 });
+  const topology = createTopology({ from: "file", path: userFile });
+  createNextPasswordFiles(topology, ["application"], newPasswordFile);
+  startRotation();
+  promoteNextPasswordFiles(topology, ["application"]);
+  expect(readFileSync(userFile, "utf8")).toBe("second\n");
+  expect(readRotationPasswords(topology)).toEqual({ application: "first" });
 });
 
 it("is followed to its end by a process that lives through it, and which no lost file disturbs", () => {
-  const of = topology();
-  makePasswords(of);
-  const followed = followSecrets(of);
+  const topology = createTopology();
+  ensurePasswords(topology);
+  const followed = createReloadingSecrets(topology);
   const old = followed.passwords?.operator;
-  makeNext(of, ["operator"], null);
-  underWay();
+  createNextPasswordFiles(topology, ["operator"], null);
+  startRotation();
   expect(followed.also.operator).toBeTruthy();
-  adoptNext(of, ["operator"]);
-  forgetPrevious(of, ["operator"]);
+  promoteNextPasswordFiles(topology, ["operator"]);
+  deletePreviousPasswordFiles(topology, ["operator"]);
   rmSync(join(stateDir, "rotation.json"));
-  const fresh = readSecrets(of).passwords?.operator;
+  const fresh = readSecrets(topology).passwords?.operator;
   expect(fresh).not.toBe(old);
   expect([followed.passwords?.operator, followed.also]).toEqual([fresh, {}]);
   rmSync(join(stateDir, "secrets", "backup"));

@@ -4,10 +4,10 @@ import { hostname } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import * as z from "zod";
 import { UsageError } from "../../errors.ts";
-import { allNodes, isBridged, type Topology } from "../../topology/model.ts";
-import type { OwnOrigin } from "../origin.ts";
-import { makeDir, readJson, replaceJson } from "./files.ts";
-import { tlsFilesOf, type TlsFiles } from "../../topology/security.ts";
+import { listAllNodes, usesBridgeNetwork, type Topology } from "../../topology/model.ts";
+import type { ClusterOrigin } from "../origin.ts";
+import { createPrivateDir, readJson, replaceJson } from "./files.ts";
+import { getTlsFiles, type TlsFiles } from "../../topology/security.ts";
 import type { StatePaths } from "./paths.ts";
 
 /**
@@ -43,17 +43,17 @@ export interface StateMarker {
   tls?: TlsFiles | null;
 }
 
-export function readMarker(paths: StatePaths): StateMarker | null {
+export function readStateMarker(paths: StatePaths): StateMarker | null {
   const value = readJson(paths.marker);
-  return isMarker(value) ? value : null;
+  return isStateMarker(value) ? value : null;
 }
 
 /** @param mayBeCopy where a runtime knows more of that than the directory tells */
-export function writeMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
-  makeDir(paths.root);
-  const before = readMarker(paths);
-  const parted = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.parted;
-  const nodes = allNodes(topology).map(({ id, host, port, reach, bind }) => ({
+export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
+  createPrivateDir(paths.root);
+  const before = readStateMarker(paths);
+  const copyId = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.parted;
+  const nodes = listAllNodes(topology).map(({ id, host, port, reach, bind }) => ({
     id,
     host,
     port,
@@ -63,32 +63,37 @@ export function writeMarker(topology: Topology, paths: StatePaths, mayBeCopy = f
   replaceJson(paths.marker, {
     schema: 1,
     id: before?.id ?? randomUUID(),
-    ...(parted !== undefined && { parted }),
+    ...(copyId !== undefined && { parted: copyId }),
     name: topology.name,
-    topology: topologyKey(topology, paths),
-    root: realPath(paths.root),
+    topology: getRelativeConfigFile(topology, paths),
+    root: resolveRealPath(paths.root),
     runtime: topology.runtime,
     nodes,
     proxyBind: topology.proxy?.bind ?? [],
-    ...(isBridged(topology) && { subnet: topology.docker.subnet }),
-    security: wayIn(topology),
-    tls: topology.security.tls && tlsFilesOf(topology.security.tls, "client"),
+    ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
+    security: formatAccessSettings(topology),
+    tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
   } satisfies StateMarker);
 }
 
 /** As whose its backups are known; null before it was ever brought up, and so for a copy, too. */
-export function ownOrigin({ baseDir }: Topology, paths: StatePaths): OwnOrigin | null {
-  const marker = readMarker(paths);
+export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): ClusterOrigin | null {
+  const marker = readStateMarker(paths);
   const id = marker?.parted ?? marker?.id;
   if (id === undefined || isCopy(marker, paths)) return null;
-  return { id, host: hostname(), directory: realPath(baseDir), remembers: marker?.parted === undefined };
+  return {
+    id,
+    host: hostname(),
+    directory: resolveRealPath(baseDir),
+    remembers: marker?.parted === undefined,
+  };
 }
 
 /** Whether the directory that this one was made from is still there. */
 function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
-  if (marker?.root === undefined || marker.root === realPath(paths.root)) return false;
+  if (marker?.root === undefined || marker.root === resolveRealPath(paths.root)) return false;
   const other = { ...paths, marker: join(marker.root, "cluster.json") };
-  const original = readMarker(other);
+  const original = readStateMarker(other);
   if (original === null || original.id !== marker.id || original.parted !== marker.parted) return false;
   // One directory may be mounted in two places.
   const [here, there] = [statSync(paths.marker), statSync(other.marker)];
@@ -96,16 +101,16 @@ function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
 }
 
 /** Refuses to touch the state of another topology, and addresses that changed under running Sentinels. */
-export function assertOwnState(topology: Topology, paths: StatePaths): void {
-  assertClosed(paths.root);
-  const marker = readMarker(paths);
-  if (marker !== null) assertNames(topology, marker);
-  if (marker === null || marker.topology === topologyKey(topology, paths)) return;
-  const owner = join(realPath(paths.root), marker.topology);
+export function assertStateDirUsable(topology: Topology, paths: StatePaths): void {
+  assertNotWritableByOthers(paths.root);
+  const marker = readStateMarker(paths);
+  if (marker !== null) assertSameNodeNames(topology, marker);
+  if (marker === null || marker.topology === getRelativeConfigFile(topology, paths)) return;
+  const owner = join(resolveRealPath(paths.root), marker.topology);
   // A state directory that lies elsewhere stays where it is when the project's is moved.
   if (!existsSync(dirname(owner))) return;
   throw new UsageError(
-    `opening ${paths.root}: it belongs to the file ${owner}, not to ${topologyFile(topology)}`,
+    `opening ${paths.root}: it belongs to the file ${owner}, not to ${getConfigFile(topology)}`,
     {
       next: "give this cluster another `name` or `stateDir`, or point -f at the file that the state belongs to",
     },
@@ -113,11 +118,11 @@ export function assertOwnState(topology: Topology, paths: StatePaths): void {
 }
 
 /** Under other names nothing of the cluster would be found: neither its processes nor its data. */
-function assertNames({ redis, name }: Topology, { nodes }: StateMarker): void {
+function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateMarker): void {
   if (nodes.length === 0 || nodes.some(({ id }) => redis.nodes.some((node) => node.id === id))) return;
-  const own = nodes.map(({ id }) => id).join(", ");
+  const recordedNames = nodes.map(({ id }) => id).join(", ");
   throw new UsageError(
-    `opening cluster ${name}: its nodes are ${own}, and vedette.yaml calls them otherwise`,
+    `opening cluster ${name}: its nodes are ${recordedNames}, and vedette.yaml calls them otherwise`,
     {
       next: "put `naming` back; other names are for a new cluster, which vedette backup and vedette restore fill",
     },
@@ -125,7 +130,7 @@ function assertNames({ redis, name }: Topology, { nodes }: StateMarker): void {
 }
 
 /** Others who may write there could put a link in the place of a file, and have secrets written to where it points. */
-function assertClosed(dir: string): void {
+function assertNotWritableByOthers(dir: string): void {
   const mode = statSync(dir, { throwIfNoEntry: false })?.mode ?? 0;
   if ((mode & 0o022) === 0) return;
   throw new UsageError(
@@ -140,43 +145,43 @@ function assertClosed(dir: string): void {
  * The default state directory, when this topology's cluster was started from there and `stateDir` has been set since: its
  * data would stay behind. Null otherwise.
  */
-export function leftBehind(topology: Topology, paths: StatePaths): string | null {
-  const before = join(topology.baseDir, ".vedette", topology.name);
-  if (readMarker(paths) !== null || before === paths.root) return null;
-  const marker = readMarker({ ...paths, marker: join(before, "cluster.json") });
+export function findAbandonedStateDir(topology: Topology, paths: StatePaths): string | null {
+  const defaultDir = join(topology.baseDir, ".vedette", topology.name);
+  if (readStateMarker(paths) !== null || defaultDir === paths.root) return null;
+  const marker = readStateMarker({ ...paths, marker: join(defaultDir, "cluster.json") });
   if (marker === null) return null;
-  const file = join(realPath(before), marker.topology);
-  return file === usualName(realPath(topologyFile(topology))) ? before : null;
+  const file = join(resolveRealPath(defaultDir), marker.topology);
+  return file === normalizeYamlExtension(resolveRealPath(getConfigFile(topology))) ? defaultDir : null;
 }
 
 /** Where the state directory was when the cluster was last brought up, if that is not where it is now. */
-export function movedFrom(paths: StatePaths): string | null {
-  const root = readMarker(paths)?.root;
-  return root === undefined || root === realPath(paths.root) ? null : root;
+export function getPreviousStateDir(paths: StatePaths): string | null {
+  const root = readStateMarker(paths)?.root;
+  return root === undefined || root === resolveRealPath(paths.root) ? null : root;
 }
 
 /** A path without symbolic links, as far as it exists: the same directory may be typed in several ways. */
-export function realPath(path: string): string {
+export function resolveRealPath(path: string): string {
   try {
     return realpathSync(path);
   } catch {
-    return path === dirname(path) ? path : join(realPath(dirname(path)), basename(path));
+    return path === dirname(path) ? path : join(resolveRealPath(dirname(path)), basename(path));
   }
 }
 
-export function isBelow(path: string, dir: string): boolean {
-  const way = relative(realPath(dir), realPath(path));
-  return way !== "" && !way.startsWith("..");
+export function isInsideDir(path: string, dir: string): boolean {
+  const relativePath = relative(resolveRealPath(dir), resolveRealPath(path));
+  return relativePath !== "" && !relativePath.startsWith("..");
 }
 
 /**
  * The parts of this cluster that have another address than it was started with, as `redis-master 6379 → 7000`: nodes, else their network. One that got wider
  * cannot be had while the cluster runs, and Compose stops all that is in a network whose definition has changed.
  */
-export function movedNodes(topology: Topology, paths: StatePaths): string[] {
-  const marker = readMarker(paths);
+export function listChangedAddresses(topology: Topology, paths: StatePaths): string[] {
+  const marker = readStateMarker(paths);
   const known = new Map((marker?.nodes ?? []).map((node) => [node.id, node]));
-  const nodes = allNodes(topology).flatMap((node) => {
+  const nodes = listAllNodes(topology).flatMap((node) => {
     const before = known.get(node.id);
     if (before === undefined || (before.host === node.host && before.port === node.port)) return [];
     return [
@@ -186,36 +191,44 @@ export function movedNodes(topology: Topology, paths: StatePaths): string[] {
     ];
   });
   const { subnet } = topology.docker;
-  const other = isBridged(topology) && ![undefined, subnet].includes(marker?.subnet);
-  return nodes.length === 0 && other ? [`docker.subnet ${marker?.subnet} → ${subnet}`] : nodes;
+  const subnetChanged = usesBridgeNetwork(topology) && ![undefined, subnet].includes(marker?.subnet);
+  return nodes.length === 0 && subnetChanged ? [`docker.subnet ${marker?.subnet} → ${subnet}`] : nodes;
 }
 
 /** How the running nodes let others in otherwise than vedette.yaml says, as a sentence; null when they do not. */
-export function otherSecurity(topology: Topology, paths: StatePaths): string | null {
-  const [was, is] = [readMarker(paths)?.security ?? wayIn(topology), wayIn(topology)];
-  return was === is ? null : `it runs with ${was}, and vedette.yaml has ${is} by now`;
+export function describeSecurityDrift(topology: Topology, paths: StatePaths): string | null {
+  const [recorded, configured] = [
+    readStateMarker(paths)?.security ?? formatAccessSettings(topology),
+    formatAccessSettings(topology),
+  ];
+  return recorded === configured
+    ? null
+    : `it runs with ${recorded}, and vedette.yaml has ${configured} by now`;
 }
 
-function wayIn({ security: { auth, tls } }: Topology): string {
+function formatAccessSettings({ security: { auth, tls } }: Topology): string {
   return `security.auth ${auth} and tls ${tls === null ? "off" : "on"}`;
 }
 
-function topologyFile(topology: Topology): string {
+function getConfigFile(topology: Topology): string {
   return topology.file ?? join(topology.baseDir, "vedette.yaml");
 }
 
 /** `vedette.yml` under its usual name is the same cluster's. */
-function usualName(file: string): string {
+function normalizeYamlExtension(file: string): string {
   return file.replace(/\.yml$/, ".yaml");
 }
 
-function topologyKey(topology: Topology, paths: StatePaths): string {
-  return relative(realPath(paths.root), usualName(realPath(topologyFile(topology))));
+function getRelativeConfigFile(topology: Topology, paths: StatePaths): string {
+  return relative(
+    resolveRealPath(paths.root),
+    normalizeYamlExtension(resolveRealPath(getConfigFile(topology))),
+  );
 }
 
 /** The fields that the markers of all versions have. */
-const Marked = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
+const minimalMarkerSchema = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
 
-export function isMarker(value: unknown): value is StateMarker {
-  return Marked.safeParse(value).success;
+export function isStateMarker(value: unknown): value is StateMarker {
+  return minimalMarkerSchema.safeParse(value).success;
 }

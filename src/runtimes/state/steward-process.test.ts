@@ -1,39 +1,39 @@
 import { afterEach, expect, it, vi } from "vitest";
-import { seedCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { parseTopology } from "../../topology/load.ts";
-import { stewardName } from "./steward-process.ts";
+import { getSupervisorLockName } from "./steward-process.ts";
 
-const { topology } = seedCluster();
+const { topology } = buildDefaultCluster();
 const secrets = { passwords: null, also: {}, tls: null, owners: [] };
 const s3 = { bucket: "b", prefix: "", region: null, endpoint: null, pathStyle: false };
-const nameOf = (change: object = {}) => stewardName({ ...topology, ...change }, secrets);
+const getLockName = (change: object = {}) => getSupervisorLockName({ ...topology, ...change }, secrets);
 
 // Not by another object in its place: Node would keep the time zone, for all tests after these.
 afterEach(() => vi.unstubAllEnvs());
 
 it("is another one for a steward whose key to the bucket was renewed, or whose Redis is elsewhere", () => {
   const withBucket = { backup: { ...topology.backup, s3 } };
-  const [plain, bucket] = [nameOf(), nameOf(withBucket)];
+  const [plain, bucket] = [getLockName(), getLockName(withBucket)];
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "another");
-  expect(nameOf()).toBe(plain);
-  expect(nameOf(withBucket)).not.toBe(bucket);
+  expect(getLockName()).toBe(plain);
+  expect(getLockName(withBucket)).not.toBe(bucket);
   vi.stubEnv("TZ", "Asia/Tokyo");
-  expect(nameOf()).not.toBe(plain);
+  expect(getLockName()).not.toBe(plain);
   vi.unstubAllEnvs();
   vi.stubEnv("HOME", "/elsewhere");
   vi.stubEnv("LANG", "C");
-  expect(nameOf()).toBe(plain);
+  expect(getLockName()).toBe(plain);
 });
 
 it("is another one where buckets or people are reached through another proxy", () => {
-  const telling = parseTopology(
+  const withAlerts = parseTopology(
     "monitoring: { alertmanager: { webhook: 'https://hooks.example.com' } }",
     "/x/vedette.yaml",
     "vedette.yaml",
   ).topology;
-  const names = () => [nameOf(), stewardName(telling, secrets)];
-  const [plain, outward] = names();
+  const getLockNames = () => [getLockName(), getSupervisorLockName(withAlerts, secrets)];
+  const [plain, alerting] = getLockNames();
   vi.stubEnv("HTTPS_PROXY", "http://proxy.example.com:3128");
-  expect(names()[0]).toBe(plain);
-  expect(names()[1]).not.toBe(outward);
+  expect(getLockNames()[0]).toBe(plain);
+  expect(getLockNames()[1]).not.toBe(alerting);
 });

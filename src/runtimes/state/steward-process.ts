@@ -1,117 +1,123 @@
 import { createHash } from "node:crypto";
-import { until } from "../../clock.ts";
-import { VedetteError, errorCode, orNull } from "../../errors.ts";
+import { pollUntil } from "../../clock.ts";
+import { VedetteError, getErrorCode, tryOrNull } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Secrets } from "../secrets.ts";
-import { currentClaim, endClaim, type ClaimRecord } from "./claims.ts";
-import { lookUp, withPrograms } from "./binaries.ts";
-import { lastingEnvironment, outwardEnvironment, stewardEnvironment } from "./environment.ts";
+import { getLockHolder, releaseLock, type LockRecord } from "./claims.ts";
+import { findOnPath, getEnvWithBinariesPath } from "./binaries.ts";
+import { getRestartSensitiveEnv, getOutboundEnv, getSupervisorEnv } from "./environment.ts";
 import { readText } from "./files.ts";
-import { isOfOriginal } from "./other-clusters.ts";
-import { packageFile } from "./package-root.ts";
+import { isProcessOfOriginalCluster } from "./other-clusters.ts";
+import { resolvePackageFile } from "./package-root.ts";
 import type { StatePaths } from "./paths.ts";
-import { spawnLogged, exitWords } from "./detached-process.ts";
+import { spawnLogged, describeProcessExit } from "./detached-process.ts";
 
-const START_DEADLINE_MS = 10_000;
+const START_TIMEOUT_MS = 10_000;
 
 /** A small heap and one semi-space: the steward holds a few kilobytes, and V8 would otherwise keep what it can. */
 const NODE_FLAGS = ["--max-old-space-size=48", "--max-semi-space-size=1"];
 
-const PROGRAM = "dist/steward.js";
+const SUPERVISOR_BUNDLE = "dist/steward.js";
 
 /**
  * The steward's claim carries the topology, the secrets and the programs it works with, and what it finds a bucket or an engine by, so
  * that `up` replaces one that works for an older topology, would let old passwords in again, is older than this Vedette, has a key that
  * was renewed since, or was started by a Node that an upgrade has moved away.
  */
-export function stewardName(topology: Topology, secrets: Secrets): string {
-  const entryPoint = readText(packageFile(PROGRAM)); // contains the hash of the bundle
-  const programs = [
+export function getSupervisorLockName(topology: Topology, secrets: Secrets): string {
+  const entryPoint = readText(resolvePackageFile(SUPERVISOR_BUNDLE)); // contains the hash of the bundle
+  const binaries = [
     process.execPath,
-    orNull(() => lookUp("redis-server", withPrograms(topology))),
-    lookUp("docker", process.env),
+    tryOrNull(() => findOnPath("redis-server", getEnvWithBinariesPath(topology))),
+    findOnPath("docker", process.env),
   ];
-  const finds = {
-    ...lastingEnvironment(topology.runtime === "docker"),
-    ...outwardEnvironment(topology),
+  const env = {
+    ...getRestartSensitiveEnv(topology.runtime === "docker"),
+    ...getOutboundEnv(topology),
   };
-  const sorted = Object.entries(finds).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const mark = JSON.stringify([topology, secrets, entryPoint, programs, sorted]);
-  return `steward ${createHash("sha256").update(mark).digest("hex").slice(0, 16)}`;
+  const sorted = Object.entries(env).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const fingerprint = JSON.stringify([topology, secrets, entryPoint, binaries, sorted]);
+  return `steward ${createHash("sha256").update(fingerprint).digest("hex").slice(0, 16)}`;
 }
 
 /** The steward of this state directory, or null; not that of another one, of which this is a copy. */
-export function stewardClaim(paths: StatePaths): ClaimRecord | null {
-  const held = currentClaim(paths.claims("steward"));
-  return held !== null && isOfOriginal(held.pid, paths.root) ? null : held;
+export function getSupervisorLock(paths: StatePaths): LockRecord | null {
+  const lock = getLockHolder(paths.lockDir("steward"));
+  return lock !== null && isProcessOfOriginalCluster(lock.pid, paths.root) ? null : lock;
 }
 
 /** Starts the steward for this topology unless one runs, replacing one that works for an older topology. */
-export async function startStewardProcess(
+export async function startSupervisorProcess(
   topology: Topology,
   secrets: Secrets,
   paths: StatePaths,
 ): Promise<{ pid: number; already: boolean }> {
-  const held = stewardClaim(paths);
-  if (held !== null && held.name === stewardName(topology, secrets)) return { pid: held.pid, already: true };
-  if (held !== null) await stopStewardProcess(paths, START_DEADLINE_MS);
+  const lock = getSupervisorLock(paths);
+  if (lock !== null && lock.name === getSupervisorLockName(topology, secrets))
+    return { pid: lock.pid, already: true };
+  if (lock !== null) await stopSupervisorProcess(paths, START_TIMEOUT_MS);
   // The steward of the original would keep that of its copy out.
-  const copied = currentClaim(paths.claims("steward"));
-  if (copied !== null && isOfOriginal(copied.pid, paths.root)) endClaim(paths.claims("steward"), copied);
-  const end = launch(topology, paths);
-  const claimed = await until(async () => stewardClaim(paths)?.pid ?? (end.text === null ? null : -1), {
-    deadlineMs: START_DEADLINE_MS,
-    everyMs: 20,
+  const copied = getLockHolder(paths.lockDir("steward"));
+  if (copied !== null && isProcessOfOriginalCluster(copied.pid, paths.root))
+    releaseLock(paths.lockDir("steward"), copied);
+  const exit = spawnSupervisor(topology, paths);
+  const pid = await pollUntil(async () => getSupervisorLock(paths)?.pid ?? (exit.text === null ? null : -1), {
+    timeoutMs: START_TIMEOUT_MS,
+    intervalMs: 20,
   });
-  if (claimed !== null && claimed > 0) return { pid: claimed, already: false };
+  if (pid !== null && pid > 0) return { pid, already: false };
   const log = (readText(`${paths.logs}/steward.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
   throw new VedetteError(
-    `starting Vedette's supervisor (steward): ${end.text ?? "it did not claim the cluster"}\n  ${log}`,
+    `starting Vedette's supervisor (steward): ${exit.text ?? "it did not claim the cluster"}\n  ${log}`,
     {
       next: `look at ${paths.logs}/steward.log; the cluster itself runs without a steward`,
     },
   );
 }
 
-export async function stopStewardProcess(paths: StatePaths, deadlineMs: number): Promise<void> {
-  const held = stewardClaim(paths);
-  if (held === null) return;
-  const gone = async () => stewardClaim(paths) === null;
-  send(held.pid, "SIGTERM");
-  if (await until(gone, { deadlineMs, everyMs: 20 })) return;
-  send(held.pid, "SIGKILL");
-  if (await until(gone, { deadlineMs, everyMs: 20 })) return;
-  throw new VedetteError(`stopping the steward: pid ${held.pid} survived SIGKILL for ${deadlineMs} ms`);
+export async function stopSupervisorProcess(paths: StatePaths, timeoutMs: number): Promise<void> {
+  const lock = getSupervisorLock(paths);
+  if (lock === null) return;
+  const hasExited = async () => getSupervisorLock(paths) === null;
+  sendSignal(lock.pid, "SIGTERM");
+  if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
+  sendSignal(lock.pid, "SIGKILL");
+  if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
+  throw new VedetteError(`stopping the steward: pid ${lock.pid} survived SIGKILL for ${timeoutMs} ms`);
 }
 
 /** Ends it as a crash would. */
-export async function killStewardProcess(paths: StatePaths): Promise<void> {
-  const held = stewardClaim(paths);
-  if (held === null) return;
-  send(held.pid, "SIGKILL");
-  const gone = async () => stewardClaim(paths) === null;
-  if (await until(gone, { deadlineMs: START_DEADLINE_MS, everyMs: 5 })) return;
-  throw new VedetteError(`killing the steward: pid ${held.pid} survived SIGKILL for ${START_DEADLINE_MS} ms`);
+export async function killSupervisorProcess(paths: StatePaths): Promise<void> {
+  const lock = getSupervisorLock(paths);
+  if (lock === null) return;
+  sendSignal(lock.pid, "SIGKILL");
+  const hasExited = async () => getSupervisorLock(paths) === null;
+  if (await pollUntil(hasExited, { timeoutMs: START_TIMEOUT_MS, intervalMs: 5 })) return;
+  throw new VedetteError(`killing the steward: pid ${lock.pid} survived SIGKILL for ${START_TIMEOUT_MS} ms`);
 }
 
-function launch(topology: Topology, paths: StatePaths): { text: string | null } {
+function spawnSupervisor(topology: Topology, paths: StatePaths): { text: string | null } {
   const file = topology.file === null ? [] : ["-f", topology.file];
-  const where = [...file, "--runtime", topology.runtime];
-  const child = spawnLogged(process.execPath, [...NODE_FLAGS, packageFile(PROGRAM), ...where], {
-    cwd: topology.baseDir,
-    log: paths.log("steward"),
-    env: stewardEnvironment(topology),
-  });
-  const end: { text: string | null } = { text: null };
-  child.once("error", (error) => (end.text = error.message));
-  child.once("exit", (code, signal) => (end.text = exitWords(code, signal)));
-  return end;
+  const args = [...file, "--runtime", topology.runtime];
+  const child = spawnLogged(
+    process.execPath,
+    [...NODE_FLAGS, resolvePackageFile(SUPERVISOR_BUNDLE), ...args],
+    {
+      cwd: topology.baseDir,
+      log: paths.log("steward"),
+      env: getSupervisorEnv(topology),
+    },
+  );
+  const exit: { text: string | null } = { text: null };
+  child.once("error", (error) => (exit.text = error.message));
+  child.once("exit", (code, signal) => (exit.text = describeProcessExit(code, signal)));
+  return exit;
 }
 
-function send(pid: number, name: NodeJS.Signals): void {
+function sendSignal(pid: number, signal: NodeJS.Signals): void {
   try {
-    process.kill(pid, name);
+    process.kill(pid, signal);
   } catch (error) {
-    if (errorCode(error) !== "ESRCH") throw error;
+    if (getErrorCode(error) !== "ESRCH") throw error;
   }
 }

@@ -2,26 +2,26 @@ import { chmodSync, lchownSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { withPrograms } from "./binaries.ts";
+import { getEnvWithBinariesPath } from "./binaries.ts";
 
 const OTHER_UID = 54_321;
 let root: string;
-const at = (path: string) => join(root, path);
-const check = (path: string) => () => withPrograms({ programs: at(path) });
+const inRoot = (path: string) => join(root, path);
+const check = (path: string) => () => getEnvWithBinariesPath({ programs: inRoot(path) });
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), "vedette-trusted-"));
-  for (const dir of ["opt", "opt/bin", "shared", "sticky"]) mkdirSync(at(dir), { mode: 0o755 });
-  chmodSync(at("shared"), 0o777);
-  chmodSync(at("sticky"), 0o1777);
-  writeFileSync(at("opt/bin/redis-server"), "", { mode: 0o755 });
+  for (const dir of ["opt", "opt/bin", "shared", "sticky"]) mkdirSync(inRoot(dir), { mode: 0o755 });
+  chmodSync(inRoot("shared"), 0o777);
+  chmodSync(inRoot("sticky"), 0o1777);
+  writeFileSync(inRoot("opt/bin/redis-server"), "", { mode: 0o755 });
 });
 
 afterEach(() => rmSync(root, { recursive: true }));
 
 it("accepts an owned directory, including below a sticky directory and through symlinks", () => {
-  symlinkSync("redis-server", at("opt/bin/redis-check-rdb"));
-  symlinkSync("../opt/bin", at("sticky/current"));
+  symlinkSync("redis-server", inRoot("opt/bin/redis-check-rdb"));
+  symlinkSync("../opt/bin", inRoot("sticky/current"));
   expect(check("opt/bin")).not.toThrow();
   expect(check("sticky/current")).not.toThrow();
 });
@@ -33,32 +33,32 @@ it.each([
   ["a writable parent directory", "opt", 0o777],
   ["a writable binary", "opt/bin/redis-server", 0o757],
 ])("refuses %s", (_, path, mode) => {
-  chmodSync(at(path), mode);
-  expect(check("opt/bin")).toThrow(`${at(path)} is writable`);
+  chmodSync(inRoot(path), mode);
+  expect(check("opt/bin")).toThrow(`${inRoot(path)} is writable`);
 });
 
 it("refuses a symlink chain that passes through a writable directory", () => {
-  symlinkSync(at("opt/bin/redis-server"), at("shared/hop"));
-  symlinkSync("../../shared/hop", at("opt/bin/valkey-cli"));
-  expect(check("opt/bin")).toThrow(`${at("shared")} is writable`);
+  symlinkSync(inRoot("opt/bin/redis-server"), inRoot("shared/hop"));
+  symlinkSync("../../shared/hop", inRoot("opt/bin/valkey-cli"));
+  expect(check("opt/bin")).toThrow(`${inRoot("shared")} is writable`);
 });
 
 it("refuses a missing path that another user can create", () => {
-  expect(check("sticky/missing")).toThrow(`${at("sticky")} is writable`);
-  symlinkSync(at("sticky/missing"), at("opt/bin/redis-cli"));
-  expect(check("opt/bin")).toThrow(`${at("sticky")} is writable`);
+  expect(check("sticky/missing")).toThrow(`${inRoot("sticky")} is writable`);
+  symlinkSync(inRoot("sticky/missing"), inRoot("opt/bin/redis-cli"));
+  expect(check("opt/bin")).toThrow(`${inRoot("sticky")} is writable`);
 });
 
 it("refuses a symlink loop", () => {
-  symlinkSync("loop", at("loop"));
+  symlinkSync("loop", inRoot("loop"));
   expect(check("loop")).toThrow("symlink loop");
 });
 
 it.skipIf(process.geteuid?.() !== 0).each(["opt", "opt/bin/redis-server", "sticky/current"])(
   "refuses %s if it belongs to another user",
   (path) => {
-    symlinkSync("../opt/bin", at("sticky/current"));
-    lchownSync(at(path), OTHER_UID, OTHER_UID);
-    expect(check("sticky/current")).toThrow(`${at(path)} belongs to uid ${OTHER_UID}`);
+    symlinkSync("../opt/bin", inRoot("sticky/current"));
+    lchownSync(inRoot(path), OTHER_UID, OTHER_UID);
+    expect(check("sticky/current")).toThrow(`${inRoot(path)} belongs to uid ${OTHER_UID}`);
   },
 );

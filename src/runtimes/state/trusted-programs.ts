@@ -1,6 +1,6 @@
 import { lstatSync, readlinkSync, type Stats } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
-import { orNull, UsageError } from "../../errors.ts";
+import { tryOrNull, UsageError } from "../../errors.ts";
 
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
@@ -12,7 +12,7 @@ const BINARIES = ["server", "cli", "check-rdb", "check-aof", "benchmark"].flatMa
 ]);
 
 /** Another user can replace the binaries that the topology names. */
-export class UntrustedPrograms extends UsageError {}
+export class UntrustedBinariesError extends UsageError {}
 
 /**
  * Refuses a directory of Redis or Valkey binaries that a user other than root and the current user can change.
@@ -23,11 +23,11 @@ export class UntrustedPrograms extends UsageError {}
  * @param dir an absolute path
  * @throws {UntrustedPrograms} naming the path that another user can change
  */
-export function assertTrustedPrograms(dir: string): void {
+export function assertTrustedBinaries(dir: string): void {
   for (const path of [dir, ...BINARIES.map((name) => join(dir, name))]) {
     const reason = findUntrustedComponent(path);
     if (reason === null) continue;
-    throw new UntrustedPrograms(
+    throw new UntrustedBinariesError(
       `refusing to run the binaries in ${dir}: another user can replace them, because ${reason}`,
       {
         next: "install them in a directory that only you or root can write to, or correct that path with chown and chmod go-w",
@@ -43,7 +43,7 @@ function findUntrustedComponent(path: string): string | null {
   let symlinks = 0;
   for (let name = pending.shift(); name !== undefined; name = pending.shift()) {
     const next = name === ".." ? dirname(current) : join(current, name);
-    const stats = orNull(() => lstatSync(next));
+    const stats = tryOrNull(() => lstatSync(next));
     // A missing file is only safe if no other user can create it.
     if (stats === null) break;
     // The owner of a symlink can only replace it in a shared directory.

@@ -1,11 +1,11 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../errors.ts";
-import { allNodes, type NodeId } from "../../topology/model.ts";
-import { NO_DATA, type NodeData } from "../node-data.ts";
-import { RemoteNodes } from "../remote-nodes.ts";
-import { unknownRedis, unknownSentinel, type Records } from "../records.ts";
+import { listAllNodes, type NodeId } from "../../topology/model.ts";
+import { NO_DATA_ACCESS, type NodeData } from "../node-data.ts";
+import { RemoteRuntime } from "../remote-nodes.ts";
+import { createEmptyRedisRecord, createEmptySentinelRecord, type NodeRecords } from "../records.ts";
 import type { Runtime } from "../runtime.ts";
-import { readPositions } from "../state/supervision.ts";
+import { readReplicationPositions } from "../state/supervision.ts";
 
 const refuse = async (): Promise<never> => {
   throw new VedetteError("acting on a node: this steward watches only, and has no hand on containers", {
@@ -17,25 +17,25 @@ const refuse = async (): Promise<never> => {
  * For a steward that sees the nodes through the network alone, in a container without the engine's socket. It knows of
  * no process, so nothing is evidence of a death, and it can start and stop none.
  */
-export class WatchingRuntime extends RemoteNodes implements Runtime {
+export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
   readonly restartsByItself: Runtime["restartsByItself"] = true;
-  readonly data: NodeData = NO_DATA;
+  readonly data: NodeData = NO_DATA_ACCESS;
 
   /** The steward takes it before it asks for a failover, which without evidence it never does. */
   readonly hold: Runtime["hold"] = refuse;
-  readonly stage: Runtime["stage"] = refuse;
+  readonly getValidationSandbox: Runtime["getValidationSandbox"] = refuse;
   readonly prepare: Runtime["prepare"] = refuse;
   readonly markConfigApplied: Runtime["markConfigApplied"] = refuse;
-  readonly overrule: Runtime["overrule"] = refuse;
+  readonly resetRole: Runtime["resetRole"] = refuse;
   readonly start: Runtime["start"] = refuse;
   readonly stop: Runtime["stop"] = refuse;
-  readonly fault: Runtime["fault"] = refuse;
-  readonly program: Runtime["program"] = refuse;
+  readonly injectFault: Runtime["injectFault"] = refuse;
+  readonly resolveBinary: Runtime["resolveBinary"] = refuse;
   readonly delete: Runtime["delete"] = refuse;
-  protected readonly readdress = refuse;
+  protected readonly updateAddresses = refuse;
 
   async inspect(): Promise<NodeProcess[]> {
-    return allNodes(this.topology).map(({ id }) => ({
+    return listAllNodes(this.topology).map(({ id }) => ({
       node: id,
       state: "running",
       pid: null,
@@ -46,21 +46,21 @@ export class WatchingRuntime extends RemoteNodes implements Runtime {
     }));
   }
 
-  async records(): Promise<Records> {
+  async readRecords(): Promise<NodeRecords> {
     const { redis, sentinel } = this.topology;
     return {
-      redis: redis.nodes.map(({ id }) => unknownRedis(id)),
-      sentinels: sentinel.nodes.map(({ id }) => unknownSentinel(id)),
-      positions: readPositions(this.paths),
+      redis: redis.nodes.map(({ id }) => createEmptyRedisRecord(id)),
+      sentinels: sentinel.nodes.map(({ id }) => createEmptySentinelRecord(id)),
+      positions: readReplicationPositions(this.paths),
     };
   }
 
-  async ranBy(): Promise<null> {
+  async getBinarySource(): Promise<null> {
     return null;
   }
 
-  logFiles(id: NodeId): Promise<string[]>;
-  async logFiles(): Promise<string[]> {
+  listLogFiles(id: NodeId): Promise<string[]>;
+  async listLogFiles(): Promise<string[]> {
     return [];
   }
 

@@ -1,11 +1,11 @@
 import path from "node:path";
 import type { RedisNode, Topology } from "../model.ts";
-import { keyOf, type Report } from "./rule.ts";
+import { getNodeSettingKey, type RuleContext } from "./rule.ts";
 
 /** Data: writes are taken, kept, and not deleted together with something else. */
 
-export function writesArePossible(topology: Topology, { problems, once }: Report): void {
-  if (problems.isBroken("redis.replicas")) return;
+export function checkMinReplicasAttainable(topology: Topology, { problems, oncePerKey }: RuleContext): void {
+  if (problems.hasError("redis.replicas")) return;
   const replicas = topology.redis.nodes.length - 1;
   for (const node of topology.redis.nodes) {
     if (node.minReplicas.toWrite <= replicas) continue;
@@ -13,40 +13,45 @@ export function writesArePossible(topology: Topology, { problems, once }: Report
     const key =
       origin?.from === "file" ? origin.key : origin?.from === "durability" ? "durability" : "profile";
     const text = `asks for ${node.minReplicas.toWrite} connected replicas before a write, and there are ${replicas}`;
-    once.error(key, text, {
+    oncePerKey.error(key, text, {
       hint: "no write would ever be accepted; add replicas or lower min-replicas-to-write",
     });
   }
 }
 
 /** A replica that does not know a command of its master's stream loses that write, and says so in its log alone. */
-export function nodesKnowTheSameCommands(topology: Topology, { problems }: Report): void {
-  const renamed = ({ directives }: RedisNode) => directives.filter(({ name }) => name === "rename-command");
-  const namesOf = (node: RedisNode) => JSON.stringify(renamed(node).map(({ args }) => args));
+export function checkRenamedCommandsMatch(topology: Topology, { problems }: RuleContext): void {
+  const listRenames = ({ directives }: RedisNode) =>
+    directives.filter(({ name }) => name === "rename-command");
+  const serializeRenames = (node: RedisNode) => JSON.stringify(listRenames(node).map(({ args }) => args));
   const [first, ...others] = topology.redis.nodes;
-  const other = others.find((node) => namesOf(node) !== namesOf(first));
+  const other = others.find((node) => serializeRenames(node) !== serializeRenames(first));
   if (other === undefined) return;
-  const own = [...renamed(other), ...renamed(first)].find(
+  const perNodeRename = [...listRenames(other), ...listRenames(first)].find(
     ({ origin }) => origin.from === "file" && origin.key.startsWith("redis.nodes."),
   );
-  if (own?.origin.from !== "file") return;
-  const [, , who = ""] = own.origin.key.split(".");
-  problems.error(own.origin.key, `renames commands on ${who} alone, which would lose the others' writes`, {
-    hint: "set it in redis.config, for all nodes",
-  });
+  if (perNodeRename?.origin.from !== "file") return;
+  const [, , nodeId = ""] = perNodeRename.origin.key.split(".");
+  problems.error(
+    perNodeRename.origin.key,
+    `renames commands on ${nodeId} alone, which would lose the others' writes`,
+    {
+      hint: "set it in redis.config, for all nodes",
+    },
+  );
 }
 
-export function directoriesAreApart(topology: Topology, { problems, source }: Report): void {
+export function checkDirectoryOverlap(topology: Topology, { problems, getSourceKey }: RuleContext): void {
   const { stateDir, backupDir, baseDir } = topology;
   if (isWithin(backupDir, stateDir)) {
     const hint = "clean deletes that directory; keep backups outside of it";
     problems.error("backupDir", "lies inside the cluster's state directory", { found: backupDir, hint });
   }
-  const users = new Map<string, string>();
+  const nodeByDataDir = new Map<string, string>();
   for (const node of topology.redis.nodes) {
-    const key = source(keyOf(node, "dataDir"));
-    const other = users.get(node.dataDir);
-    users.set(node.dataDir, node.id);
+    const key = getSourceKey(getNodeSettingKey(node, "dataDir"));
+    const other = nodeByDataDir.get(node.dataDir);
+    nodeByDataDir.set(node.dataDir, node.id);
     if (other !== undefined) {
       const hint = "two servers writing the same files destroy them";
       problems.error(key, `is the directory of both ${other} and ${node.id}`, { found: node.dataDir, hint });
@@ -63,20 +68,20 @@ function isWithin(inner: string, outer: string): boolean {
   return relative === "" || (relative !== ".." && !relative.startsWith("../"));
 }
 
-export function dataSurvivesRestarts(topology: Topology, { problems }: Report): void {
-  const bare = topology.redis.nodes.filter(
+export function checkPersistenceEnabled(topology: Topology, { problems }: RuleContext): void {
+  const nonPersistent = topology.redis.nodes.filter(
     (node) =>
       !node.appendOnly &&
       node.directives.every(({ name, args }) => name !== "save" || (args[0] ?? "") === ""),
   );
-  const [first] = bare;
+  const [first] = nonPersistent;
   if (first === undefined) return;
-  const who = bare.length === topology.redis.nodes.length ? "every node" : first.id;
-  const text = `with neither an append-only file nor snapshots ${who} comes back empty after a crash`;
+  const affected = nonPersistent.length === topology.redis.nodes.length ? "every node" : first.id;
+  const text = `with neither an append-only file nor snapshots ${affected} comes back empty after a crash`;
   problems.info("redis.config", text, { hint: "it must then wait for another master before it starts" });
 }
 
-export function productionKeepsKeys(topology: Topology, { problems }: Report): void {
+export function checkProductionEvictionPolicy(topology: Topology, { problems }: RuleContext): void {
   if (!topology.production) return;
   const directive = topology.redis.nodes[0].directives.find(({ name }) => name === "maxmemory-policy");
   const policy = directive?.args[0] ?? "";
@@ -88,42 +93,46 @@ export function productionKeepsKeys(topology: Topology, { problems }: Report): v
 }
 
 /** Each time is a process, and a file in the archive: ms. */
-const LEAST_ARCHIVE_MS = 1_000;
+const MIN_ARCHIVE_INTERVAL_MS = 1_000;
 
 /** An archive needs append-only files to copy, and times in them to go back to. */
-export function archivesTellTheTime(topology: Topology, { problems }: Report): void {
+export function checkPointInTimePrerequisites(topology: Topology, { problems }: RuleContext): void {
   const { pointInTime, archiveEveryMs } = topology.backup;
   if (!pointInTime) return;
-  if (archiveEveryMs < LEAST_ARCHIVE_MS)
+  if (archiveEveryMs < MIN_ARCHIVE_INTERVAL_MS)
     problems.error("backup.archiveEvery", "is less than a second", {
       hint: "each time is a process, and a file in the archive; 1m is a good one",
     });
   const { nodes } = topology.redis;
-  const told = (name: string, value: string) =>
+  const findNodeWith = (name: string, value: string) =>
     nodes.find(({ directives }) =>
-      directives.some((each) => each.name === name && each.args[0]?.toLowerCase() === value),
+      directives.some((directive) => directive.name === name && directive.args[0]?.toLowerCase() === value),
     );
-  refuse(
+  reportConflict(
     nodes.find(({ appendOnly }) => !appendOnly),
     "append-only files",
     "appendonly: no",
   );
-  refuse(told("aof-timestamp-enabled", "no"), "the time in append-only files", "aof-timestamp-enabled: no");
-  refuse(told("aof-use-rdb-preamble", "no"), "bases in RDB form", "aof-use-rdb-preamble: no");
+  reportConflict(
+    findNodeWith("aof-timestamp-enabled", "no"),
+    "the time in append-only files",
+    "aof-timestamp-enabled: no",
+  );
+  reportConflict(findNodeWith("aof-use-rdb-preamble", "no"), "bases in RDB form", "aof-use-rdb-preamble: no");
 
-  function refuse(node: RedisNode | undefined, needs: string, setting: string): void {
+  function reportConflict(node: RedisNode | undefined, requirement: string, setting: string): void {
     if (node === undefined) return;
-    problems.error("backup.pointInTime", `needs ${needs}, and ${node.id} has ${setting}`, {
+    problems.error("backup.pointInTime", `needs ${requirement}, and ${node.id} has ${setting}`, {
       hint: `remove ${setting}, or go without a point in time`,
     });
   }
 }
 
 /** Valkey 9.1 writes RDB version 11 for a dual-channel sync, and that version cannot store hash field TTLs. */
-export function warnAboutDualChannelReplication(topology: Topology, { once }: Report): void {
+export function checkDualChannelReplication(topology: Topology, { oncePerKey }: RuleContext): void {
   for (const { name, args, origin } of topology.redis.nodes.flatMap(({ directives }) => directives)) {
     if (name !== "dual-channel-replication-enabled" || args[0] !== "yes" || origin.from !== "file") continue;
-    once.info(origin.key, "makes every full sync fail on Valkey 9.1 while any hash field has a TTL", {
+    oncePerKey.info(origin.key, "makes every full sync fail on Valkey 9.1 while any hash field has a TTL", {
       hint: "remove it if the application uses HEXPIRE or HSETEX",
     });
   }

@@ -1,25 +1,25 @@
-import { leastDownAfterMs } from "../failover-profiles.ts";
-import { majority, type Topology } from "../model.ts";
+import { getMinDownAfterMs } from "../failover-profiles.ts";
+import { getSentinelMajority, type Topology } from "../model.ts";
 import { formatDuration, parseSize } from "../units.ts";
-import { writtenDirectives, keyOfDirective, type Report } from "./rule.ts";
+import { listConfiguredDirectives, findDirectiveKey, type RuleContext } from "./rule.ts";
 
 /** Sentinel: a failover can start, finds someone to promote, and does not repeat itself. */
 
-export function quorumIsPossible(topology: Topology, { problems }: Report): void {
-  if (problems.isBroken("sentinel.quorum", "sentinel.count")) return;
+export function checkQuorumAttainable(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
   const { quorum, nodes } = topology.sentinel;
   if (quorum <= nodes.length) return;
   problems.error("sentinel.quorum", `is larger than the number of Sentinels (${nodes.length})`, {
     found: quorum,
-    hint: `no failover could ever start; ${majority(topology)} is a majority`,
+    hint: `no failover could ever start; ${getSentinelMajority(topology)} is a majority`,
   });
 }
 
-export function quorumIsWise(topology: Topology, { problems }: Report): void {
-  if (problems.isBroken("sentinel.quorum", "sentinel.count")) return;
+export function checkSentinelCountAndQuorum(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
   const { quorum, nodes } = topology.sentinel;
   const count = nodes.length;
-  const needed = majority(topology);
+  const needed = getSentinelMajority(topology);
   if (count < 3) {
     const text = `with ${count === 1 ? "one Sentinel" : "two Sentinels"} the loss of one ends automatic failover`;
     problems.info("sentinel.count", text, { hint: "three survive the loss of one" });
@@ -39,8 +39,8 @@ export function quorumIsWise(topology: Topology, { problems }: Report): void {
   }
 }
 
-export function someoneCanBePromoted(topology: Topology, { problems }: Report): void {
-  if (problems.isBroken("redis.replicas")) return;
+export function checkPromotableReplicas(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("redis.replicas")) return;
   const [, ...replicas] = topology.redis.nodes;
   const [first] = replicas;
   if (first === undefined) {
@@ -49,9 +49,9 @@ export function someoneCanBePromoted(topology: Topology, { problems }: Report): 
   }
   if (replicas.every((node) => node.priority === 0)) {
     const key =
-      keyOfDirective(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
-    const what = first.hidden ? "replica-announced: no" : "replica-priority 0";
-    problems.error(key, `${what} on every replica means that none may ever be promoted`, {
+      findDirectiveKey(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
+    const setting = first.hidden ? "replica-announced: no" : "replica-priority 0";
+    problems.error(key, `${setting} on every replica means that none may ever be promoted`, {
       hint: "leave at least one replica out",
     });
     return;
@@ -67,39 +67,43 @@ export function someoneCanBePromoted(topology: Topology, { problems }: Report): 
 }
 
 /** Beside Sentinels and replicas: the steward, an exporter, and commands that look at every node. */
-const OWN_CLIENTS = 8;
+const VEDETTE_CONNECTIONS = 8;
 /** The memory that an idle connection takes: bytes. */
-const CLIENT_BYTES = 64 * 1024;
+const IDLE_CLIENT_BYTES = 64 * 1024;
 
 /** A client that comes too late is refused, be it the Sentinel that would promote the node. */
-export function sentinelsFindRoom(topology: Topology, { once }: Report): void {
-  const least = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + OWN_CLIENTS;
+export function checkClientLimits(topology: Topology, { oncePerKey }: RuleContext): void {
+  const minimum = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + VEDETTE_CONNECTIONS;
   const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [
-    ["maxclients", (value) => Number(value) < least, "Redis' own default is 10000"],
-    ["maxmemory-clients", (value) => isBelow(value, least * CLIENT_BYTES), "a percentage follows maxmemory"],
+    ["maxclients", (value) => Number(value) < minimum, "Redis' own default is 10000"],
+    [
+      "maxmemory-clients",
+      (value) => isBelow(value, minimum * IDLE_CLIENT_BYTES),
+      "a percentage follows maxmemory",
+    ],
   ];
-  for (const { name, args, key } of writtenDirectives(topology)) {
+  for (const { name, args, key } of listConfiguredDirectives(topology)) {
     const limit = limits.find(([limited]) => limited === name);
     if (limit === undefined || !limit[1](args[0] ?? "")) continue;
-    once.error(key, `${name} leaves no room for clients: the cluster itself has up to ${least}`, {
+    oncePerKey.error(key, `${name} leaves no room for clients: the cluster itself has up to ${minimum}`, {
       found: args[0],
       hint: limit[2],
     });
   }
 }
 
-function isBelow(size: string, least: number): boolean {
+function isBelow(size: string, minimum: number): boolean {
   const bytes = parseSize(size);
-  return bytes !== null && bytes > 0 && bytes < least;
+  return bytes !== null && bytes > 0 && bytes < minimum;
 }
 
 /** Rule A. A shorter down-after calls a healthy new master down and fails over again. */
-export function downAfterCoversPing(topology: Topology, { problems }: Report): void {
-  if (problems.isBroken("sentinel.downAfter", "sentinel.periods.ping")) return;
+export function checkMinDownAfter(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.downAfter", "sentinel.periods.ping")) return;
   const { downAfterMs, periods } = topology.sentinel;
-  const least = leastDownAfterMs(periods.ping);
-  if (downAfterMs >= least) return;
-  problems.error("sentinel.downAfter", `must be at least ${formatDuration(least)}`, {
+  const minimum = getMinDownAfterMs(periods.ping);
+  if (downAfterMs >= minimum) return;
+  problems.error("sentinel.downAfter", `must be at least ${formatDuration(minimum)}`, {
     found: formatDuration(downAfterMs),
     hint: "a shorter one fails over a healthy new master again: it must be Sentinel's ping period (sentinel.periods.ping) and 200ms more",
   });
@@ -109,22 +113,22 @@ export function downAfterCoversPing(topology: Topology, { problems }: Report): v
  * Rule B. sentinelSelectSlave rejects replicas whose last INFO is older than five ping periods, and INFO comes
  * at most once a second then; the failover aborts with no-good-slave and sleeps twice its timeout.
  */
-export function pingPeriodsCoverInfo(topology: Topology, { problems }: Report): void {
-  if (problems.isBroken("sentinel.periods")) return;
+export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.periods")) return;
   const { ping, info } = topology.sentinel.periods;
-  const least = Math.min(info, 1000) + 400;
-  if (5 * ping >= least) return;
-  problems.error("sentinel.periods.ping", `must be at least ${formatDuration(Math.ceil(least / 5))}`, {
+  const minimum = Math.min(info, 1000) + 400;
+  if (5 * ping >= minimum) return;
+  problems.error("sentinel.periods.ping", `must be at least ${formatDuration(Math.ceil(minimum / 5))}`, {
     found: formatDuration(ping),
     hint: "five ping periods must cover the INFO period (at most 1s) and 400ms, else no replica is good enough to be promoted",
   });
 }
 
-export function failoverTimeoutIsModest(topology: Topology, { problems }: Report): void {
+export function checkFailoverTimeoutLength(topology: Topology, { problems }: RuleContext): void {
   const { failoverTimeoutMs } = topology.sentinel;
   if (failoverTimeoutMs <= 60_000) return;
-  const wait = formatDuration(2 * failoverTimeoutMs);
-  problems.info("sentinel.failoverTimeout", `after a failed attempt nobody tries again for ${wait}`, {
+  const retryDelay = formatDuration(2 * failoverTimeoutMs);
+  problems.info("sentinel.failoverTimeout", `after a failed attempt nobody tries again for ${retryDelay}`, {
     found: formatDuration(failoverTimeoutMs),
     hint: "10s is the default for that reason",
   });

@@ -1,12 +1,12 @@
-import { namesObjects } from "../kubernetes.ts";
-import { allNodes, type Topology } from "../model.ts";
+import { isValidKubernetesPrefix } from "../kubernetes.ts";
+import { listAllNodes, type Topology } from "../model.ts";
 import { formatDuration } from "../units.ts";
-import { keyOf, type Report } from "./rule.ts";
+import { getNodeSettingKey, type RuleContext } from "./rule.ts";
 
 /** Kubernetes: what it takes, and what is not done there. */
 
-export function nameSuitsKubernetes({ runtime, name }: Topology, { problems }: Report): void {
-  if (runtime !== "kubernetes" || namesObjects(name)) return;
+export function checkKubernetesClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
+  if (runtime !== "kubernetes" || isValidKubernetesPrefix(name)) return;
   problems.error("name", "must be at most 45 lower-case letters, digits and dashes on Kubernetes", {
     found: name,
     hint: "pods and services are called after it",
@@ -14,7 +14,7 @@ export function nameSuitsKubernetes({ runtime, name }: Topology, { problems }: R
 }
 
 /** Keys that name a place or a program of this machine, and what there is in their place. */
-const ELSEWHERE: Record<string, string> = {
+const HOST_ONLY_KEYS: Record<string, string> = {
   stateDir: "Vedette's own files are on a disk of its own there",
   backupDir: "backups are on Vedette's own disk there",
   "backup.identityFile": "name it when it is needed: vedette restore --identity FILE",
@@ -28,47 +28,57 @@ const ELSEWHERE: Record<string, string> = {
   "security.passwordCommand": "passwords are made, and are in a Secret",
 };
 
-export function placesAreThere(topology: Topology, { problems }: Report): void {
+export function checkHostOnlyKeys(topology: Topology, { problems }: RuleContext): void {
   if (topology.runtime !== "kubernetes") return;
-  const ofNodes = allNodes(topology).flatMap((node) =>
+  const perNodeKeys = listAllNodes(topology).flatMap((node) =>
     ["bind", "announce", "dataDir"].map(
-      (setting) => [keyOf(node, setting), "it follows from its pod"] as const,
+      (setting) => [getNodeSettingKey(node, setting), "it follows from its pod"] as const,
     ),
   );
-  for (const [key, instead] of [...Object.entries(ELSEWHERE), ...ofNodes])
-    if (problems.places.keys.has(key))
-      problems.error(key, "has no meaning on Kubernetes", { hint: `leave it out: ${instead}` });
+  for (const [key, alternative] of [...Object.entries(HOST_ONLY_KEYS), ...perNodeKeys])
+    if (problems.positions.keys.has(key))
+      problems.error(key, "has no meaning on Kubernetes", { hint: `leave it out: ${alternative}` });
 }
 
 /** Refused rather than left out in silence. */
-export function allIsPossible(
-  { runtime, kubernetes, security, monitoring, proxy, console: page }: Topology,
-  { problems }: Report,
+export function checkKubernetesFeatureSupport(
+  { runtime, kubernetes, security, monitoring, proxy, console: consoleSettings }: Topology,
+  { problems }: RuleContext,
 ): void {
   if (runtime !== "kubernetes") return;
-  const not = (key: string, hint: string) =>
+  const reportUnsupported = (key: string, hint: string) =>
     problems.error(key, "is not possible on Kubernetes yet", { hint });
   if (security.tls === null && kubernetes.tlsSecret !== null)
     problems.error("kubernetes.tlsSecret", "is about TLS, which is off", { hint: "set security: on" });
   if (security.tls?.clients === "required")
-    not("security.clientCertificates", "leave it out: applications would need the nodes' own key");
+    reportUnsupported(
+      "security.clientCertificates",
+      "leave it out: applications would need the nodes' own key",
+    );
   for (const part of ["prometheus", "grafana", "alertmanager"] as const)
     if (monitoring?.[part] != null)
-      not(`monitoring.${part}`, "leave it out: `monitoring: on` makes what those need that you have there");
+      reportUnsupported(
+        `monitoring.${part}`,
+        "leave it out: `monitoring: on` makes what those need that you have there",
+      );
   if (proxy !== null)
     problems.error("proxy", "has no meaning on Kubernetes", {
       hint: "leave it out: clients that cannot ask Sentinels go to the Service NAME-master",
     });
-  if (page !== null) not("console", "leave it out: `vedette console` shows it on your machine");
+  if (consoleSettings !== null)
+    reportUnsupported("console", "leave it out: `vedette console` shows it on your machine");
 }
 
 /** How long a master takes to find out that it is cut off (assets/pod.sh, `guard`): ms. */
-const TO_NOTICE_MS = 5_000;
+const PARTITION_DETECTION_MS = 5_000;
 
-export function cutOffMastersStopInTime({ runtime, sentinel }: Topology, { problems, source }: Report): void {
-  if (runtime !== "kubernetes" || sentinel.downAfterMs >= TO_NOTICE_MS) return;
-  const text = `a master whose machine is cut off goes on for up to ${formatDuration(TO_NOTICE_MS)}, and the others have a new one before: what it took is in vedette lost-writes`;
-  problems.info(source("sentinel.downAfter"), text, {
-    hint: `${formatDuration(TO_NOTICE_MS)} or more leaves it the time to stop`,
+export function checkKubernetesDownAfter(
+  { runtime, sentinel }: Topology,
+  { problems, getSourceKey }: RuleContext,
+): void {
+  if (runtime !== "kubernetes" || sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
+  const text = `a master whose machine is cut off goes on for up to ${formatDuration(PARTITION_DETECTION_MS)}, and the others have a new one before: what it took is in vedette lost-writes`;
+  problems.info(getSourceKey("sentinel.downAfter"), text, {
+    hint: `${formatDuration(PARTITION_DETECTION_MS)} or more leaves it the time to stop`,
   });
 }

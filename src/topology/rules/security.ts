@@ -1,18 +1,18 @@
-import { APPLICATION, DEFAULT_COMMANDS, USERS, userName } from "../users.ts";
-import { writtenDirectives, type Rule } from "./rule.ts";
+import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../users.ts";
+import { listConfiguredDirectives, type ValidationRule } from "./rule.ts";
 
 /** With TLS on Vedette writes these itself; two values of one would leave a node in plain text (T14). */
-export const tlsIsWrittenOnce: Rule = (topology, { once }) => {
+export const checkManagedTlsDirectives: ValidationRule = (topology, { oncePerKey }) => {
   if (topology.security.tls === null) return;
-  for (const { name, key } of writtenDirectives(topology)) {
-    if (!OWNED.has(name)) continue;
-    once.error(key, "is set by security.tls", {
+  for (const { name, key } of listConfiguredDirectives(topology)) {
+    if (!MANAGED_TLS_DIRECTIVES.has(name)) continue;
+    oncePerKey.error(key, "is set by security.tls", {
       hint: "remove it, or set security.tls: off and configure TLS yourself",
     });
   }
 };
 
-const OWNED = new Set([
+const MANAGED_TLS_DIRECTIVES = new Set([
   "tls-port",
   "tls-replication",
   "tls-cert-file",
@@ -25,67 +25,78 @@ const OWNED = new Set([
 ]);
 
 /** A client that may publish there can send a hello of a Sentinel's, which moves the master. */
-export const helloIsClosed: Rule = ({ security }, { problems, source }) => {
+export const checkHelloChannelAccess: ValidationRule = ({ security }, { problems, getSourceKey }) => {
   if (security.auth !== "acl") return;
-  const open = security.application.channels.find((pattern) => covers(pattern, "__sentinel__:hello"));
-  if (open === undefined) return;
-  problems.info(source("security.application.channels"), "lets the application move the master", {
-    found: open,
+  const matchingPattern = security.application.channels.find((pattern) =>
+    matchesGlob(pattern, "__sentinel__:hello"),
+  );
+  if (matchingPattern === undefined) return;
+  problems.info(getSourceKey("security.application.channels"), "lets the application move the master", {
+    found: matchingPattern,
     hint: "a message in __sentinel__:hello is believed by every Sentinel: leave that channel out",
   });
 };
 
 /** Whether a pattern of Redis (stringmatchlen) has that name in it; `*:*` has more than one thinks. */
-function covers(pattern: string, name: string): boolean {
-  const parts = pattern.replaceAll(/\[[^\]]+\]|\W/g, (part) => {
+function matchesGlob(pattern: string, name: string): boolean {
+  const regexSource = pattern.replaceAll(/\[[^\]]+\]|\W/g, (part) => {
     if (part === "*") return ".*";
     if (part === "?") return ".";
     return part.length > 1 ? part : `\\${part}`;
   });
   try {
-    return new RegExp(`^${parts}$`, "s").test(name);
+    return new RegExp(`^${regexSource}$`, "s").test(name);
   } catch {
     return true; // a range from behind, such as [z-a], which Redis turns round
   }
 }
 
 /** As the examples of Redis have it: everything but what is dangerous. SCRIPT DEBUG is not among that. */
-export const serversAreNotHeld: Rule = ({ security }, { problems, source }) => {
-  if (security.auth !== "acl" || !maySend(security.application.commands, "script|debug")) return;
-  problems.info(source("security.application.commands"), "lets the application stop every node for good", {
-    found: security.application.commands.join(" "),
-    hint: `SCRIPT DEBUG does it: begin with ${DEFAULT_COMMANDS}, which is all that applications need, or add -script|debug`,
-  });
+export const checkScriptDebugAccess: ValidationRule = ({ security }, { problems, getSourceKey }) => {
+  if (security.auth !== "acl" || !isScriptCommandAllowed(security.application.commands, "script|debug"))
+    return;
+  problems.info(
+    getSourceKey("security.application.commands"),
+    "lets the application stop every node for good",
+    {
+      found: security.application.commands.join(" "),
+      hint: `SCRIPT DEBUG does it: begin with ${DEFAULT_COMMANDS_RULE}, which is all that applications need, or add -script|debug`,
+    },
+  );
 };
 
 /** Whether rules give a command of scripts: the last one that is about it counts. */
-function maySend(rules: readonly string[], command: `script|${string}`): boolean {
-  const about = new Set(["@all", "@scripting", "@slow", "script", command]);
-  return rules.findLast((rule) => about.has(rule.slice(1).toLowerCase()))?.startsWith("+") === true;
+function isScriptCommandAllowed(rules: readonly string[], command: `script|${string}`): boolean {
+  const relevant = new Set(["@all", "@scripting", "@slow", "script", command]);
+  return rules.findLast((rule) => relevant.has(rule.slice(1).toLowerCase()))?.startsWith("+") === true;
 }
 
 /** A module's commands are in no kind that the application is given, and nobody can tell what they do. */
-export const modulesAreNamed: Rule = ({ security, redis }, { problems }) => {
-  if (security.auth !== "acl" || security.application.commands.join() !== APPLICATION.commands.join()) return;
+export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { problems }) => {
+  if (
+    security.auth !== "acl" ||
+    security.application.commands.join() !== DEFAULT_APPLICATION_ACL.commands.join()
+  )
+    return;
   const loaded = redis.nodes
     .flatMap(({ directives }) => directives)
     .find(({ name }) => name === "loadmodule");
   if (loaded?.origin.from !== "file") return;
   problems.info(loaded.origin.key, "adds commands that the application may not send yet", {
     found: loaded.args[0],
-    hint: `name those that it needs: security.application.commands: ["${DEFAULT_COMMANDS}", "+json.set", "+json.get"]`,
+    hint: `name those that it needs: security.application.commands: ["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`,
   });
 };
 
 /** An ACL user of the same name would be written twice, and Redis would not start. */
-export const usersAreWrittenOnce: Rule = (topology, { once }) => {
+export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) => {
   const { auth, application } = topology.security;
   if (auth !== "acl") return;
-  const ours = new Set(USERS.map((user) => userName(user, application)));
-  for (const { name, args, key } of writtenDirectives(topology)) {
-    const taken = name === "aclfile" || (name === "user" && ours.has(args[0] ?? ""));
-    if (!taken) continue;
-    once.error(key, "is Vedette's own with security.auth: acl", {
+  const managedUsers = new Set(ACL_USERS.map((user) => getAclUserName(user, application)));
+  for (const { name, args, key } of listConfiguredDirectives(topology)) {
+    const isConflict = name === "aclfile" || (name === "user" && managedUsers.has(args[0] ?? ""));
+    if (!isConflict) continue;
+    oncePerKey.error(key, "is Vedette's own with security.auth: acl", {
       found: args[0] ?? name,
       hint: "give the user another name; security.application says what the application may do",
     });

@@ -1,22 +1,22 @@
-import { WHENEVER_MS } from "../../../clock.ts";
-import type { Access } from "../../../redis/access.ts";
+import { MAX_TIMER_MS } from "../../../clock.ts";
+import type { ConnectionCredentials } from "../../../redis/access.ts";
 import type { Address } from "../../../cluster/snapshot.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../../redis/client.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { dial, type RedisNode, type NodeId } from "../../../topology/model.ts";
-import { ASK_DEADLINE_MS, withNode, type Context } from "../../context.ts";
+import { getConnectTarget, type RedisNode, type NodeId } from "../../../topology/model.ts";
+import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../context.ts";
 
 /** The name in `CLIENT LIST` of a connection that is kept for this. */
-export const PENDING_DEMOTION_NAME = "vedette-standing-order";
+export const DEMOTION_CLIENT_NAME = "vedette-standing-order";
 
-type Order = [string, ...RedisArgument[]][];
+type CommandList = [string, ...RedisArgument[]][];
 
 /** The commands that Sentinel itself sends to a master that is one no longer (sentinelSendSlaveOf). */
-export function demotionCommands({ host, port }: Address, fenced = false): Order {
+export function buildDemotionCommands({ host, port }: Address, fenced = false): CommandList {
   return [
     ["MULTI"],
     // It would hold back what its new master sends, too.
-    ...(fenced ? [["CLIENT", "UNPAUSE"] satisfies Order[number]] : []),
+    ...(fenced ? [["CLIENT", "UNPAUSE"] satisfies CommandList[number]] : []),
     ["REPLICAOF", host, port],
     ["CONFIG", "REWRITE"],
     ["CLIENT", "KILL", "TYPE", "normal"],
@@ -26,7 +26,7 @@ export function demotionCommands({ host, port }: Address, fenced = false): Order
 }
 
 /** So that it takes no writes while somebody reads what it alone has. */
-function fenceCommands(ms: number): Order {
+function buildFenceCommands(ms: number): CommandList {
   return [
     ["MULTI"],
     ["CLIENT", "PAUSE", ms, "WRITE"],
@@ -37,9 +37,9 @@ function fenceCommands(ms: number): Order {
 }
 
 /** Throws the first refusal among the replies to `demotionCommands`. */
-export function assertObeyed(replies: readonly unknown[]): void {
-  const refused = replies.find((reply) => reply instanceof RedisError);
-  if (refused instanceof RedisError) throw refused;
+export function assertNoErrorReply(replies: readonly unknown[]): void {
+  const errorReply = replies.find((reply) => reply instanceof RedisError);
+  if (errorReply instanceof RedisError) throw errorReply;
 }
 
 /**
@@ -50,7 +50,7 @@ export function assertObeyed(replies: readonly unknown[]): void {
  * connection that is open already: a new one is accepted one round of the server's event loop too late.
  */
 export class PendingDemotion {
-  private line: RedisConnection | null = null;
+  private connection: RedisConnection | null = null;
   private fenced = false;
 
   constructor(
@@ -60,13 +60,13 @@ export class PendingDemotion {
 
   /** Opens the connection ahead. Never throws: a node that cannot be reached now is tried again at the next call. */
   async prepare(): Promise<void> {
-    if (this.line !== null) return;
+    if (this.connection !== null) return;
     const { access } = this.ctx;
     try {
-      const line = await connect({ ...this.way(), ...access });
-      if (this.line !== null) return line.close(); // an order was quicker, and has one of its own
-      this.keep(line);
-      await line.call("CLIENT", "SETNAME", PENDING_DEMOTION_NAME);
+      const connection = await connect({ ...this.getConnectOptions(), ...access });
+      if (this.connection !== null) return connection.close(); // an order was quicker, and has one of its own
+      this.retainConnection(connection);
+      await connection.call("CLIENT", "SETNAME", DEMOTION_CLIENT_NAME);
     } catch {
       // A look tells of it.
     }
@@ -78,8 +78,8 @@ export class PendingDemotion {
    *
    * @throws RedisError when the node cannot be reached
    */
-  async order(master: Address): Promise<{ obeyed: Promise<void> }> {
-    return this.send(demotionCommands(master, this.fenced));
+  async demote(master: Address): Promise<{ applied: Promise<void> }> {
+    return this.send(buildDemotionCommands(master, this.fenced));
   }
 
   /**
@@ -87,56 +87,59 @@ export class PendingDemotion {
    *
    * @throws RedisError when the node cannot be reached
    */
-  async fence(ms: number): Promise<{ obeyed: Promise<void> }> {
+  async fence(ms: number): Promise<{ applied: Promise<void> }> {
     this.fenced = true;
-    return this.send(fenceCommands(ms));
+    return this.send(buildFenceCommands(ms));
   }
 
-  private async send(order: Order): Promise<{ obeyed: Promise<void> }> {
+  private async send(commands: CommandList): Promise<{ applied: Promise<void> }> {
     // A node that cannot answer cannot confirm a password either: it goes ahead of the order.
-    const login = this.line === null ? loginOf(this.ctx.access) : [];
+    const login = this.connection === null ? buildAuthCommands(this.ctx.access) : [];
     const { tls, owners } = this.ctx.access;
-    const way = { ...this.way(), tls, ...(owners && { owners }), guarded: true };
-    const line = this.line ?? this.keep(await connect(way));
-    const replies = line.callAll([...login, ...order], WHENEVER_MS);
-    return { obeyed: replies.then((each) => assertObeyed(each.slice(login.length))) };
+    const options = { ...this.getConnectOptions(), tls, ...(owners && { owners }), alwaysCheckOwner: true };
+    const connection = this.connection ?? this.retainConnection(await connect(options));
+    const replies = connection.callPipelined([...login, ...commands], MAX_TIMER_MS);
+    return { applied: replies.then((results) => assertNoErrorReply(results.slice(login.length))) };
   }
 
   /** Ends it; an order that has not arrived yet never will. */
   withdraw(): void {
-    this.line?.abandon();
-    this.line = null;
+    this.connection?.abort();
+    this.connection = null;
   }
 
   /** Ends it. What was sent stays with the node. */
   close(): void {
-    this.line?.close();
-    this.line = null;
+    this.connection?.close();
+    this.connection = null;
   }
 
-  private way() {
-    return { ...dial(this.node), deadlineMs: ASK_DEADLINE_MS, background: true };
+  private getConnectOptions() {
+    return { ...getConnectTarget(this.node), timeoutMs: QUERY_TIMEOUT_MS, background: true };
   }
 
-  private keep(line: RedisConnection): RedisConnection {
-    this.line = line;
-    line.onClose(() => {
-      if (this.line === line) this.line = null;
+  private retainConnection(connection: RedisConnection): RedisConnection {
+    this.connection = connection;
+    connection.onClose(() => {
+      if (this.connection === connection) this.connection = null;
     });
-    return line;
+    return connection;
   }
 }
 
-function loginOf({ username, password }: Access): (readonly ["AUTH", ...string[]])[] {
+function buildAuthCommands({
+  username,
+  password,
+}: ConnectionCredentials): (readonly ["AUTH", ...string[]])[] {
   if (password === null) return [];
   return [["AUTH", ...(username === null ? [] : [username]), password]];
 }
 
 /** Tells a node whom to copy, null for nobody: only where the Sentinels are about to say the same. */
-export async function follow(ctx: Context, id: NodeId, master: Address | null): Promise<void> {
-  const order =
+export async function setReplicationSource(ctx: Context, id: NodeId, master: Address | null): Promise<void> {
+  const commands =
     master === null
       ? [["REPLICAOF", "NO", "ONE"] as const, ["CONFIG", "REWRITE"] as const]
-      : demotionCommands(master, true);
-  assertObeyed(await withNode(ctx, id, (redis) => redis.callAll([...order])));
+      : buildDemotionCommands(master, true);
+  assertNoErrorReply(await withNode(ctx, id, (redis) => redis.callPipelined([...commands])));
 }

@@ -1,20 +1,20 @@
-import { until } from "../../../clock.ts";
-import { judgeChoice } from "../../../cluster/candidates.ts";
+import { pollUntil } from "../../../clock.ts";
+import { evaluateSentinelChoice } from "../../../cluster/candidates.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { explain } from "../../../errors.ts";
+import { describeError } from "../../../errors.ts";
 import type { NodeId } from "../../../topology/model.ts";
 import { withNode, type Context } from "../../context.ts";
-import { glance } from "../../look.ts";
-import { COMMAND_DEADLINE_MS } from "./spread.ts";
+import { observeWithoutLogs } from "../../look.ts";
+import { FAILOVER_COMMAND_TIMEOUT_MS } from "./spread.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 
 /** Short enough that the next of Sentinel's ticks polls every replica: ms. */
-const AT_ONCE_MS = 50;
+const IMMEDIATE_INFO_PERIOD_MS = 50;
 /**
  * A poll takes some 0.1 s, more where the machine is busy, and a bad choice loses writes for good. What is not better after
  * this long is left as it is: Sentinel alone, which begins after its down-after, would do no better. ms.
  */
-const PATIENCE_MS = 1_500;
+const REFRESH_TIMEOUT_MS = 1_500;
 
 /**
  * Lets a Sentinel poll the replicas before it is asked for a failover, if by its last poll it would promote one that
@@ -25,36 +25,37 @@ const PATIENCE_MS = 1_500;
 export async function refreshReplicaInfo(
   ctx: Context,
   sentinel: NodeId,
-  first: Snapshot,
+  initial: Snapshot,
 ): Promise<Snapshot | null> {
-  let hurried = false;
-  let next: Snapshot | null = first;
+  let isPeriodShortened = false;
+  let next: Snapshot | null = initial;
   try {
-    return await until(
+    return await pollUntil(
       async () => {
-        const now = next ?? (await glance(ctx));
+        const snapshot = next ?? (await observeWithoutLogs(ctx));
         next = null;
-        const seen = now.sentinels.find((each) => each.node === sentinel);
-        if (seen?.up !== true) return null;
-        const choice = judgeChoice(ctx.topology, seen, now);
-        if (choice === "stale" && !hurried) {
-          hurried = true;
+        const status = snapshot.sentinels.find((each) => each.node === sentinel);
+        if (status?.up !== true) return null;
+        const choice = evaluateSentinelChoice(ctx.topology, status, snapshot);
+        if (choice === "stale" && !isPeriodShortened) {
+          isPeriodShortened = true;
           ctx.report(`${sentinel} does not know yet which replica has the most data: it polls them first`);
-          await setInfoPeriod(ctx, sentinel, AT_ONCE_MS);
+          await setInfoPeriod(ctx, sentinel, IMMEDIATE_INFO_PERIOD_MS);
         }
-        return choice === "good" ? now : null;
+        return choice === "good" ? snapshot : null;
       },
-      { deadlineMs: PATIENCE_MS, everyMs: 10, clock: ctx.clock },
+      { timeoutMs: REFRESH_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock },
     );
   } catch (error) {
-    ctx.report(`${sentinel} was not made to poll: ${explain(error)}`); // 6.2 has no SENTINEL DEBUG
+    ctx.report(`${sentinel} was not made to poll: ${describeError(error)}`); // 6.2 has no SENTINEL DEBUG
     return null;
   } finally {
-    if (hurried) await setInfoPeriod(ctx, sentinel, ctx.topology.sentinel.periods.info).catch(() => {});
+    if (isPeriodShortened)
+      await setInfoPeriod(ctx, sentinel, ctx.topology.sentinel.periods.info).catch(() => {});
   }
 }
 
-async function setInfoPeriod(ctx: Context, sentinel: NodeId, info: number): Promise<void> {
-  const set = (redis: RedisConnection) => redis.call("SENTINEL", "DEBUG", "info-period", info);
-  await withNode(ctx, sentinel, set, COMMAND_DEADLINE_MS);
+async function setInfoPeriod(ctx: Context, sentinel: NodeId, periodMs: number): Promise<void> {
+  const set = (redis: RedisConnection) => redis.call("SENTINEL", "DEBUG", "info-period", periodMs);
+  await withNode(ctx, sentinel, set, FAILOVER_COMMAND_TIMEOUT_MS);
 }

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { cluster, seedCluster } from "../../../../test/kit/cluster.ts";
-import { judgeSwitchover } from "./conclude-switchover.ts";
+import { createClusterBuilder, buildDefaultCluster } from "../../../../test/kit/cluster.ts";
+import { evaluateSwitchover } from "./conclude-switchover.ts";
 import type { SwitchoverRecord } from "./switchover-record.ts";
 
-type Built = ReturnType<typeof cluster>;
+type ClusterFixture = ReturnType<typeof createClusterBuilder>;
 
 const record: SwitchoverRecord = {
   from: "redis-master",
@@ -12,33 +12,36 @@ const record: SwitchoverRecord = {
   reason: null,
   startedAt: 0,
   state: "running",
-  asked: "redis-sentinel-3",
+  requestedSentinel: "redis-sentinel-3",
   changed: [],
   moved: null,
 };
 
-const judged = (built: Built) => judgeSwitchover(record, built.snapshot);
+const evaluate = (fixture: ClusterFixture) => evaluateSwitchover(record, fixture.snapshot);
 
 /** The Sentinels name redis-slave-1. */
-function movedTo(seen: Parameters<Built["master"]>[1]): Built {
-  const built = cluster().master("redis-slave-1", seen).replica("redis-master").sentinels(3);
-  return built.names({ ...built.at("redis-slave-1"), node: "redis-slave-1" });
+function createSwitchedCluster(overrides: Parameters<ClusterFixture["master"]>[1]): ClusterFixture {
+  const fixture = createClusterBuilder()
+    .master("redis-slave-1", overrides)
+    .replica("redis-master")
+    .sentinels(3);
+  return fixture.reportedMaster({ ...fixture.getAddress("redis-slave-1"), node: "redis-slave-1" });
 }
 
 it("undoes it while the master has not moved and nothing is under way", () => {
-  expect(judged(seedCluster())).toEqual({ do: "undo" });
+  expect(evaluate(buildDefaultCluster())).toEqual({ do: "undo" });
 });
 
 it("finishes it once the named one is master", () => {
-  expect(judged(movedTo({}))).toEqual({ do: "finish", master: "redis-slave-1" });
+  expect(evaluate(createSwitchedCluster({}))).toEqual({ do: "finish", master: "redis-slave-1" });
 });
 
-it.each<[string, Built, RegExp]>([
-  ["nobody is named", seedCluster().names(null), /no majority/],
-  ["the named one is not master yet", movedTo({ state: "loading" }), /not master yet/],
+it.each<[string, ClusterFixture, RegExp]>([
+  ["nobody is named", buildDefaultCluster().reportedMaster(null), /no majority/],
+  ["the named one is not master yet", createSwitchedCluster({ state: "loading" }), /not master yet/],
   [
     "a Sentinel is at it",
-    cluster()
+    createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
       .sentinels(2)
@@ -47,27 +50,27 @@ it.each<[string, Built, RegExp]>([
   ],
   [
     "somebody has been promoted whom the Sentinels do not name yet",
-    cluster().master("redis-master").master("redis-slave-1").sentinels(3),
+    createClusterBuilder().master("redis-master").master("redis-slave-1").sentinels(3),
     /redis-slave-1 is master, too/,
   ],
   [
     "the Sentinel that was asked hangs, and may carry it out later",
-    cluster()
+    createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinelDown("redis-sentinel-3", { pid: 17 }),
     /was asked/,
   ],
-])("waits while %s", (_, built, why) => {
-  expect(judged(built)).toEqual({ do: "wait", why: expect.stringMatching(why) });
+])("waits while %s", (_, fixture, reason) => {
+  expect(evaluate(fixture)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });
 });
 
 it("does not wait for a Sentinel that has ended", () => {
-  const built = cluster()
+  const fixture = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1")
     .sentinels(2)
     .sentinelDown("redis-sentinel-3");
-  expect(judged(built)).toEqual({ do: "undo" });
+  expect(evaluate(fixture)).toEqual({ do: "undo" });
 });

@@ -1,15 +1,16 @@
 import { Readable } from "node:stream";
 import { describe, expect, it } from "vitest";
-import { parseAofManifest, AofScan, findFirstCommandAfter } from "./aof-format.ts";
+import { parseAofManifest, AofScanner, findFirstCommandAfter } from "./aof-format.ts";
 
-const command = (...words: string[]) =>
-  `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join("")}`;
+const encodeCommand = (...argv: string[]) =>
+  `*${argv.length}\r\n${argv.map((arg) => `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`).join("")}`;
 
-function scan(text: string, piece = text.length): AofScan {
-  const found = new AofScan();
+function scan(text: string, chunkSize = text.length): AofScanner {
+  const scanner = new AofScanner();
   const bytes = Buffer.from(text);
-  for (let at = 0; at < bytes.length; at += piece) found.push(bytes.subarray(at, at + piece));
-  return found;
+  for (let offset = 0; offset < bytes.length; offset += chunkSize)
+    scanner.push(bytes.subarray(offset, offset + chunkSize));
+  return scanner;
 }
 
 describe("a manifest of append-only files", () => {
@@ -35,15 +36,15 @@ describe("a manifest of append-only files", () => {
 });
 
 describe("an append-only file that comes by", () => {
-  const text = `${command("SELECT", "0")}#TS:100\r\n${command("SET", "a", "x\r\n#TS:999\r\n")}#TS:101\r\n${command("DEL", "ü")}`;
+  const text = `${encodeCommand("SELECT", "0")}#TS:100\r\n${encodeCommand("SET", "a", "x\r\n#TS:999\r\n")}#TS:101\r\n${encodeCommand("DEL", "ü")}`;
 
-  it.each([1, 2, 3, 7, 1000])("is read in pieces of %i bytes", (piece) => {
-    const found = scan(text + command("SET", "b", "2").slice(0, -3), piece);
-    expect(found).toMatchObject({
-      whole: Buffer.byteLength(text),
+  it.each([1, 2, 3, 7, 1000])("is read in pieces of %i bytes", (chunkSize) => {
+    const scanner = scan(text + encodeCommand("SET", "b", "2").slice(0, -3), chunkSize);
+    expect(scanner).toMatchObject({
+      completeBytes: Buffer.byteLength(text),
       firstTime: 100,
       lastTime: 101,
-      damage: null,
+      parseError: null,
     });
   });
 
@@ -62,9 +63,9 @@ describe("an append-only file that comes by", () => {
   });
 
   it("tells no time where there is none", () => {
-    expect(scan("#TS:5\r\n")).toMatchObject({ whole: 7, firstTime: 5 });
-    expect(scan("#some other remark\r\n")).toMatchObject({ firstTime: null, damage: null });
-    expect(scan("")).toMatchObject({ whole: 0, firstTime: null });
+    expect(scan("#TS:5\r\n")).toMatchObject({ completeBytes: 7, firstTime: 5 });
+    expect(scan("#some other remark\r\n")).toMatchObject({ firstTime: null, parseError: null });
+    expect(scan("")).toMatchObject({ completeBytes: 0, firstTime: null });
   });
 
   it.each([
@@ -73,9 +74,12 @@ describe("an append-only file that comes by", () => {
     ["*1\r\n$-1\r\n", /where the length/],
     ["*0\r\n", /where a command belongs/],
     ["*".repeat(2_000), /a line without an end/],
-  ])("that is damaged is told: %j", (damaged, why) => {
-    const whole = command("SET", "a", "1");
-    const found = scan(whole + damaged);
-    expect([found.whole, found.damage]).toEqual([whole.length, expect.stringMatching(why)]);
+  ])("that is damaged is told: %j", (damaged, expectedError) => {
+    const valid = encodeCommand("SET", "a", "1");
+    const scanner = scan(valid + damaged);
+    expect([scanner.completeBytes, scanner.parseError]).toEqual([
+      valid.length,
+      expect.stringMatching(expectedError),
+    ]);
   });
 });

@@ -1,9 +1,9 @@
 const NEWLINE = 0x0a;
-const COMMAND = 0x2a; // *
-const TEXT = 0x24; // $
-const ANNOTATION = 0x23; // #
+const ARRAY_PREFIX = 0x2a; // *
+const BULK_STRING_PREFIX = 0x24; // $
+const ANNOTATION_PREFIX = 0x23; // #
 /** A line of the format holds a number; whatever is longer is none. */
-const LONGEST_LINE = 1_024;
+const MAX_LINE_BYTES = 1_024;
 
 /** One command of an append-only file, or of a replication stream, which has the same form. */
 export interface ScannedCommand {
@@ -18,14 +18,14 @@ export interface ScannedCommand {
   db: number | null;
 }
 
-export function nameOf({ words: [name] }: Pick<ScannedCommand, "words">): string {
+export function getCommandName({ words: [name] }: Pick<ScannedCommand, "words">): string {
   return name?.toString("latin1").toLowerCase() ?? "";
 }
 
 /** The listener that is told of each command, and how much of each of the command's words it gets: bytes. */
-export interface Listener {
-  keep: number;
-  command(found: ScannedCommand): void;
+export interface AofCommandListener {
+  maxArgBytes: number;
+  onCommand(command: ScannedCommand): void;
 }
 
 /**
@@ -34,97 +34,99 @@ export interface Listener {
  * What looks like an annotation within a value is none, so lengths are followed as Redis does (aof.c,
  * loadSingleAppendOnlyFile). Payload is skipped, but for what a listener asks for.
  */
-export class AofScan {
+export class AofScanner {
   /** Bytes up to the end of the last whole command or annotation. */
-  whole = 0;
+  completeBytes = 0;
   /** Of the first and last annotation: seconds. */
   firstTime: number | null = null;
   lastTime: number | null = null;
   /** False if a command precedes the first annotation. Such a command has the last time of the bytes before these. */
   startsWithTime = false;
   /** Why the rest cannot be read; null while it can. */
-  damage: string | null = null;
+  parseError: string | null = null;
 
-  private seen = 0;
+  private bytesRead = 0;
   private line: Buffer = Buffer.alloc(0);
   /** Of a value and its line end: bytes still to be skipped. */
-  private skip = 0;
+  private remainingBytes = 0;
   /** Values of the present command still to come. */
-  private values = 0;
-  private words: Buffer[] = [];
-  private word: Buffer[] = [];
+  private remainingArgs = 0;
+  private argv: Buffer[] = [];
+  private argChunks: Buffer[] = [];
   private start = 0;
   private db: number | null = null;
 
-  constructor(private readonly listener: Listener | null = null) {}
+  constructor(private readonly listener: AofCommandListener | null = null) {}
 
   push(chunk: Buffer): void {
-    let at = 0;
-    while (at < chunk.length && this.damage === null) {
-      if (this.skip > 0) {
-        const part = Math.min(this.skip, chunk.length - at);
-        if (this.listener !== null) this.keepOf(chunk.subarray(at, at + part), this.listener.keep);
-        this.skip -= part;
-        at += part;
-        this.seen += part;
-        if (this.skip === 0) this.valueEnds();
-      } else at += this.readLine(chunk, at);
+    let position = 0;
+    while (position < chunk.length && this.parseError === null) {
+      if (this.remainingBytes > 0) {
+        const part = Math.min(this.remainingBytes, chunk.length - position);
+        if (this.listener !== null)
+          this.bufferArgBytes(chunk.subarray(position, position + part), this.listener.maxArgBytes);
+        this.remainingBytes -= part;
+        position += part;
+        this.bytesRead += part;
+        if (this.remainingBytes === 0) this.finishArg();
+      } else position += this.readLine(chunk, position);
     }
   }
 
-  private readLine(chunk: Buffer, at: number): number {
-    const end = chunk.indexOf(NEWLINE, at);
-    const part = chunk.subarray(at, end === -1 ? chunk.length : end + 1);
-    this.seen += part.length;
+  private readLine(chunk: Buffer, position: number): number {
+    const end = chunk.indexOf(NEWLINE, position);
+    const part = chunk.subarray(position, end === -1 ? chunk.length : end + 1);
+    this.bytesRead += part.length;
     this.line = this.line.length === 0 ? part : Buffer.concat([this.line, part]);
-    if (this.line.length > LONGEST_LINE) this.damage = "a line without an end";
+    if (this.line.length > MAX_LINE_BYTES) this.parseError = "a line without an end";
     else if (end !== -1) {
-      this.lineEnds(this.line);
+      this.parseLine(this.line);
       this.line = Buffer.alloc(0);
     } else this.line = Buffer.from(this.line); // the chunk itself may be used again
     return part.length;
   }
 
-  private lineEnds(line: Buffer): void {
+  private parseLine(line: Buffer): void {
     const text = line.toString("latin1").trimEnd();
     const number = Number(text.slice(1));
-    if (this.values > 0) {
-      if (line[0] === TEXT && Number.isInteger(number) && number >= 0) this.skip = number + 2;
-      else this.damage = `${JSON.stringify(text.slice(0, 40))} where the length of a value belongs`;
-    } else if (line[0] === COMMAND && Number.isInteger(number) && number > 0) {
-      this.values = number;
-      this.start = this.seen - line.length;
-      this.words = [];
-    } else if (line[0] === ANNOTATION) this.annotation(text);
-    else this.damage = `${JSON.stringify(text.slice(0, 40))} where a command belongs`;
+    if (this.remainingArgs > 0) {
+      if (line[0] === BULK_STRING_PREFIX && Number.isInteger(number) && number >= 0)
+        this.remainingBytes = number + 2;
+      else this.parseError = `${JSON.stringify(text.slice(0, 40))} where the length of a value belongs`;
+    } else if (line[0] === ARRAY_PREFIX && Number.isInteger(number) && number > 0) {
+      this.remainingArgs = number;
+      this.start = this.bytesRead - line.length;
+      this.argv = [];
+    } else if (line[0] === ANNOTATION_PREFIX) this.parseAnnotation(text);
+    else this.parseError = `${JSON.stringify(text.slice(0, 40))} where a command belongs`;
   }
 
-  private annotation(text: string): void {
+  private parseAnnotation(text: string): void {
     const time = /^#TS:(\d+)$/.exec(text)?.[1];
     if (time !== undefined) {
-      if (this.whole === 0) this.startsWithTime = true;
+      if (this.completeBytes === 0) this.startsWithTime = true;
       this.firstTime ??= Number(time);
       this.lastTime = Number(time);
     }
-    this.whole = this.seen;
+    this.completeBytes = this.bytesRead;
   }
 
   /** `part` comes from a word and the end of its line, of both of which `skip` is left. */
-  private keepOf(part: Buffer, keep: number): void {
-    const kept = this.word.reduce((sum, { length }) => sum + length, 0);
-    const wanted = Math.min(keep - kept, part.length, this.skip - 2);
-    if (wanted > 0) this.word.push(part.subarray(0, wanted));
+  private bufferArgBytes(part: Buffer, maxBytes: number): void {
+    const bufferedBytes = this.argChunks.reduce((sum, { length }) => sum + length, 0);
+    const bytesToCopy = Math.min(maxBytes - bufferedBytes, part.length, this.remainingBytes - 2);
+    if (bytesToCopy > 0) this.argChunks.push(part.subarray(0, bytesToCopy));
   }
 
-  private valueEnds(): void {
-    if (this.listener !== null) this.words.push(Buffer.concat(this.word));
-    this.word = [];
-    this.values -= 1;
-    if (this.values > 0) return;
-    this.whole = this.seen;
-    const { words, start } = this;
-    if (nameOf({ words }) === "select") this.db = Number(words[1]);
-    this.listener?.command({ words, start, end: this.seen, time: this.lastTime, db: this.db });
+  private finishArg(): void {
+    if (this.listener !== null) this.argv.push(Buffer.concat(this.argChunks));
+    this.argChunks = [];
+    this.remainingArgs -= 1;
+    if (this.remainingArgs > 0) return;
+    this.completeBytes = this.bytesRead;
+    const { argv, start } = this;
+    if (getCommandName({ words: argv }) === "select") this.db = Number(argv[1]);
+    this.listener?.onCommand({ words: argv, start, end: this.bytesRead, time: this.lastTime, db: this.db });
   }
 }
 
@@ -140,16 +142,16 @@ export async function findFirstCommandAfter(
   second: number,
 ): Promise<number | null> {
   let offset: number | null = null;
-  const scan = new AofScan({
-    keep: 0,
-    command: ({ time, start }) => {
+  const scanner = new AofScanner({
+    maxArgBytes: 0,
+    onCommand: ({ time, start }) => {
       if (time !== null && time > second) offset ??= start;
     },
   });
   for await (const chunk of chunks) {
-    scan.push(chunk);
+    scanner.push(chunk);
     if (offset !== null) break;
-    if (scan.damage !== null) throw new Error(scan.damage);
+    if (scanner.parseError !== null) throw new Error(scanner.parseError);
   }
   return offset;
 }

@@ -1,19 +1,26 @@
 import { describe, expect, it } from "vitest";
-import { seedCluster } from "../../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../../test/kit/cluster.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
 import {
-  nextIncrements,
-  chainsFor,
-  outlived,
+  selectNextIncrements,
+  findChainsCovering,
+  findExpiredChains,
   parseChain,
-  segmentsFor,
-  spansOf,
-  type Chain,
-  type Segment,
+  selectSegmentsUpTo,
+  listRecoveryWindows,
+  type ArchiveChain,
+  type ChainSegment,
 } from "./chain.ts";
-import { isNextBase, isRewritten, reachOf, reasonToEnd, reasonToMove, type AofSeen } from "./judge-chain.ts";
+import {
+  isNextBase,
+  isAofRewritten,
+  getRecoverableUntil,
+  findReasonToCloseChain,
+  findReasonToSwitchSource,
+  type AofStatus,
+} from "./judge-chain.ts";
 
-const segment = (change: Partial<Segment> = {}): Segment => ({
+const createSegment = (change: Partial<ChainSegment> = {}): ChainSegment => ({
   file: "chain-1.000001.aof.gz",
   aof: "appendonly.aof.1.incr.aof",
   start: 0,
@@ -26,7 +33,7 @@ const segment = (change: Partial<Segment> = {}): Segment => ({
   ...change,
 });
 
-const chain = (change: Partial<Chain> = {}): Chain => ({
+const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
   schema: 1,
   id: "chain-1",
   cluster: "mymaster",
@@ -47,14 +54,14 @@ const chain = (change: Partial<Chain> = {}): Chain => ({
 
 describe("chains", () => {
   it("are read back, and nothing else is", () => {
-    expect(parseChain(JSON.stringify(chain()))).toEqual(chain());
-    for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...chain(), schema: 2 })])
+    expect(parseChain(JSON.stringify(createChain()))).toEqual(createChain());
+    for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
       expect(() => parseChain(text)).toThrow(/its manifest is damaged|it is of a newer Vedette/);
   });
 
   it("are none of ours when they name what another one has, since all that they name is deleted with them", () => {
-    const { base } = chain();
-    const named = [
+    const { base } = createChain();
+    const foreignFiles = [
       "../x",
       "/etc/x",
       "chain-2.base.rdb",
@@ -62,29 +69,31 @@ describe("chains", () => {
       "chain-1.json",
       "chain-1.base.rdb/../x",
     ];
-    for (const file of named) {
-      const refused = "names a file that is not its own";
-      expect(() => parseChain(JSON.stringify(chain({ base: { ...base, file } })))).toThrow(refused);
-      expect(() => parseChain(JSON.stringify(chain({ segments: [segment({ file })] })))).toThrow(refused);
+    for (const file of foreignFiles) {
+      const message = "names a file that is not its own";
+      expect(() => parseChain(JSON.stringify(createChain({ base: { ...base, file } })))).toThrow(message);
+      expect(() => parseChain(JSON.stringify(createChain({ segments: [createSegment({ file })] })))).toThrow(
+        message,
+      );
     }
-    expect(() => parseChain(JSON.stringify(chain({ until: 1e300 })))).toThrow("damaged");
+    expect(() => parseChain(JSON.stringify(createChain({ until: 1e300 })))).toThrow("damaged");
   });
 
   it("reach a time from the nearest base before it", () => {
-    const [a, b] = [chain({ id: "a" }), chain({ id: "b", from: 150_000, until: 300_000 })];
+    const [a, b] = [createChain({ id: "a" }), createChain({ id: "b", from: 150_000, until: 300_000 })];
     const found = [99_999, 100_000, 149_999, 160_000, 300_000, 300_001].map((time) =>
-      chainsFor([a, b], time).map(({ id }) => id),
+      findChainsCovering([a, b], time).map(({ id }) => id),
     );
     expect(found).toEqual([[], ["a"], ["a"], ["b", "a"], ["b"], []]);
   });
 
   it("use only the segments that a time needs", () => {
     const segments = [
-      segment({ firstTime: 100, lastTime: 110 }),
-      segment({ firstTime: null, lastTime: null }),
-      segment({ firstTime: 120, lastTime: 130 }),
+      createSegment({ firstTime: 100, lastTime: 110 }),
+      createSegment({ firstTime: null, lastTime: null }),
+      createSegment({ firstTime: 120, lastTime: 130 }),
     ];
-    const countNeeded = (time: number) => segmentsFor(chain({ segments }), time).length;
+    const countNeeded = (time: number) => selectSegmentsUpTo(createChain({ segments }), time).length;
     expect([99_000, 105_000, 110_999, 119_000, 120_000, 131_000].map(countNeeded)).toEqual([
       0, 1, 2, 2, 3, 3,
     ]);
@@ -94,32 +103,40 @@ describe("chains", () => {
     "include a later segment that may begin with earlier commands (startsWithTime: %s)",
     (startsWithTime) => {
       const segments = [
-        segment({ firstTime: 100, lastTime: 100 }),
-        segment({ firstTime: 120, lastTime: 130, startsWithTime }),
-        segment({ firstTime: 140, lastTime: 150, startsWithTime }),
+        createSegment({ firstTime: 100, lastTime: 100 }),
+        createSegment({ firstTime: 120, lastTime: 130, startsWithTime }),
+        createSegment({ firstTime: 140, lastTime: 150, startsWithTime }),
       ];
-      expect(segmentsFor(chain({ segments }), 110_000)).toEqual(segments.slice(0, 2));
+      expect(selectSegmentsUpTo(createChain({ segments }), 110_000)).toEqual(segments.slice(0, 2));
     },
   );
 
   it("go on in the file that they end in, and stop before one that nobody has seen", () => {
-    const incr = (...numbers: number[]) => numbers.map((number) => `appendonly.aof.${number}.incr.aof`);
-    const at = (number: number) => chain({ segments: [segment({ aof: incr(number)[0] ?? "" })] });
-    expect(nextIncrements(at(9), incr(10, 9, 8, 11, 9))).toEqual(incr(9, 10, 11));
-    expect(nextIncrements(at(9), incr(9, 11))).toEqual(incr(9));
-    expect(nextIncrements(at(9), incr(11))).toEqual([]);
-    expect(nextIncrements(chain(), incr(1, 2))).toEqual(incr(1, 2));
-    expect(nextIncrements(chain(), incr(3))).toEqual([]);
-    expect(nextIncrements(chain({ first: null }), incr(7, 8))).toEqual(incr(7, 8));
-    expect(nextIncrements(chain({ first: null }), [])).toEqual([]);
+    const toIncrementNames = (...numbers: number[]) =>
+      numbers.map((number) => `appendonly.aof.${number}.incr.aof`);
+    const createChainEndingAt = (number: number) =>
+      createChain({ segments: [createSegment({ aof: toIncrementNames(number)[0] ?? "" })] });
+    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(10, 9, 8, 11, 9))).toEqual(
+      toIncrementNames(9, 10, 11),
+    );
+    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(9, 11))).toEqual(
+      toIncrementNames(9),
+    );
+    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(11))).toEqual([]);
+    expect(selectNextIncrements(createChain(), toIncrementNames(1, 2))).toEqual(toIncrementNames(1, 2));
+    expect(selectNextIncrements(createChain(), toIncrementNames(3))).toEqual([]);
+    expect(selectNextIncrements(createChain({ first: null }), toIncrementNames(7, 8))).toEqual(
+      toIncrementNames(7, 8),
+    );
+    expect(selectNextIncrements(createChain({ first: null }), [])).toEqual([]);
   });
 
   it("show gaps, and none where one second follows another", () => {
-    const spans = spansOf([
-      chain({ from: 300_000, until: 400_000 }),
-      chain({ from: 100_000, until: 200_000 }),
-      chain({ from: 201_000, until: 250_000 }),
-      chain({ from: 210_000, until: 220_000 }),
+    const spans = listRecoveryWindows([
+      createChain({ from: 300_000, until: 400_000 }),
+      createChain({ from: 100_000, until: 200_000 }),
+      createChain({ from: 201_000, until: 250_000 }),
+      createChain({ from: 210_000, until: 220_000 }),
     ]);
     expect(spans).toEqual([
       { from: 100_000, until: 250_000 },
@@ -128,113 +145,140 @@ describe("chains", () => {
   });
 
   it("are outlived once they are too old and others reach as far, but never the last one", () => {
-    const gone = (made: Chain[], keepMs: number, now: number) =>
-      outlived(made, keepMs, now).map(({ id }) => id);
-    const old = chain({ id: "old", ended: "x", from: 0, until: 10 });
-    const last = chain({ id: "last", ended: "x", from: 10, until: 20 });
-    expect(gone([old, last], 5, 1_000)).toEqual(["old"]);
-    expect(gone([old, last], 5_000, 1_000)).toEqual([]);
-    expect(gone([{ ...old, ended: null }, last], 5, 1_000)).toEqual([]);
+    const listExpiredIds = (chains: ArchiveChain[], keepMs: number, now: number) =>
+      findExpiredChains(chains, keepMs, now).map(({ id }) => id);
+    const old = createChain({ id: "old", ended: "x", from: 0, until: 10 });
+    const last = createChain({ id: "last", ended: "x", from: 10, until: 20 });
+    expect(listExpiredIds([old, last], 5, 1_000)).toEqual(["old"]);
+    expect(listExpiredIds([old, last], 5_000, 1_000)).toEqual([]);
+    expect(listExpiredIds([{ ...old, ended: null }, last], 5, 1_000)).toEqual([]);
   });
 
   it("are not all outlived by a clock that is years ahead, nor by one that says it is from there", () => {
     const day = 86_400_000;
     const days = [1, 2, 3, 4].map((n) =>
-      chain({ id: String(n), ended: n === 4 ? null : "x", from: n * day, until: (n + 1) * day }),
+      createChain({ id: String(n), ended: n === 4 ? null : "x", from: n * day, until: (n + 1) * day }),
     );
-    const ids = (found: Chain[]) => found.map(({ id }) => id);
-    expect(ids(outlived(days, 2 * day, 5 * day))).toEqual(["1"]);
-    expect(ids(outlived(days, 2 * day, 9_999 * day))).toEqual(["2", "1"]);
-    const future = chain({ id: "x", ended: "x", from: day, until: 9_999 * day });
-    expect(ids(outlived([...days, future], 2 * day, 5 * day))).toEqual(["1"]);
-    expect(ids(outlived([future, ...days.slice(0, 1)], 0, 9_000 * day))).toEqual([]);
+    const getIds = (chains: ArchiveChain[]) => chains.map(({ id }) => id);
+    expect(getIds(findExpiredChains(days, 2 * day, 5 * day))).toEqual(["1"]);
+    expect(getIds(findExpiredChains(days, 2 * day, 9_999 * day))).toEqual(["2", "1"]);
+    const future = createChain({ id: "x", ended: "x", from: day, until: 9_999 * day });
+    expect(getIds(findExpiredChains([...days, future], 2 * day, 5 * day))).toEqual(["1"]);
+    expect(getIds(findExpiredChains([future, ...days.slice(0, 1)], 0, 9_000 * day))).toEqual([]);
   });
 });
 
 describe("what is archived of a node", () => {
-  const at = (change: Partial<ArchivePosition> = {}): ArchivePosition => ({
+  const createPosition = (change: Partial<ArchivePosition> = {}): ArchivePosition => ({
     replId: "h1",
     received: 1_000,
     offset: 500,
     before: null,
     ...change,
   });
-  const seen = (position: ArchivePosition, change: Partial<AofSeen> = {}): AofSeen => ({
+  const createAofStatus = (position: ArchivePosition, change: Partial<AofStatus> = {}): AofStatus => ({
     runId: "r1",
     version: null,
     files: { base: "b", increments: ["i"] },
-    base: { name: "b", bytes: 9, changedMs: 1 },
+    base: { name: "b", bytes: 9, modifiedAtMs: 1 },
     position,
     ...change,
   });
-  const end = (now: ArchivePosition, last = at()) => reasonToEnd(chain(), last, seen(now));
+  const getEndReason = (now: ArchivePosition, last = createPosition()) =>
+    findReasonToCloseChain(createChain(), last, createAofStatus(now));
 
   it("goes on as long as everything came over the link that its offset has advanced by", () => {
-    expect(end(at({ received: 1_100, offset: 600 }))).toBeNull();
-    expect(end(at({ received: 9_100, offset: 600 }))).toMatch(/copied its master anew/);
-    expect(end(at({ received: 1_100, offset: 9_600 }))).toMatch(/copied its master anew/);
+    expect(getEndReason(createPosition({ received: 1_100, offset: 600 }))).toBeNull();
+    expect(getEndReason(createPosition({ received: 9_100, offset: 600 }))).toMatch(/copied its master anew/);
+    expect(getEndReason(createPosition({ received: 1_100, offset: 9_600 }))).toMatch(
+      /copied its master anew/,
+    );
   });
 
   it("goes on through a promotion that took everything over", () => {
-    const promoted = at({
+    const promoted = createPosition({
       replId: "h2",
       offset: null,
       received: 1_050,
       before: { replId: "h1", offset: 550 },
     });
-    expect(end(promoted)).toBeNull();
-    expect(end({ ...promoted, received: 1_500 })).toMatch(/anew/);
-    expect(end({ ...promoted, before: { replId: "h0", offset: 550 } })).toMatch(/anew/);
-    const master = at({ offset: null });
-    expect(end(master, master)).toBeNull();
-    expect(end(at({ offset: null, replId: "h3" }), master)).toMatch(/anew/);
-    expect(end(at(), master)).toMatch(/anew/);
+    expect(getEndReason(promoted)).toBeNull();
+    expect(getEndReason({ ...promoted, received: 1_500 })).toMatch(/anew/);
+    expect(getEndReason({ ...promoted, before: { replId: "h0", offset: 550 } })).toMatch(/anew/);
+    const master = createPosition({ offset: null });
+    expect(getEndReason(master, master)).toBeNull();
+    expect(getEndReason(createPosition({ offset: null, replId: "h3" }), master)).toMatch(/anew/);
+    expect(getEndReason(createPosition(), master)).toMatch(/anew/);
   });
 
   it("ends with the life of its server, and tells a new base", () => {
-    expect(reasonToEnd(chain(), at(), seen(at(), { runId: "r2" }))).toMatch(/started again/);
-    expect(isRewritten(chain(), seen(at()))).toBe(false);
-    expect(isRewritten(chain(), seen(at(), { base: { name: "b", bytes: 9, changedMs: 2 } }))).toBe(true);
-    expect(isRewritten(chain(), seen(at(), { files: { base: "c", increments: [] } }))).toBe(true);
+    expect(
+      findReasonToCloseChain(
+        createChain(),
+        createPosition(),
+        createAofStatus(createPosition(), { runId: "r2" }),
+      ),
+    ).toMatch(/started again/);
+    expect(isAofRewritten(createChain(), createAofStatus(createPosition()))).toBe(false);
+    expect(
+      isAofRewritten(
+        createChain(),
+        createAofStatus(createPosition(), { base: { name: "b", bytes: 9, modifiedAtMs: 2 } }),
+      ),
+    ).toBe(true);
+    expect(
+      isAofRewritten(
+        createChain(),
+        createAofStatus(createPosition(), { files: { base: "c", increments: [] } }),
+      ),
+    ).toBe(true);
   });
 
   it("tells the next base from one after it, whose increments nobody has seen", () => {
-    const old = chain({ base: { ...chain().base, aof: "appendonly.aof.9.base.rdb" } });
-    const now = (name: string) => isNextBase(old, seen(at(), { base: { name, bytes: 9, changedMs: 2 } }));
-    expect(["9", "10", "11"].map((number) => now(`appendonly.aof.${number}.base.rdb`))).toEqual([
+    const old = createChain({ base: { ...createChain().base, aof: "appendonly.aof.9.base.rdb" } });
+    const isNext = (name: string) =>
+      isNextBase(old, createAofStatus(createPosition(), { base: { name, bytes: 9, modifiedAtMs: 2 } }));
+    expect(["9", "10", "11"].map((number) => isNext(`appendonly.aof.${number}.base.rdb`))).toEqual([
       false,
       true,
       false,
     ]);
-    expect(now("base")).toBe(false);
+    expect(isNext("base")).toBe(false);
   });
 
   it("moves to another node when its own is the master, gone, or cut off", () => {
-    const { snapshot } = seedCluster();
-    const change = (id: string, changes: object) => ({
+    const { snapshot } = buildDefaultCluster();
+    const withNodeChanges = (id: string, changes: object) => ({
       ...snapshot,
       nodes: snapshot.nodes.map((each) => (each.node === id ? { ...each, ...changes } : each)),
     });
-    expect(reasonToMove(snapshot, "redis-slave-1")).toBeNull();
-    expect(reasonToMove(snapshot, "redis-master")).toMatch(/is the master now/);
-    expect(reasonToMove(snapshot, "redis-slave-9")).toMatch(/no node/);
-    expect(reasonToMove(change("redis-slave-1", { state: "down" }), "redis-slave-1")).toMatch(/not answer/);
-    expect(reasonToMove(change("redis-slave-1", { link: "down" }), "redis-slave-1")).toMatch(/lost its/);
-    const alone = { ...snapshot, nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })) };
-    expect(reasonToMove(alone, "redis-slave-1")).toBeNull();
-  });
-
-  it("reaches to now on a node that is up to date, else to its last command", () => {
-    const { snapshot } = seedCluster();
-    const node = { ...chain(), segments: [segment({ lastTime: 100 })] };
-    const { observedAt } = snapshot;
-    const lag = snapshot.nodes.find((each) => each.node === "redis-slave-1")?.lagSeconds ?? 0;
-    expect(reachOf(snapshot, node)).toBe(observedAt - 2_000 - lag * 1000);
-    const cut = {
+    expect(findReasonToSwitchSource(snapshot, "redis-slave-1")).toBeNull();
+    expect(findReasonToSwitchSource(snapshot, "redis-master")).toMatch(/is the master now/);
+    expect(findReasonToSwitchSource(snapshot, "redis-slave-9")).toMatch(/no node/);
+    expect(
+      findReasonToSwitchSource(withNodeChanges("redis-slave-1", { state: "down" }), "redis-slave-1"),
+    ).toMatch(/not answer/);
+    expect(
+      findReasonToSwitchSource(withNodeChanges("redis-slave-1", { link: "down" }), "redis-slave-1"),
+    ).toMatch(/lost its/);
+    const allLinksDown = {
       ...snapshot,
       nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })),
     };
-    expect(reachOf(cut, node)).toBe(100_000);
-    expect(reachOf(snapshot, { ...node, node: "redis-master" })).toBe(observedAt - 2_000);
+    expect(findReasonToSwitchSource(allLinksDown, "redis-slave-1")).toBeNull();
+  });
+
+  it("reaches to now on a node that is up to date, else to its last command", () => {
+    const { snapshot } = buildDefaultCluster();
+    const node = { ...createChain(), segments: [createSegment({ lastTime: 100 })] };
+    const { observedAt } = snapshot;
+    const lag = snapshot.nodes.find((each) => each.node === "redis-slave-1")?.lagSeconds ?? 0;
+    expect(getRecoverableUntil(snapshot, node)).toBe(observedAt - 2_000 - lag * 1000);
+    const allLinksDown = {
+      ...snapshot,
+      nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })),
+    };
+    expect(getRecoverableUntil(allLinksDown, node)).toBe(100_000);
+    expect(getRecoverableUntil(snapshot, { ...node, node: "redis-master" })).toBe(observedAt - 2_000);
   });
 });

@@ -1,22 +1,22 @@
 import * as z from "zod";
-import { Origin } from "../../../runtimes/origin.ts";
-import { COMPRESSIONS } from "../../../topology/backup.ts";
-import { CLUSTER_NAME } from "../../../topology/names.ts";
-import { isFromFuture } from "../kept/future.ts";
-import { readAs, count, words } from "../manifest.ts";
+import { BackupOrigin } from "../../../runtimes/origin.ts";
+import { BACKUP_COMPRESSIONS } from "../../../topology/backup.ts";
+import { CLUSTER_NAME_PATTERN } from "../../../topology/names.ts";
+import { isFutureTimestamp } from "../kept/future.ts";
+import { parseVersionedManifest, countSchema, displayTextSchema } from "../manifest.ts";
 
 /** Wall clock ms that a Date can hold: others may have written any number. */
-const time = z.number().nonnegative().max(8.64e15);
+const timestampSchema = z.number().nonnegative().max(8.64e15);
 
 /** A piece of a node's append-only file, as it is stored. */
-const Segment = z.object({
+const ChainSegment = z.object({
   file: z.string(),
   /** The node's file, and the bytes of it: from `start` up to `end`. */
   aof: z.string(),
-  start: count,
-  end: count,
+  start: countSchema,
+  end: countSchema,
   /** Of what is stored. */
-  bytes: count,
+  bytes: countSchema,
   sha256: z.string(),
   /** Of the first and the last command: seconds; null where nothing tells. */
   firstTime: z.number().nullable(),
@@ -24,101 +24,110 @@ const Segment = z.object({
   /** True if no command precedes the annotation of `firstTime`. Absent in archives of earlier versions. */
   startsWithTime: z.boolean().optional(),
 });
-export type Segment = z.infer<typeof Segment>;
+export type ChainSegment = z.infer<typeof ChainSegment>;
 
-const CHAIN_SCHEMA = 1;
+const CHAIN_SCHEMA_VERSION = 1;
 
 /**
  * A base and everything that its node did since, without a gap: with it the data of any second between `from` and `until`
  * can be had. Belongs to one node, one life of its server, and one base.
  */
-const Described = z.object({
-  schema: z.literal(CHAIN_SCHEMA),
+const chainFieldsSchema = z.object({
+  schema: z.literal(CHAIN_SCHEMA_VERSION),
   id: z.string().regex(/^chain-[\w-]+$/),
-  cluster: z.string().regex(CLUSTER_NAME),
+  cluster: z.string().regex(CLUSTER_NAME_PATTERN),
   /** Null for those that were begun before archives said whose they are. */
-  origin: Origin.nullable().default(null),
-  node: words,
+  origin: BackupOrigin.nullable().default(null),
+  node: displayTextSchema,
   runId: z.string(),
   redisVersion: z.string().nullable(),
-  compression: z.enum(COMPRESSIONS),
+  compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),
   base: z.object({
     /** The node's file, and when it was written: wall clock ms. */
     aof: z.string(),
     changedMs: z.number(),
     file: z.string(),
-    bytes: count,
+    bytes: countSchema,
     sha256: z.string(),
-    plainBytes: count,
+    plainBytes: countSchema,
   }),
   /** The increment that follows the base; null when there was none yet. */
   first: z.string().nullable(),
   /** Wall clock ms. */
-  from: time,
-  until: time,
-  segments: z.array(Segment),
+  from: timestampSchema,
+  until: timestampSchema,
+  segments: z.array(ChainSegment),
   /** Why nothing is added any more; null while it grows. */
   ended: z.string().nullable(),
 });
 /** All files that a chain names are deleted with it. */
-const Chain = Described.refine(
-  ({ id, base, segments }) =>
-    isFileOf(id, "base\\.rdb", base.file) && segments.every(({ file }) => isFileOf(id, "\\d+\\.aof", file)),
-  "its manifest names a file that is not its own",
-).refine(({ from, until }) => from <= until, "its manifest ends before it begins");
-export type Chain = z.infer<typeof Chain>;
+const ArchiveChain = chainFieldsSchema
+  .refine(
+    ({ id, base, segments }) =>
+      isChainFile(id, "base\\.rdb", base.file) &&
+      segments.every(({ file }) => isChainFile(id, "\\d+\\.aof", file)),
+    "its manifest names a file that is not its own",
+  )
+  .refine(({ from, until }) => from <= until, "its manifest ends before it begins");
+export type ArchiveChain = z.infer<typeof ArchiveChain>;
 
 /** A file of a chain, as it is stored. */
-export type Shipped = Pick<Chain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
+export type StoredChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
 
-function isFileOf(id: string, what: string, file: string): boolean {
+function isChainFile(id: string, pattern: string, file: string): boolean {
   return (
-    file.startsWith(`${id}.`) && new RegExp(`^${what}(?:\\.gz)?(?:\\.age)?$`).test(file.slice(id.length + 1))
+    file.startsWith(`${id}.`) &&
+    new RegExp(`^${pattern}(?:\\.gz)?(?:\\.age)?$`).test(file.slice(id.length + 1))
   );
 }
 
 /** Throws with the reason for what is no chain of ours. */
-export function parseChain(text: string): Chain {
-  return readAs(Chain, CHAIN_SCHEMA, text);
+export function parseChain(text: string): ArchiveChain {
+  return parseVersionedManifest(ArchiveChain, CHAIN_SCHEMA_VERSION, text);
 }
 
 /**
  * Of increments that are at hand, those that continue a chain: from the one that it ends in, without a gap. Redis numbers
  * them; one that came and went between two looks is missing, and nothing after it may follow.
  */
-export function nextIncrements({ segments, first }: Chain, atHand: readonly string[]): string[] {
+export function selectNextIncrements(
+  { segments, first }: ArchiveChain,
+  available: readonly string[],
+): string[] {
   const last = segments.at(-1)?.aof ?? first;
-  const sorted = [...new Set(atHand)].toSorted((a, b) => incrementNumber(a) - incrementNumber(b));
-  let number = last === null ? incrementNumber(sorted[0] ?? "") : incrementNumber(last);
+  const sorted = [...new Set(available)].toSorted(
+    (a, b) => parseIncrementNumber(a) - parseIncrementNumber(b),
+  );
+  let number = last === null ? parseIncrementNumber(sorted[0] ?? "") : parseIncrementNumber(last);
   const next: string[] = [];
   for (const name of sorted) {
-    const own = incrementNumber(name);
-    if (own < number) continue;
-    if (own > number + 1) break;
+    const sequence = parseIncrementNumber(name);
+    if (sequence < number) continue;
+    if (sequence > number + 1) break;
     next.push(name);
-    number = own;
+    number = sequence;
   }
   return next;
 }
 
-function incrementNumber(name: string): number {
+function parseIncrementNumber(name: string): number {
   return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
 }
 
 /** Everything that a chain keeps in its store. */
-export function filesOf(chain: Chain): string[] {
+export function listChainFiles(chain: ArchiveChain): string[] {
   return [...chain.segments.map(({ file }) => file), chain.base.file, `${chain.id}.json`];
 }
 
-export function bytesOf({ base, segments }: Chain): number {
+export function getChainBytes({ base, segments }: ArchiveChain): number {
   return segments.reduce((sum, { bytes }) => sum + bytes, base.bytes);
 }
 
 /** The chains that reach a time, first the one with which it is reached soonest. `time`: wall clock ms. */
-export function chainsFor(chains: readonly Chain[], time: number): Chain[] {
-  const reaching = chains.filter(({ from, until }) => from <= time && time <= until);
-  return reaching.toSorted((a, b) => b.from - a.from);
+export function findChainsCovering(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
+  const covering = chains.filter(({ from, until }) => from <= time && time <= until);
+  return covering.toSorted((a, b) => b.from - a.from);
 }
 
 /**
@@ -127,7 +136,7 @@ export function chainsFor(chains: readonly Chain[], time: number): Chain[] {
  * Redis writes one time annotation per second, so a segment can begin with commands from the last second of the previous
  * segment, however much later its own first annotation is.
  */
-export function segmentsFor({ segments }: Chain, time: number): Segment[] {
+export function selectSegmentsUpTo({ segments }: ArchiveChain, time: number): ChainSegment[] {
   const second = Math.floor(time / 1000);
   const last = segments.find(({ lastTime }) => lastTime !== null && lastTime > second);
   if (last === undefined) return segments;
@@ -135,14 +144,14 @@ export function segmentsFor({ segments }: Chain, time: number): Segment[] {
   return segments.slice(0, segments.indexOf(last) + (isEntirelyLater ? 0 : 1));
 }
 
-export interface Span {
+export interface RecoveryWindow {
   from: number;
   until: number;
 }
 
 /** The times that can be reached, earliest first, with what belongs together in one. */
-export function spansOf(chains: readonly Chain[]): Span[] {
-  const spans: Span[] = [];
+export function listRecoveryWindows(chains: readonly ArchiveChain[]): RecoveryWindow[] {
+  const spans: RecoveryWindow[] = [];
   for (const { from, until } of chains.toSorted((a, b) => a.from - b.from)) {
     const last = spans.at(-1);
     // Times are told by the second: what begins in the next one leaves nothing out.
@@ -153,34 +162,38 @@ export function spansOf(chains: readonly Chain[]): Span[] {
 }
 
 /** A time of an archive, for people: a whole second in UTC, which `restore --to-time` reads as it stands. */
-export function moment(time: number): string {
+export function formatArchiveTime(time: number): string {
   return `${new Date(Math.floor(time / 1000) * 1000).toISOString().slice(0, 19)}Z`;
 }
 
 /** A chain is read from its beginning to restore from it: a longer one would take too long. */
-export const LONGEST_CHAIN_MS = 86_400_000;
+export const MAX_CHAIN_DURATION_MS = 86_400_000;
 
 /**
  * Chains that end more than `keepMs` ago, and which those after them make up for: together they reach over as much time. So neither a
  * clock that is wrong today has the whole archive deleted, nor do chains that somebody else has put there. The one that grows, or else
  * the last one, stays, and so does what says that it is from the future.
  */
-export function outlived(chains: readonly Chain[], keepMs: number, now: number): Chain[] {
+export function findExpiredChains(
+  chains: readonly ArchiveChain[],
+  keepMs: number,
+  now: number,
+): ArchiveChain[] {
   const newestFirst = chains
-    .filter(({ until }) => !isFromFuture(until, now))
+    .filter(({ until }) => !isFutureTimestamp(until, now))
     .toSorted((a, b) => b.until - a.until);
-  let reached = 0;
-  return newestFirst.filter(({ from, until, ended }, at) => {
-    const isMadeUpFor = at > 0 && reached >= keepMs;
-    reached += Math.min(until - from, LONGEST_CHAIN_MS);
-    return isMadeUpFor && ended !== null && until < now - keepMs;
+  let coveredMs = 0;
+  return newestFirst.filter(({ from, until, ended }, index) => {
+    const isSuperseded = index > 0 && coveredMs >= keepMs;
+    coveredMs += Math.min(until - from, MAX_CHAIN_DURATION_MS);
+    return isSuperseded && ended !== null && until < now - keepMs;
   });
 }
 
-export function archiveJson(chains: readonly Chain[]) {
+export function toArchiveJson(chains: readonly ArchiveChain[]) {
   return {
-    bytes: chains.reduce((sum, chain) => sum + bytesOf(chain), 0),
-    spans: spansOf(chains).map(({ from, until }) => ({
+    bytes: chains.reduce((sum, chain) => sum + getChainBytes(chain), 0),
+    spans: listRecoveryWindows(chains).map(({ from, until }) => ({
       from: new Date(from).toISOString(),
       until: new Date(until).toISOString(),
     })),

@@ -1,37 +1,37 @@
 import { join, dirname } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
-import { heldDir } from "../../../runtimes/node-data.ts";
-import type { Origin } from "../../../runtimes/origin.ts";
-import { VedetteError, errorCode } from "../../../errors.ts";
-import { isTaken, type BackupStore } from "../store/store.ts";
+import { getPinnedFilesDir } from "../../../runtimes/node-data.ts";
+import type { BackupOrigin } from "../../../runtimes/origin.ts";
+import { VedetteError, getErrorCode } from "../../../errors.ts";
+import { isStoreNameTaken, type BackupStore } from "../store/store.ts";
 import type { Context } from "../../context.ts";
-import { AofScan } from "./aof-format.ts";
-import { nextIncrements, type Chain, type Segment, type Shipped } from "./chain.ts";
-import { archiverOf, writeChain } from "./chain-store.ts";
-import { reachOf, reasonToEnd, type AofSeen } from "./judge-chain.ts";
-import { askRewrite, isRewritePending, seeAof, type AofPlace } from "./see-aof.ts";
-import { until } from "../../../clock.ts";
+import { AofScanner } from "./aof-format.ts";
+import { selectNextIncrements, type ArchiveChain, type ChainSegment, type StoredChainFile } from "./chain.ts";
+import { getArchiveUploadOwner, writeChain } from "./chain-store.ts";
+import { getRecoverableUntil, findReasonToCloseChain, type AofStatus } from "./judge-chain.ts";
+import { requestAofRewrite, isRewritePending, readAofStatus, type AofLocation } from "./see-aof.ts";
+import { pollUntil } from "../../../clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../topology/model.ts";
-import { nameOfTime } from "../manifest.ts";
-import { beginningIn, isWell } from "../proof/check-rdb.ts";
+import { formatTimestampedId } from "../manifest.ts";
+import { parseRdbCreationTime, isRdbCheckOk } from "../proof/check-rdb.ts";
 import { withWorkDir } from "../../../runtimes/work-dir.ts";
-import { runProgram } from "../../programs.ts";
-import { Meter, through } from "../packing/meter.ts";
-import { pack, suffix } from "../packing/packing.ts";
+import { runBinary } from "../../programs.ts";
+import { ChecksumStream, pipeWithCleanup } from "../packing/meter.ts";
+import { encodeBackupStream, getEncodingSuffix } from "../packing/packing.ts";
 
 /** Of storing a file whose name is taken. */
-const MOST_ATTEMPTS = 5;
+const MAX_STORE_ATTEMPTS = 5;
 
 export interface ArchiveJob {
   ctx: Context;
   /** Null in a cluster that was brought up before there were any. */
-  origin: Origin | null;
+  origin: BackupOrigin | null;
   /** The cluster when this pass began. */
   snapshot: Snapshot;
   store: BackupStore;
-  doing: string;
+  action: string;
   signal: AbortSignal;
 }
 
@@ -39,50 +39,50 @@ export interface ArchiveJob {
  * Stores what a chain's files have grown by, among them those that the server has deleted since. `whole`: nothing that the node
  * has now is missing in it.
  */
-export async function growChain(
+export async function extendChain(
   job: ArchiveJob,
-  chain: Chain,
-  seen: AofSeen,
-  place: AofPlace,
-): Promise<{ chain: Chain; whole: boolean }> {
+  chain: ArchiveChain,
+  aofStatus: AofStatus,
+  location: AofLocation,
+): Promise<{ chain: ArchiveChain; whole: boolean }> {
   const { data } = job.ctx.runtime;
-  const { increments } = seen.files;
-  for (const name of increments) await data.hold(chain.node, "archive", `${place.dir}/${name}`);
-  const held = (await data.list(chain.node, heldDir("archive"))).map(({ name }) => name);
-  const next = nextIncrements(chain, [...held, ...increments]);
-  let grown = chain;
-  for (const name of next) grown = await addTo(job, grown, name);
-  await data.release(
+  const { increments } = aofStatus.files;
+  for (const name of increments) await data.pinFile(chain.node, "archive", `${location.dir}/${name}`);
+  const linked = (await data.list(chain.node, getPinnedFilesDir("archive"))).map(({ name }) => name);
+  const next = selectNextIncrements(chain, [...linked, ...increments]);
+  let extended = chain;
+  for (const name of next) extended = await appendSegment(job, extended, name);
+  await data.unpinFiles(
     chain.node,
     "archive",
-    held.filter((name) => !increments.includes(name)),
+    linked.filter((name) => !increments.includes(name)),
   );
-  return { chain: grown, whole: increments.every((name) => next.includes(name)) };
+  return { chain: extended, whole: increments.every((name) => next.includes(name)) };
 }
 
 /** The commands that a file has got since, whole ones only; the rest of the last one comes the next time. */
-async function addTo(job: ArchiveJob, chain: Chain, aof: string): Promise<Chain> {
-  const { ctx, signal, doing } = job;
+async function appendSegment(job: ArchiveJob, chain: ArchiveChain, aof: string): Promise<ArchiveChain> {
+  const { ctx, signal, action } = job;
   const { data } = ctx.runtime;
   const last = chain.segments.at(-1);
   const start = last?.aof === aof ? last.end : 0;
-  const path = `${heldDir("archive")}/${aof}`;
-  const scan = new AofScan();
+  const path = `${getPinnedFilesDir("archive")}/${aof}`;
+  const scanner = new AofScanner();
   for await (const chunk of await data.read(chain.node, path, start)) {
     signal.throwIfAborted();
-    scan.push(chunk as Buffer);
+    scanner.push(chunk as Buffer);
   }
-  if (scan.damage !== null)
+  if (scanner.parseError !== null)
     throw new VedetteError(
-      `${doing}: reading ${aof} of ${chain.node} from byte ${start + scan.whole}: ${scan.damage}`,
+      `${action}: reading ${aof} of ${chain.node} from byte ${start + scanner.completeBytes}: ${scanner.parseError}`,
     );
-  if (scan.whole === 0) return chain;
-  const end = start + scan.whole;
+  if (scanner.completeBytes === 0) return chain;
+  const end = start + scanner.completeBytes;
   const number = String(chain.segments.length + 1).padStart(6, "0");
   const open = () => data.read(chain.node, path, start, end);
-  const { file, bytes, sha256 } = await ship(job, chain, `${chain.id}.${number}.aof`, open);
-  const { firstTime, lastTime, startsWithTime } = scan;
-  const segment: Segment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
+  const { file, bytes, sha256 } = await storeChainFile(job, chain, `${chain.id}.${number}.aof`, open);
+  const { firstTime, lastTime, startsWithTime } = scanner;
+  const segment: ChainSegment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
   return { ...chain, segments: [...chain.segments, segment] };
 }
 
@@ -90,19 +90,22 @@ async function addTo(job: ArchiveJob, chain: Chain, aof: string): Promise<Chain>
  * Stores a part of a chain, packed as its files were when it began. A file of that name that no manifest tells of was left by somebody
  * who was killed: it is replaced.
  */
-async function ship(
+async function storeChainFile(
   { ctx, store, signal }: ArchiveJob,
-  chain: Pick<Chain, "cluster" | "origin" | "compression" | "encryption">,
+  chain: Pick<ArchiveChain, "cluster" | "origin" | "compression" | "encryption">,
   name: string,
   open: () => Promise<Readable>,
-): Promise<Shipped> {
+): Promise<StoredChainFile> {
   const recipients = chain.encryption === null ? [] : ctx.topology.backup.recipients;
   const packing = { compression: chain.compression, recipients };
-  const file = `${name}${suffix(packing)}`;
-  for (let attempt = 1; attempt <= MOST_ATTEMPTS; attempt += 1) {
-    const [plain, packed] = [new Meter(), new Meter()];
-    const content = through(await pack(through(await open(), plain), packing), packed);
-    if (await store.create(file, content, { cluster: archiverOf(chain), signal }))
+  const file = `${name}${getEncodingSuffix(packing)}`;
+  for (let attempt = 1; attempt <= MAX_STORE_ATTEMPTS; attempt += 1) {
+    const [plain, packed] = [new ChecksumStream(), new ChecksumStream()];
+    const content = pipeWithCleanup(
+      await encodeBackupStream(pipeWithCleanup(await open(), plain), packing),
+      packed,
+    );
+    if (await store.create(file, content, { cluster: getArchiveUploadOwner(chain), signal }))
       return { file, bytes: packed.bytes, sha256: packed.sha256(), plainBytes: plain.bytes };
     content.destroy();
     await store.delete(file);
@@ -111,7 +114,7 @@ async function ship(
 }
 
 /** Another save or rewrite may take its time: ms between two looks. */
-const LOOK_EVERY_MS = 200;
+const POLL_INTERVAL_MS = 200;
 
 /** How long to wait for a new base while the node is not working on one: ms. */
 const IDLE_TIMEOUT_MS = 10_000;
@@ -122,106 +125,115 @@ const IDLE_TIMEOUT_MS = 10_000;
  * @throws {VedetteError} if the rewrite produces no base. Redis does not retry a failed BGREWRITEAOF, and waiting would keep the
  *   archive lock from the next run.
  */
-export async function freshBase(job: ArchiveJob, place: AofPlace): Promise<AofSeen> {
-  const { ctx, doing, signal } = job;
-  const { node } = place;
-  let before: AofSeen | null = null;
-  let asked = false;
+export async function rewriteAofAndWait(job: ArchiveJob, location: AofLocation): Promise<AofStatus> {
+  const { ctx, action, signal } = job;
+  const { node } = location;
+  let before: AofStatus | null = null;
+  let isRequested = false;
   const findNewBase = async () => {
     signal.throwIfAborted();
-    const seen = await seeAof(ctx, place);
-    if (seen === null) return null;
-    const gone = before !== null && wentPast(before, seen, node);
-    if (!asked || gone) {
-      before = seen;
-      asked = await askRewrite(ctx, node, doing);
+    const aofStatus = await readAofStatus(ctx, location);
+    if (aofStatus === null) return null;
+    const hasGap = before !== null && hasAofGap(before, aofStatus, node);
+    if (!isRequested || hasGap) {
+      before = aofStatus;
+      isRequested = await requestAofRewrite(ctx, node, action);
       return null;
     }
-    const same = seen.files.base === before?.files.base && seen.base.changedMs === before?.base.changedMs;
-    return same ? null : seen;
+    const isSameBase =
+      aofStatus.files.base === before?.files.base &&
+      aofStatus.base.modifiedAtMs === before?.base.modifiedAtMs;
+    return isSameBase ? null : aofStatus;
   };
-  const base = await until(findNewBase, {
-    deadlineMs: IDLE_TIMEOUT_MS,
-    everyMs: LOOK_EVERY_MS,
+  const base = await pollUntil(findNewBase, {
+    timeoutMs: IDLE_TIMEOUT_MS,
+    intervalMs: POLL_INTERVAL_MS,
     progress: async () => ((await isRewritePending(ctx, node)) ? ctx.clock.monotonic() : null),
     signal,
   });
   signal.throwIfAborted();
   if (base !== null) return base;
-  throw new VedetteError(`${doing}: the AOF rewrite on ${node.id} did not produce a new base file`, {
+  throw new VedetteError(`${action}: the AOF rewrite on ${node.id} did not produce a new base file`, {
     next: `check its free disk space and memory, and run vedette logs ${node.id}; the next archive run retries`,
   });
 }
 
-function wentPast(before: AofSeen, seen: AofSeen, node: RedisNode): boolean {
-  return reasonToEnd({ node: node.id, runId: before.runId }, before.position, seen) !== null;
+function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): boolean {
+  return findReasonToCloseChain({ node: node.id, runId: before.runId }, before.position, aofStatus) !== null;
 }
 
 /** A chain of a base that was just seen, with everything that followed it so far. */
-export async function beginChain(job: ArchiveJob, place: AofPlace, seen: AofSeen): Promise<Chain> {
+export async function createChainFromBase(
+  job: ArchiveJob,
+  location: AofLocation,
+  aofStatus: AofStatus,
+): Promise<ArchiveChain> {
   const { ctx, origin, snapshot, store } = job;
-  const { node } = place;
+  const { node } = location;
   const { backup, name: cluster } = ctx.topology;
   const { data } = ctx.runtime;
-  const lookedAt = ctx.clock.now();
-  for (const name of seen.files.increments) await hold(job, node, `${place.dir}/${name}`);
+  const observedAt = ctx.clock.now();
+  for (const name of aofStatus.files.increments) await linkAofFile(job, node, `${location.dir}/${name}`);
   return withWorkDir(ctx.topology, "archive", async (dir) => {
     const rdb = join(dir, "base.rdb");
-    await data.fetch(node.id, `${place.dir}/${seen.base.name}`, rdb);
+    await data.fetch(node.id, `${location.dir}/${aofStatus.base.name}`, rdb);
     // Commands without a time before them in the first increment are of that same second: Redis writes one with the first
     // command of each (aof.c, genAofTimestampAnnotationIfNeeded), and it does since before this base was begun.
-    const begunAt = (await beginningOf(job, rdb)) ?? lookedAt;
-    const id = await freeName(job, begunAt);
+    const baseCreatedAt = (await readBaseCreationTime(job, rdb)) ?? observedAt;
+    const id = await findFreeChainId(job, baseCreatedAt);
     const head = {
       schema: 1,
       id,
       cluster,
       origin,
       node: node.id,
-      runId: seen.runId,
-      redisVersion: seen.version,
+      runId: aofStatus.runId,
+      redisVersion: aofStatus.version,
       compression: backup.compression,
       encryption: backup.recipients.length > 0 ? "age" : null,
     } as const;
-    const base = await ship(job, head, `${id}.base.rdb`, async () => createReadStream(rdb));
-    const chain: Chain = {
+    const base = await storeChainFile(job, head, `${id}.base.rdb`, async () => createReadStream(rdb));
+    const chain: ArchiveChain = {
       ...head,
-      base: { aof: seen.base.name, changedMs: seen.base.changedMs, ...base },
-      first: seen.files.increments[0] ?? null,
-      from: begunAt,
-      until: begunAt,
+      base: { aof: aofStatus.base.name, changedMs: aofStatus.base.modifiedAtMs, ...base },
+      first: aofStatus.files.increments[0] ?? null,
+      from: baseCreatedAt,
+      until: baseCreatedAt,
       segments: [],
       ended: null,
     };
-    const { chain: grown } = await growChain(job, chain, seen, place);
-    const whole = { ...grown, until: Math.max(grown.from, reachOf(snapshot, grown)) };
-    await writeChain(store, whole);
-    return whole;
+    const { chain: extended } = await extendChain(job, chain, aofStatus, location);
+    const updated = { ...extended, until: Math.max(extended.from, getRecoverableUntil(snapshot, extended)) };
+    await writeChain(store, updated);
+    return updated;
   });
 }
 
-async function hold({ ctx, doing }: ArchiveJob, node: RedisNode, path: string): Promise<void> {
+async function linkAofFile({ ctx, action }: ArchiveJob, node: RedisNode, path: string): Promise<void> {
   try {
-    await ctx.runtime.data.hold(node.id, "archive", path);
+    await ctx.runtime.data.pinFile(node.id, "archive", path);
   } catch (cause) {
-    const next = errorCode(cause) === "ENOENT" ? "the next time it will be there" : null;
-    throw new VedetteError(`${doing}: ${node.id} has just replaced ${path}`, { cause, next });
+    const next = getErrorCode(cause) === "ENOENT" ? "the next time it will be there" : null;
+    throw new VedetteError(`${action}: ${node.id} has just replaced ${path}`, { cause, next });
   }
 }
 
 /** When the base was begun, once it was found well: wall clock ms. */
-async function beginningOf({ ctx, doing, signal }: ArchiveJob, rdb: string): Promise<number | null> {
-  const program = await ctx.runtime.program("redis-check-rdb", { dir: dirname(rdb) });
-  const said = await runProgram(`${doing}: checking the base`, program, [rdb], { signal });
-  if (isWell(said)) return beginningIn(said);
-  throw new VedetteError(`${doing}: redis-check-rdb does not say that the base is well`);
+async function readBaseCreationTime(
+  { ctx, action, signal }: ArchiveJob,
+  rdb: string,
+): Promise<number | null> {
+  const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
+  const output = await runBinary(`${action}: checking the base`, binary, [rdb], { signal });
+  if (isRdbCheckOk(output)) return parseRdbCreationTime(output);
+  throw new VedetteError(`${action}: redis-check-rdb does not say that the base is well`);
 }
 
 /** Two clusters may begin one in the same second, and each deletes what it finds under its name without a manifest. */
-async function freeName({ store, origin }: ArchiveJob, time: number): Promise<string> {
-  const mark = origin === null ? "" : `-${origin.id.slice(0, 8)}`;
+async function findFreeChainId({ store, origin }: ArchiveJob, time: number): Promise<string> {
+  const originSuffix = origin === null ? "" : `-${origin.id.slice(0, 8)}`;
   for (let attempt = 1; ; attempt += 1) {
-    const id = `${nameOfTime("chain", time, attempt)}${mark}`;
-    if (!(await isTaken(store, `${id}.json`))) return id;
+    const id = `${formatTimestampedId("chain", time, attempt)}${originSuffix}`;
+    if (!(await isStoreNameTaken(store, `${id}.json`))) return id;
   }
 }

@@ -1,42 +1,57 @@
 import { buffer } from "node:stream/consumers";
 import { VedetteError } from "../../../errors.ts";
-import { persistenceInfo, replicationInfo, serverInfo, type Info } from "../../../redis/info.ts";
-import { askInfo, type RedisConnection } from "../../../redis/client.ts";
+import {
+  getPersistenceInfo,
+  getReplicationInfo,
+  getServerInfo,
+  type ParsedInfo,
+} from "../../../redis/info.ts";
+import { queryInfo, type RedisConnection } from "../../../redis/client.ts";
 import type { RedisNode } from "../../../topology/model.ts";
-import { PATIENT_MS, withNode, type Context } from "../../context.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../../context.ts";
 import { parseAofManifest } from "./aof-format.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
-import type { AofSeen } from "./judge-chain.ts";
+import type { AofStatus } from "./judge-chain.ts";
 
 /** Names of a node's append-only files, as it was told them. */
-export interface AofPlace {
+export interface AofLocation {
   node: RedisNode;
   dir: string;
   manifest: string;
 }
 
-export async function placeOf(ctx: Context, node: RedisNode, doing: string): Promise<AofPlace> {
+export async function readAofLocation(ctx: Context, node: RedisNode, action: string): Promise<AofLocation> {
   return withNode(ctx, node, async (redis) => {
-    const setting = async (name: string) =>
+    const getConfigValue = async (name: string) =>
       ((await redis.call("CONFIG", "GET", name)) as string[])[1] ?? null;
-    const dir = await setting("appenddirname");
+    const dir = await getConfigValue("appenddirname");
     if (dir === null)
       throw new VedetteError(
-        `${doing}: ${node.id} is older than Redis 7, whose append-only files tell no time`,
+        `${action}: ${node.id} is older than Redis 7, whose append-only files tell no time`,
       );
-    if ((await setting("aof-timestamp-enabled")) !== "yes" || (await setting("appendonly")) !== "yes")
+    if (
+      (await getConfigValue("aof-timestamp-enabled")) !== "yes" ||
+      (await getConfigValue("appendonly")) !== "yes"
+    )
       throw new VedetteError(
-        `${doing}: ${node.id} was not told yet to write an append-only file with times`,
+        `${action}: ${node.id} was not told yet to write an append-only file with times`,
         {
           next: "vedette up tells it",
         },
       );
-    return { node, dir, manifest: `${(await setting("appendfilename")) ?? "appendonly.aof"}.manifest` };
+    return {
+      node,
+      dir,
+      manifest: `${(await getConfigValue("appendfilename")) ?? "appendonly.aof"}.manifest`,
+    };
   });
 }
 
 /** Null while a node has no whole append-only file, or one that is just being replaced. */
-export async function seeAof(ctx: Context, { node, dir, manifest }: AofPlace): Promise<AofSeen | null> {
+export async function readAofStatus(
+  ctx: Context,
+  { node, dir, manifest }: AofLocation,
+): Promise<AofStatus | null> {
   const listed = await ctx.runtime.data.list(node.id, dir);
   if (!listed.some(({ name }) => name === manifest)) return null;
   const text = await buffer(await ctx.runtime.data.read(node.id, `${dir}/${manifest}`, 0));
@@ -44,47 +59,49 @@ export async function seeAof(ctx: Context, { node, dir, manifest }: AofPlace): P
   const base = listed.find(({ name }) => name === files?.base);
   if (files === null || base === undefined) return null;
   // After the files: what came past them in between shows then.
-  const { runId, version, position } = await withNode(ctx, node, whereIs);
+  const { runId, version, position } = await withNode(ctx, node, readReplicationPosition);
   return { runId, version, files, base, position };
 }
 
-async function whereIs(redis: RedisConnection): Promise<Pick<AofSeen, "runId" | "version" | "position">> {
-  const info = await askInfo(redis);
-  const field = (section: string, name: string) => info.get(section)?.get(name) ?? null;
-  const { replId } = replicationInfo(info);
-  const offset = field("replication", "slave_read_repl_offset");
+async function readReplicationPosition(
+  redis: RedisConnection,
+): Promise<Pick<AofStatus, "runId" | "version" | "position">> {
+  const info = await queryInfo(redis);
+  const getField = (section: string, name: string) => info.get(section)?.get(name) ?? null;
+  const { replId } = getReplicationInfo(info);
+  const offset = getField("replication", "slave_read_repl_offset");
   const position: ArchivePosition = {
     replId,
-    received: Number(field("stats", "total_net_repl_input_bytes") ?? 0),
+    received: Number(getField("stats", "total_net_repl_input_bytes") ?? 0),
     offset: offset === null ? null : Number(offset),
-    before: historyBefore(info),
+    before: getPreviousHistory(info),
   };
-  return { runId: field("server", "run_id") ?? "", version: serverInfo(info).version, position };
+  return { runId: getField("server", "run_id") ?? "", version: getServerInfo(info).version, position };
 }
 
 /** `second_repl_offset` is that of the first byte that was no more of the history before (replication.c, shiftReplicationId). */
-function historyBefore(info: Info): ArchivePosition["before"] {
-  const { replId2 } = replicationInfo(info);
+function getPreviousHistory(info: ParsedInfo): ArchivePosition["before"] {
+  const { replId2 } = getReplicationInfo(info);
   const first = Number(info.get("replication")?.get("second_repl_offset") ?? -1);
   return replId2 === null || first < 0 ? null : { replId: replId2, offset: first - 1 };
 }
 
 /** Asks for a new base; false while another save or rewrite keeps the node from it. */
-export async function askRewrite(ctx: Context, node: RedisNode, doing: string): Promise<boolean> {
+export async function requestAofRewrite(ctx: Context, node: RedisNode, action: string): Promise<boolean> {
   return withNode(ctx, node, async (redis) => {
     try {
       await redis.call("BGREWRITEAOF");
       return true;
     } catch (cause) {
       if (cause instanceof Error && /in progress/i.test(cause.message)) return false;
-      throw new VedetteError(`${doing}: asking ${node.id} for a new append-only file`, { cause });
+      throw new VedetteError(`${action}: asking ${node.id} for a new append-only file`, { cause });
     }
   });
 }
 
 /** Returns whether an AOF rewrite is running or scheduled on the node. Throws if the node is unreachable. */
 export async function isRewritePending(ctx: Context, node: RedisNode): Promise<boolean> {
-  const info = await withNode(ctx, node, (redis) => askInfo(redis, "persistence"), PATIENT_MS);
-  const { aofRewriteInProgress, aofRewriteScheduled } = persistenceInfo(info);
+  const info = await withNode(ctx, node, (redis) => queryInfo(redis, "persistence"), SLOW_QUERY_TIMEOUT_MS);
+  const { aofRewriteInProgress, aofRewriteScheduled } = getPersistenceInfo(info);
   return aofRewriteInProgress === true || aofRewriteScheduled === true;
 }

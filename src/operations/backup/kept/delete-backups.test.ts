@@ -3,15 +3,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { backupManifest } from "../../../../test/kit/backup-manifest.ts";
-import { seedCluster } from "../../../../test/kit/cluster.ts";
-import { memoryStore } from "../../../../test/kit/memory-store.ts";
+import { createManifestFixture } from "../../../../test/kit/backup-manifest.ts";
+import { buildDefaultCluster } from "../../../../test/kit/cluster.ts";
+import { createMemoryStore } from "../../../../test/kit/memory-store.ts";
 import { VedetteError } from "../../../errors.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/secrets.ts";
-import { context } from "../../context.ts";
+import { createContext } from "../../context.ts";
 import { DirectoryStore } from "../store/directory-store.ts";
-import { assertDeleted, deleteBackups } from "./delete-backups.ts";
+import { assertBackupsDeleted, deleteBackups } from "./delete-backups.ts";
 
 let dir = "";
 beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-delete-"))));
@@ -22,13 +22,13 @@ it.each(["dump-1.json", "dump-1.rdb"])(
   async (locked) => {
     const store = new DirectoryStore(join(dir, "backups"));
     const signal = new AbortController().signal;
-    const backups = ["dump-1", "dump-2"].map((id) => backupManifest(id));
+    const backups = ["dump-1", "dump-2"].map((id) => createManifestFixture(id));
     await store.prepare("x");
     for (const { id, file } of backups) {
       await store.replace(`${id}.json`, "{}");
       await store.create(file, Readable.from([Buffer.from("x")]), { cluster: "x", signal });
     }
-    const refusing = Object.assign(Object.create(store) as DirectoryStore, {
+    const refusingStore = Object.assign(Object.create(store) as DirectoryStore, {
       delete: (name: string) =>
         name === locked
           ? Promise.reject(
@@ -36,15 +36,15 @@ it.each(["dump-1.json", "dump-1.rdb"])(
             )
           : store.delete(name),
     });
-    const topology = { ...seedCluster().topology, stateDir: join(dir, "state") };
-    const done = await deleteBackups(
-      context(topology, { store: memoryStore() } as Runtime, NO_SECRETS),
-      refusing,
+    const topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state") };
+    const result = await deleteBackups(
+      createContext(topology, { store: createMemoryStore() } as Runtime, NO_SECRETS),
+      refusingStore,
       backups,
     );
-    expect(done.deleted.map(({ id }) => id)).toEqual(["dump-2"]);
+    expect(result.deleted.map(({ id }) => id)).toEqual(["dump-2"]);
     expect(readdirSync(store.place).toSorted()).toEqual(["dump-1.json", "dump-1.rdb"]);
-    expect(() => assertDeleted(done)).toThrow(
+    expect(() => assertBackupsDeleted(result)).toThrow(
       expect.objectContaining({
         message: expect.stringContaining(
           "1 of 2 could not be deleted: dump-1: deleting it: S3 says AccessDenied",

@@ -1,67 +1,77 @@
-import { explain, VedetteError } from "../../../errors.ts";
-import { tellHistory, type Context } from "../../context.ts";
-import type { Verb } from "../../verb.ts";
-import { backupsJson, isGood, manifestText, type BackupManifest } from "../manifest.ts";
-import { isSilent } from "../store/s3/failures.ts";
+import { describeError, VedetteError } from "../../../errors.ts";
+import { appendHistory, type Context } from "../../context.ts";
+import type { Operation } from "../../verb.ts";
+import {
+  toBackupListJson,
+  hasPassedVerification,
+  serializeManifest,
+  type BackupManifest,
+} from "../manifest.ts";
+import { isStoreUnreachableError } from "../store/s3/failures.ts";
 import type { BackupStore, DeleteOutcome } from "../store/store.ts";
-import { catalogOf, chosenToChange, type Shelf } from "./catalog.ts";
-import { missNoMore } from "./falls.ts";
+import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./catalog.ts";
+import { clearKeyBaseline } from "./falls.ts";
 
-interface DeleteRequest extends Shelf {
+interface DeleteBackupsRequest extends BackupRepository {
   ids: readonly string[];
   /** Even the last good one. */
   force: boolean;
 }
 
-export const deleteVerb: Verb<DeleteRequest, { going: BackupManifest[] }, Deletion & { place: string }> = {
+export const deleteBackupsOperation: Operation<
+  DeleteBackupsRequest,
+  { going: BackupManifest[] },
+  BackupDeletionResult & { location: string }
+> = {
   propose: async (ctx, { store, owner, ids, force }) => {
-    const catalog = await catalogOf(store, owner);
-    const going = chosenToChange({ store, owner }, catalog, ids, "deleting backups");
-    if (!force) refuseLastGood(ctx, catalog.backups, going);
-    const text = `Delete ${going.length} in ${store.place}?`;
-    return { plan: { going }, question: { text, answer: "yes" } };
+    const catalog = await readBackupCatalog(store, owner);
+    const toDelete = selectBackupsToModify({ store, owner }, catalog, ids, "deleting backups");
+    if (!force) assertVerifiedBackupRemains(ctx, catalog.backups, toDelete);
+    const text = `Delete ${toDelete.length} in ${store.place}?`;
+    return { plan: { going: toDelete }, question: { text, answer: "yes" } };
   },
-  run: async (ctx, { store, owner, force }, { going }) => {
-    if (!force) await refuseLastGoodNow(ctx, { store, owner }, going);
-    const done = await deleteBackups(ctx, store, going);
-    await missNoMore(
+  run: async (ctx, { store, owner, force }, { going: toDelete }) => {
+    if (!force) await recheckVerifiedBackupRemains(ctx, { store, owner }, toDelete);
+    const result = await deleteBackups(ctx, store, toDelete);
+    await clearKeyBaseline(
       ctx,
-      [...done.deleted, ...done.hidden].map(({ id }) => id),
+      [...result.deleted, ...result.hidden].map(({ id }) => id),
     );
-    return { ...done, place: store.place };
+    return { ...result, location: store.place };
   },
-  answer: ({ deleted, hidden, place }) => ({
-    ...backupsJson(deleted, place),
-    hidden: backupsJson(hidden, place).backups,
+  toJson: ({ deleted, hidden, location }) => ({
+    ...toBackupListJson(deleted, location),
+    hidden: toBackupListJson(hidden, location).backups,
   }),
 };
 
 /** Throws when `going` has the last good backup of `all`. */
-export function refuseLastGood(
+export function assertVerifiedBackupRemains(
   { topology }: Context,
   all: readonly BackupManifest[],
-  going: readonly BackupManifest[],
+  toDelete: readonly BackupManifest[],
 ): void {
-  const left = all.filter((each) => !going.some(({ id }) => id === each.id));
-  if (!going.some(isGood) || left.some(isGood)) return;
+  const remaining = all.filter((backup) => !toDelete.some(({ id }) => id === backup.id));
+  if (!toDelete.some(hasPassedVerification) || remaining.some(hasPassedVerification)) return;
   throw new VedetteError(
     `deleting backups: no good backup of ${topology.name} would be left; nothing was deleted`,
     {
-      next: `make another one first (vedette backup), or: vedette backup delete ${going.map(({ id }) => id).join(" ")} --force`,
+      next: `make another one first (vedette backup), or: vedette backup delete ${toDelete.map(({ id }) => id).join(" ")} --force`,
     },
   );
 }
 
 /** The one that was to stay may have been deleted, or found bad, while a person was asked. */
-export async function refuseLastGoodNow(
+export async function recheckVerifiedBackupRemains(
   ctx: Context,
-  { store, owner }: Shelf,
-  going: readonly BackupManifest[],
+  { store, owner }: BackupRepository,
+  toDelete: readonly BackupManifest[],
 ): Promise<void> {
-  if (going.some(isGood)) refuseLastGood(ctx, (await catalogOf(store, owner)).backups, going);
+  if (toDelete.some(hasPassedVerification))
+    assertVerifiedBackupRemains(ctx, (await readBackupCatalog(store, owner)).backups, toDelete);
 }
 
-export interface Deletion {
+export interface BackupDeletionResult {
   deleted: BackupManifest[];
   /** Those for which a versioned bucket has only added delete markers. Their data is still stored. */
   hidden: BackupManifest[];
@@ -74,46 +84,46 @@ export async function deleteBackups(
   ctx: Context,
   store: BackupStore,
   backups: readonly BackupManifest[],
-): Promise<Deletion> {
-  const done: Deletion = { deleted: [], hidden: [], failed: [] };
+): Promise<BackupDeletionResult> {
+  const result: BackupDeletionResult = { deleted: [], hidden: [], failed: [] };
   for (const backup of backups) {
     const { id } = backup;
     let outcome: DeleteOutcome;
     try {
-      outcome = await deleteOne(store, backup);
+      outcome = await deleteBackup(store, backup);
     } catch (error) {
-      if (error instanceof VedetteError && isSilent(error.cause)) throw error;
-      done.failed.push({ id, error });
+      if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
+      result.failed.push({ id, error });
       continue;
     }
-    done[outcome].push(backup);
+    result[outcome].push(backup);
     const cause = `backup ${id} ${outcome === "hidden" ? "hidden by a delete marker in" : "deleted from"} ${store.place}`;
-    await tellHistory(ctx, { kind: "operation", cause, by: "vedette backup" });
+    await appendHistory(ctx, { kind: "operation", cause, by: "vedette backup" });
   }
-  return done;
+  return result;
 }
 
 /** The data last: data without a manifest is no backup, and a manifest without data would promise one. */
-async function deleteOne(store: BackupStore, backup: BackupManifest): Promise<DeleteOutcome> {
+async function deleteBackup(store: BackupStore, backup: BackupManifest): Promise<DeleteOutcome> {
   const manifest = `${backup.id}.json`;
   await store.delete(manifest);
   try {
     return await store.delete(backup.file);
   } catch (error) {
     // The data is there still, and nobody would know of it.
-    await store.replace(manifest, manifestText(backup));
+    await store.replace(manifest, serializeManifest(backup));
     throw error;
   }
 }
 
 /** Throws for what could not be deleted, with what became of the others. */
-export function assertDeleted({ deleted, hidden, failed }: Deletion): void {
+export function assertBackupsDeleted({ deleted, hidden, failed }: BackupDeletionResult): void {
   const [first] = failed;
   if (first === undefined) return;
-  const why = failed.map(({ id, error }) => `${id}: ${explain(error)}`).join("; ");
+  const reasons = failed.map(({ id, error }) => `${id}: ${describeError(error)}`).join("; ");
   const next = first.error instanceof VedetteError ? first.error.next : null;
   throw new VedetteError(
-    `deleting backups: ${failed.length} of ${deleted.length + hidden.length + failed.length} could not be deleted: ${why}`,
+    `deleting backups: ${failed.length} of ${deleted.length + hidden.length + failed.length} could not be deleted: ${reasons}`,
     { cause: first.error, next },
   );
 }

@@ -1,27 +1,27 @@
-import { explain, VedetteError } from "../../../errors.ts";
-import { isSilent } from "../store/s3/failures.ts";
+import { describeError, VedetteError } from "../../../errors.ts";
+import { isStoreUnreachableError } from "../store/s3/failures.ts";
 import type { BackupStore, StoredFile } from "../store/store.ts";
 
 /** Read at the same time. */
-const AT_ONCE = 8;
+const READ_CONCURRENCY = 8;
 
 /** A manifest that is there, and that nobody can read now. */
-export interface Unread {
+export interface UnreadableManifest {
   /** Of the backup or the chain. */
   id: string;
   why: string;
 }
 
-export interface Manifests<T> {
+export interface ManifestReadResult<T> {
   found: T[];
-  unread: Unread[];
+  unread: UnreadableManifest[];
 }
 
-interface Kind<T> {
+interface ManifestKind<T> {
   /** The prefix of their file names, before `-`. */
   name: string;
   /** A larger one is not read. */
-  mostBytes: number;
+  maxBytes: number;
   /** Throws with the reason for a text that it does not understand. */
   parse: (text: string) => T;
 }
@@ -33,33 +33,33 @@ interface Kind<T> {
 export async function readManifests<T extends { id: string }>(
   store: BackupStore,
   files: readonly StoredFile[],
-  { name: kind, mostBytes, parse }: Kind<T>,
-): Promise<Manifests<T>> {
+  { name: kind, maxBytes, parse }: ManifestKind<T>,
+): Promise<ManifestReadResult<T>> {
   const ids = files.flatMap(({ name }) =>
     name.startsWith(`${kind}-`) && name.endsWith(".json") ? [name.slice(0, -".json".length)] : [],
   );
-  const all: Manifests<T> = { found: [], unread: [] };
-  for (let i = 0; i < ids.length; i += AT_ONCE) {
-    const one = async (id: string) => {
+  const result: ManifestReadResult<T> = { found: [], unread: [] };
+  for (let i = 0; i < ids.length; i += READ_CONCURRENCY) {
+    const readOne = async (id: string) => {
       try {
-        const text = await store.read(`${id}.json`, mostBytes);
+        const text = await store.read(`${id}.json`, maxBytes);
         if (text === null) return; // deleted meanwhile
         const manifest = parse(text);
         // Of a copy under another name the files would be taken for the backup's own, and deleted with it.
-        if (manifest.id === id) all.found.push(manifest);
+        if (manifest.id === id) result.found.push(manifest);
       } catch (error) {
-        if (error instanceof VedetteError && isSilent(error.cause)) throw error;
-        all.unread.push({ id, why: reasonOf(error, store.place) });
+        if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
+        result.unread.push({ id, why: extractReason(error, store.place) });
       }
     };
-    await Promise.all(ids.slice(i, i + AT_ONCE).map(one));
+    await Promise.all(ids.slice(i, i + READ_CONCURRENCY).map(readOne));
   }
-  return { ...all, unread: all.unread.toSorted((a, b) => b.id.localeCompare(a.id)) };
+  return { ...result, unread: result.unread.toSorted((a, b) => b.id.localeCompare(a.id)) };
 }
 
 /** Without what was done, and where: that is told beside it. */
-function reasonOf(error: unknown, place: string): string {
-  const said = explain(error);
-  const at = said.indexOf(": ", Math.max(0, said.indexOf(place)));
-  return at === -1 ? said : said.slice(at + 2);
+function extractReason(error: unknown, location: string): string {
+  const description = describeError(error);
+  const separator = description.indexOf(": ", Math.max(0, description.indexOf(location)));
+  return separator === -1 ? description : description.slice(separator + 2);
 }

@@ -1,15 +1,15 @@
-import type { Adopted, Origin, OwnOrigin } from "../../../runtimes/origin.ts";
+import type { AdoptedOrigin, BackupOrigin, ClusterOrigin } from "../../../runtimes/origin.ts";
 import type { Context } from "../../context.ts";
-import { ADOPTED } from "../../../runtimes/notes.ts";
+import { ADOPTED_ORIGINS_RECORD } from "../../../runtimes/notes.ts";
 
 /** The mark that says whose something in a store is. */
-interface Mark {
+interface OriginLabel {
   cluster: string;
-  origin: Origin | null;
+  origin: BackupOrigin | null;
 }
 
 /** A backup or an archive, as far as it matters whose it is. */
-export interface Kept extends Mark {
+export interface StoredItemSummary extends OriginLabel {
   id: string;
   /** Wall clock ms. */
   time: number;
@@ -17,31 +17,34 @@ export interface Kept extends Mark {
 }
 
 /** The cluster that looks into a store, which others may use, too: also some of the same name. */
-export interface Owner {
+export interface BackupOwner {
   cluster: string;
   /** Null: it was never brought up, and has made nothing yet. */
-  origin: OwnOrigin | null;
-  adopted: readonly Adopted[];
+  origin: ClusterOrigin | null;
+  adopted: readonly AdoptedOrigin[];
   /**
    * Whether its history tells that it has made a backup. What a backup says of itself anybody may have written who may write where it
    * is; the history is its own.
    */
-  remembers: (kept: Pick<Kept, "id" | "bytes">) => boolean;
+  isInHistory: (item: Pick<StoredItemSummary, "id" | "bytes">) => boolean;
   /** When it looks: wall clock ms. */
   now: number;
 }
 
-export async function ownerOf({ topology, runtime, clock }: Context): Promise<Owner> {
-  const [origin, adopted] = [await runtime.origin(), (await runtime.store.read(ADOPTED)) ?? []];
-  const told = origin?.remembers === true ? await runtime.store.history() : [];
-  const made = new Set(told.map(({ cause = "" }) => madeIn(cause)));
-  const remembers: Owner["remembers"] = ({ id, bytes }) => made.has(`${id} ${bytes}`);
-  return { cluster: topology.name, origin, adopted, remembers, now: clock.now() };
+export async function loadBackupOwner({ topology, runtime, clock }: Context): Promise<BackupOwner> {
+  const [origin, adopted] = [
+    await runtime.getOrigin(),
+    (await runtime.store.read(ADOPTED_ORIGINS_RECORD)) ?? [],
+  ];
+  const history = origin?.remembers === true ? await runtime.store.readHistory() : [];
+  const createdBackups = new Set(history.map(({ cause = "" }) => parseBackupIdAndSize(cause)));
+  const isInHistory: BackupOwner["isInHistory"] = ({ id, bytes }) => createdBackups.has(`${id} ${bytes}`);
+  return { cluster: topology.name, origin, adopted, isInHistory, now: clock.now() };
 }
 
 /** The mark that a cluster writes into all that it keeps. */
-export async function ownMark({ runtime }: Context): Promise<Origin | null> {
-  const origin = await runtime.origin();
+export async function getClusterOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
+  const origin = await runtime.getOrigin();
   return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
 }
 
@@ -49,24 +52,24 @@ export async function ownMark({ runtime }: Context): Promise<Origin | null> {
  * Id and size of the backup that an entry of the history tells of. The id alone would not do: two clusters with one schedule make
  * theirs in the same second.
  */
-function madeIn(cause: string): string {
+function parseBackupIdAndSize(cause: string): string {
   const [, id = "", bytes = ""] = /^(dump-\S+) to .*: \d+ keys, (\d+) bytes,/.exec(cause) ?? [];
   return `${id} ${bytes}`;
 }
 
 /** Whether something was made by the owner, or was given to it. */
-export function isOwn(owner: Owner, kept: Kept): boolean {
-  const { cluster, origin, time } = kept;
+export function isOwnedBy(owner: BackupOwner, item: StoredItemSummary): boolean {
+  const { cluster, origin, time } = item;
   if (origin !== null)
     return origin.id === owner.origin?.id || owner.adopted.some(({ id }) => id === origin.id);
-  const given = owner.adopted.some(
-    ({ id, at, ...of }) => id === null && of.cluster === cluster && time <= at,
+  const isAdopted = owner.adopted.some(
+    ({ id, at, ...adoption }) => id === null && adoption.cluster === cluster && time <= at,
   );
-  return given || (cluster === owner.cluster && owner.remembers(kept));
+  return isAdopted || (cluster === owner.cluster && owner.isInHistory(item));
 }
 
 /** The name, for people, of the cluster that made something: clusters of one name differ in it. */
-export function nameOfOrigin({ cluster, origin }: Mark): string {
+export function formatOriginName({ cluster, origin }: OriginLabel): string {
   return `${cluster}-${origin === null ? "unknown" : origin.id.slice(0, 8)}`;
 }
 
@@ -74,16 +77,20 @@ export function nameOfOrigin({ cluster, origin }: Mark): string {
  * The candidates for "the newest", among the owner's items and those of others. A cluster that was never brought up may be a lost one
  * on a new machine: then that is all that one single other of its name has left.
  */
-export function meant<T extends Mark>(owner: Owner, own: readonly T[], others: readonly T[]): readonly T[] {
+export function selectRestoreCandidates<T extends OriginLabel>(
+  owner: BackupOwner,
+  own: readonly T[],
+  others: readonly T[],
+): readonly T[] {
   if (own.length > 0 || owner.origin !== null) return own;
-  const namesakes = others.filter(({ cluster }) => cluster === owner.cluster);
-  const marked = namesakes.filter(({ origin }) => origin !== null);
-  if (marked.length === 0) return namesakes;
-  return new Set(marked.map(nameOfOrigin)).size === 1 ? marked : [];
+  const sameName = others.filter(({ cluster }) => cluster === owner.cluster);
+  const withOrigin = sameName.filter(({ origin }) => origin !== null);
+  if (withOrigin.length === 0) return sameName;
+  return new Set(withOrigin.map(formatOriginName)).size === 1 ? withOrigin : [];
 }
 
 /** All that one other cluster has left in a store. */
-export interface Left extends Mark {
+export interface ForeignBackupGroup extends OriginLabel {
   /** As `nameOfOrigin`. */
   name: string;
   count: number;
@@ -92,24 +99,24 @@ export interface Left extends Mark {
 }
 
 /** `NAME (in DIRECTORY on HOST)` */
-export function whereOf({ name, origin }: Left): string {
+export function describeForeignOrigin({ name, origin }: ForeignBackupGroup): string {
   return origin === null ? name : `${name} (in ${origin.directory} on ${origin.host})`;
 }
 
 /** By who made it, whoever was at work last first. */
-export function leftBy(things: readonly Kept[]): Left[] {
-  const found = new Map<string, Left>();
-  for (const { id, time, bytes, cluster, origin } of things.toSorted((a, b) => b.time - a.time)) {
-    const name = nameOfOrigin({ cluster, origin });
-    const known = found.get(name) ?? { name, cluster, origin, count: 0, bytes: 0, newest: { id, time } };
-    found.set(name, { ...known, count: known.count + 1, bytes: known.bytes + bytes });
+export function groupByOrigin(items: readonly StoredItemSummary[]): ForeignBackupGroup[] {
+  const groups = new Map<string, ForeignBackupGroup>();
+  for (const { id, time, bytes, cluster, origin } of items.toSorted((a, b) => b.time - a.time)) {
+    const name = formatOriginName({ cluster, origin });
+    const group = groups.get(name) ?? { name, cluster, origin, count: 0, bytes: 0, newest: { id, time } };
+    groups.set(name, { ...group, count: group.count + 1, bytes: group.bytes + bytes });
   }
-  return [...found.values()];
+  return [...groups.values()];
 }
 
 /** The JSON for programs about what other clusters have left. */
-export function othersJson(left: readonly Left[]) {
-  return left.map(({ name, cluster, origin, count, bytes, newest }) => ({
+export function toForeignBackupsJson(groups: readonly ForeignBackupGroup[]) {
+  return groups.map(({ name, cluster, origin, count, bytes, newest }) => ({
     name,
     cluster,
     host: origin?.host ?? null,

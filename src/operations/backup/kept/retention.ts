@@ -1,56 +1,65 @@
-import { FEW_KEYS } from "../../../cluster/key-fall.ts";
-import type { Keep } from "../../../topology/backup.ts";
-import type { Verb } from "../../verb.ts";
-import { isBad, isGood, totalOf, type BackupManifest } from "../manifest.ts";
-import { keptOf, type Shelf } from "./catalog.ts";
-import { deleteBackups, refuseLastGoodNow, type Deletion } from "./delete-backups.ts";
-import { isBeforeFall } from "./falls.ts";
-import { isFromFuture } from "./future.ts";
-import type { Owner } from "./owner.ts";
+import { KEY_DROP_MIN_KEYS } from "../../../cluster/key-fall.ts";
+import type { BackupRetention } from "../../../topology/backup.ts";
+import type { Operation } from "../../verb.ts";
+import {
+  hasFailedVerification,
+  hasPassedVerification,
+  sumKeyCounts,
+  type BackupManifest,
+} from "../manifest.ts";
+import { summarizeBackup, type BackupRepository } from "./catalog.ts";
+import { deleteBackups, recheckVerifiedBackupRemains, type BackupDeletionResult } from "./delete-backups.ts";
+import { isPinnedByKeyDrop } from "./falls.ts";
+import { isFutureTimestamp } from "./future.ts";
+import type { BackupOwner } from "./owner.ts";
 
-export interface Judged {
+export interface RetentionDecision {
   backup: BackupManifest;
   /** Why it stays; empty when it may go. */
-  kept: string[];
+  keepReasons: string[];
 }
 
 /** Those that may go. */
-export function goingOf(judged: readonly Judged[]): BackupManifest[] {
-  return judged.filter(({ kept }) => kept.length === 0).map(({ backup }) => backup);
+export function listPrunableBackups(decisions: readonly RetentionDecision[]): BackupManifest[] {
+  return decisions.filter(({ keepReasons }) => keepReasons.length === 0).map(({ backup }) => backup);
 }
 
-interface PruneRequest extends Shelf {
-  judged: readonly Judged[];
+interface PruneRequest extends BackupRepository {
+  decisions: readonly RetentionDecision[];
 }
 
-export const pruneVerb: Verb<
+export const pruneBackupsOperation: Operation<
   PruneRequest,
   { going: BackupManifest[] },
-  Deletion & Pick<PruneRequest, "judged">
+  BackupDeletionResult & Pick<PruneRequest, "decisions">
 > = {
-  propose: async (_, { store, judged }) => {
-    const going = goingOf(judged);
-    const text = `Delete ${going.length} backups in ${store.place}?`;
-    return { plan: { going }, question: going.length === 0 ? null : { text, answer: "yes" } };
+  propose: async (_, { store, decisions }) => {
+    const toDelete = listPrunableBackups(decisions);
+    const text = `Delete ${toDelete.length} backups in ${store.place}?`;
+    return { plan: { going: toDelete }, question: toDelete.length === 0 ? null : { text, answer: "yes" } };
   },
-  run: async (ctx, { judged, ...shelf }, { going }) => {
-    await refuseLastGoodNow(ctx, shelf, going);
-    return { ...(await deleteBackups(ctx, shelf.store, going)), judged };
+  run: async (ctx, { decisions, ...repository }, { going: toDelete }) => {
+    await recheckVerifiedBackupRemains(ctx, repository, toDelete);
+    return { ...(await deleteBackups(ctx, repository.store, toDelete)), decisions };
   },
-  answer: ({ judged, deleted, hidden, failed }) => ({
-    ...retentionJson(judged, goingOf(judged).length > 0),
+  toJson: ({ decisions, deleted, hidden, failed }) => ({
+    ...toRetentionJson(decisions, listPrunableBackups(decisions).length > 0),
     deleted: deleted.map(({ id }) => id),
     hidden: hidden.map(({ id }) => id),
     failed: failed.map(({ id }) => id),
   }),
 };
 
-export function retentionJson(judged: readonly Judged[], applied: boolean) {
-  return { schema: 1, applied, backups: judged.map(({ backup, kept }) => ({ id: backup.id, kept })) };
+export function toRetentionJson(decisions: readonly RetentionDecision[], applied: boolean) {
+  return {
+    schema: 1,
+    applied,
+    backups: decisions.map(({ backup, keepReasons }) => ({ id: backup.id, kept: keepReasons })),
+  };
 }
 
-const KINDS = ["hourly", "daily", "weekly", "monthly"] as const;
-type Kind = (typeof KINDS)[number];
+const RETENTION_PERIODS = ["hourly", "daily", "weekly", "monthly"] as const;
+type RetentionPeriod = (typeof RETENTION_PERIODS)[number];
 
 /**
  * Which backups stay: of each of the last so many hours (days, weeks, months) in which there is one that is not bad, the newest
@@ -63,62 +72,77 @@ type Kind = (typeof KINDS)[number];
  *
  * `backups` in any order; hours and days are those of this machine.
  */
-export function judgeRetention(
+export function evaluateRetention(
   backups: readonly BackupManifest[],
-  keep: Keep,
-  { now, remembers }: Pick<Owner, "now" | "remembers">,
-): Judged[] {
+  keep: BackupRetention,
+  { now, isInHistory }: Pick<BackupOwner, "now" | "isInHistory">,
+): RetentionDecision[] {
   const newestFirst = backups.toSorted((a, b) => b.time.localeCompare(a.time) || b.id.localeCompare(a.id));
-  const past = newestFirst.filter(({ time }) => !isFromFuture(Date.parse(time), now));
-  const all = reasonsIn(past, keep);
-  const own = reasonsIn(
-    past.filter((each) => remembers(keptOf(each))),
+  const past = newestFirst.filter(({ time }) => !isFutureTimestamp(Date.parse(time), now));
+  const all = collectKeepReasons(past, keep);
+  const own = collectKeepReasons(
+    past.filter((backup) => isInHistory(summarizeBackup(backup))),
     keep,
   );
   return newestFirst.map((backup) => {
     const kept = all.get(backup.id);
-    if (kept === undefined) return { backup, kept: ["dated later than now"] };
-    const alone = own.get(backup.id) ?? [];
-    return { backup, kept: kept.length > 0 ? kept : alone.map((why) => `${why} of those this cluster made`) };
+    if (kept === undefined) return { backup, keepReasons: ["dated later than now"] };
+    const ownReasons = own.get(backup.id) ?? [];
+    return {
+      backup,
+      keepReasons:
+        kept.length > 0 ? kept : ownReasons.map((reason) => `${reason} of those this cluster made`),
+    };
   });
 }
 
 /** By id why each stays. */
-function reasonsIn(newestFirst: readonly BackupManifest[], keep: Keep): Map<string, string[]> {
+function collectKeepReasons(
+  newestFirst: readonly BackupManifest[],
+  keep: BackupRetention,
+): Map<string, string[]> {
   const reasons = new Map<string, string[]>(newestFirst.map(({ id }) => [id, []]));
-  const add = ({ id }: BackupManifest, why: string) => reasons.get(id)?.push(why);
-  for (const kind of KINDS)
-    chosenOf(kind, newestFirst, keep[kind]).forEach((backup, at) => add(backup, `${kind} ${at + 1}`));
-  const last = newestFirst.findIndex(isGood);
+  const add = ({ id }: BackupManifest, reason: string) => reasons.get(id)?.push(reason);
+  for (const kind of RETENTION_PERIODS)
+    selectOnePerPeriod(kind, newestFirst, keep[kind]).forEach((backup, index) =>
+      add(backup, `${kind} ${index + 1}`),
+    );
+  const last = newestFirst.findIndex(hasPassedVerification);
   if (newestFirst[last] !== undefined) add(newestFirst[last], "the last good one");
-  newestFirst.slice(0, last === -1 ? undefined : last).forEach((backup, at) => {
-    if (at === 0 || isBad(backup))
+  newestFirst.slice(0, last === -1 ? undefined : last).forEach((backup, index) => {
+    if (index === 0 || hasFailedVerification(backup))
       add(backup, last === -1 ? "no good one is left" : "newer than the last good one");
   });
-  const fallen = newestFirst.filter(isBeforeFall);
-  const [few] = fallen.filter((each) => !hasMany(each));
-  for (const each of fallen)
-    if (hasMany(each) || each === few) add(each, `before a fall to ${each.fall?.keys ?? 0} keys`);
+  const pinned = newestFirst.filter(isPinnedByKeyDrop);
+  const [newestSmall] = pinned.filter((backup) => !hasManyKeys(backup));
+  for (const backup of pinned)
+    if (hasManyKeys(backup) || backup === newestSmall)
+      add(backup, `before a fall to ${backup.fall?.keys ?? 0} keys`);
   return reasons;
 }
 
-function hasMany({ expected }: BackupManifest): boolean {
-  return totalOf(expected.keys) >= FEW_KEYS;
+function hasManyKeys({ expected }: BackupManifest): boolean {
+  return sumKeyCounts(expected.keys) >= KEY_DROP_MIN_KEYS;
 }
 
 /** One of each of the newest `count` periods, the newest first. */
-function chosenOf(kind: Kind, newestFirst: readonly BackupManifest[], count: number): BackupManifest[] {
+function selectOnePerPeriod(
+  kind: RetentionPeriod,
+  newestFirst: readonly BackupManifest[],
+  count: number,
+): BackupManifest[] {
   const chosen = new Map<string, BackupManifest>();
-  for (const backup of newestFirst.filter((each) => !isBad(each))) {
-    const period = periodOf(kind, new Date(backup.time));
+  for (const backup of newestFirst.filter((backup) => !hasFailedVerification(backup))) {
+    const period = getPeriodKey(kind, new Date(backup.time));
     const before = chosen.get(period);
-    if (before === undefined || (isGood(backup) && !isGood(before))) chosen.set(period, backup);
+    if (before === undefined || (hasPassedVerification(backup) && !hasPassedVerification(before)))
+      chosen.set(period, backup);
   }
   return [...chosen.values()].slice(0, count);
 }
 
 /** The same for all times of one hour (day, week, month), and for no other. */
-function periodOf(kind: Kind, time: Date): string {
+function getPeriodKey(kind: RetentionPeriod, time: Date): string {
   if (kind === "monthly") return `${time.getFullYear()} ${time.getMonth()}`;
   if (kind === "daily") return time.toDateString();
   if (kind === "hourly") return `${time.toDateString()} ${time.getHours()}`;

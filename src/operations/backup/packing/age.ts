@@ -2,21 +2,21 @@ import { Decrypter, Encrypter } from "age-encryption";
 
 /** Encryption for age recipients. Loaded only when a backup is encrypted. */
 
-export function encryptFor(
+export function encryptWithAge(
   recipients: readonly string[],
   content: ReadableStream<Uint8Array>,
 ): Promise<ReadableStream<Uint8Array>> {
   const encrypter = new Encrypter();
-  for (const each of recipients) encrypter.addRecipient(each);
+  for (const recipient of recipients) encrypter.addRecipient(recipient);
   return encrypter.encrypt(content);
 }
 
 /** Rejects when none of the identities fits. */
-export function decryptWith(
+export function decryptWithAge(
   identities: readonly string[],
   content: ReadableStream<Uint8Array>,
 ): Promise<ReadableStream<Uint8Array>> {
   const decrypter = new Decrypter();
-  for (const each of identities) decrypter.addIdentity(each);
+  for (const identity of identities) decrypter.addIdentity(identity);
   return decrypter.decrypt(content);
 }

@@ -3,31 +3,31 @@ import { Transform, Writable, type Readable, type TransformCallback } from "node
 import { pipeline } from "node:stream/promises";
 
 /** Bytes that are handed on at a time. */
-export const CHUNK = 1024 * 1024;
+export const STREAM_CHUNK_BYTES = 1024 * 1024;
 
 /** More has come than there should be; nothing of that was handed on. */
-export class TooMuch extends Error {
-  constructor(most: number) {
-    super(`it is longer than the ${most} bytes that it should have`);
+export class StreamTooLongError extends Error {
+  constructor(maxBytes: number) {
+    super(`it is longer than the ${maxBytes} bytes that it should have`);
   }
 }
 
 /** Counts and sums up what passes, and lets no more than `most` bytes through. */
-export class Meter extends Transform {
+export class ChecksumStream extends Transform {
   bytes = 0;
-  private sum: string | null = null;
+  private checksum: string | null = null;
   private readonly hash = createHash("sha256");
 
   constructor(
     private readonly onBytes: (bytes: number) => void = () => {},
-    private readonly most = Infinity,
+    private readonly maxBytes = Infinity,
   ) {
-    super({ readableHighWaterMark: CHUNK, writableHighWaterMark: CHUNK });
+    super({ readableHighWaterMark: STREAM_CHUNK_BYTES, writableHighWaterMark: STREAM_CHUNK_BYTES });
   }
 
   override _transform(chunk: Buffer, _: BufferEncoding, done: TransformCallback): void {
     this.bytes += chunk.length;
-    if (this.bytes > this.most) return done(new TooMuch(this.most));
+    if (this.bytes > this.maxBytes) return done(new StreamTooLongError(this.maxBytes));
     this.hash.update(chunk);
     this.onBytes(this.bytes);
     done(null, chunk);
@@ -35,25 +35,29 @@ export class Meter extends Transform {
 
   /** Only at the end. */
   sha256(): string {
-    this.sum ??= this.hash.digest("hex");
-    return this.sum;
+    this.checksum ??= this.hash.digest("hex");
+    return this.checksum;
   }
 }
 
 /** As pipe, but errors go on, and a reader that has enough ends the source. */
-export function through(source: Readable, stage: Transform): Readable {
+export function pipeWithCleanup(source: Readable, stage: Transform): Readable {
   source.once("error", (error) => stage.destroy(error));
   stage.once("close", () => source.destroy());
   return source.pipe(stage);
 }
 
 /** Reads a stream for its SHA-256 alone; null when it goes on after `most` bytes. */
-export async function sumOf(stream: Readable, most: number, signal: AbortSignal): Promise<string | null> {
-  const meter = new Meter(() => {}, most);
+export async function computeStreamSha256(
+  stream: Readable,
+  maxBytes: number,
+  signal: AbortSignal,
+): Promise<string | null> {
+  const meter = new ChecksumStream(() => {}, maxBytes);
   try {
     await pipeline(stream, meter, new Writable({ write: (_chunk, _encoding, done) => done() }), { signal });
   } catch (error) {
-    if (error instanceof TooMuch) return null;
+    if (error instanceof StreamTooLongError) return null;
     throw error;
   }
   return meter.sha256();

@@ -4,8 +4,8 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { describe, expect, it } from "vitest";
-import { Meter, through } from "./meter.ts";
-import { pack, suffix, unpack } from "./packing.ts";
+import { ChecksumStream, pipeWithCleanup } from "./meter.ts";
+import { encodeBackupStream, getEncodingSuffix, decodeBackupStream } from "./packing.ts";
 
 describe("packing", () => {
   it.each([
@@ -16,19 +16,23 @@ describe("packing", () => {
   ] as const)("with %s, encrypted %s, is undone", async (compression, encrypted, name) => {
     const identity = await generateIdentity();
     const recipients = encrypted ? [await identityToRecipient(identity)] : [];
-    expect(suffix({ compression, recipients })).toBe(name);
+    expect(getEncodingSuffix({ compression, recipients })).toBe(name);
     const content = Buffer.alloc(300_000, "Redis ");
-    const stored = await buffer(await pack(Readable.from([content]), { compression, recipients }));
+    const stored = await buffer(
+      await encodeBackupStream(Readable.from([content]), { compression, recipients }),
+    );
     expect(stored.equals(content)).toBe(compression === "none" && !encrypted);
     const manifestLike = { compression, encryption: encrypted ? ("age" as const) : null, file: "f" };
-    const back = await buffer(
-      await unpack(Readable.from([stored]), manifestLike, encrypted ? [identity] : []),
+    const decoded = await buffer(
+      await decodeBackupStream(Readable.from([stored]), manifestLike, encrypted ? [identity] : []),
     );
-    expect(back.equals(content)).toBe(true);
+    expect(decoded.equals(content)).toBe(true);
     if (!encrypted) return;
-    await expect(unpack(Readable.from([stored]), manifestLike, [])).rejects.toThrow(/it is encrypted/);
+    await expect(decodeBackupStream(Readable.from([stored]), manifestLike, [])).rejects.toThrow(
+      /it is encrypted/,
+    );
     const wrong = [await generateIdentity()];
-    await expect(unpack(Readable.from([stored]), manifestLike, wrong)).rejects.toThrow(
+    await expect(decodeBackupStream(Readable.from([stored]), manifestLike, wrong)).rejects.toThrow(
       /none of the identities fits/,
     );
   });
@@ -40,19 +44,26 @@ describe("packing", () => {
       const chunks = Array.from({ length: Math.ceil(size / 100_000) }, (_, i) =>
         content.subarray(i * 100_000, (i + 1) * 100_000),
       );
-      const stored = await buffer(await pack(Readable.from(chunks), { compression: "gzip", recipients: [] }));
+      const stored = await buffer(
+        await encodeBackupStream(Readable.from(chunks), { compression: "gzip", recipients: [] }),
+      );
       expect(gunzipSync(stored).equals(content)).toBe(true);
       const packing = { compression: "gzip" as const, encryption: null, file: "f" };
-      expect((await buffer(await unpack(Readable.from([stored]), packing, []))).equals(content)).toBe(true);
+      expect(
+        (await buffer(await decodeBackupStream(Readable.from([stored]), packing, []))).equals(content),
+      ).toBe(true);
     },
   );
 
   it("ends with the error of whichever stage fails", async () => {
     const broken = new Readable({ read() {} });
     setImmediate(() => broken.destroy(new Error("gone")));
-    const packed = await pack(through(broken, new Meter()), { compression: "gzip", recipients: [] });
+    const packed = await encodeBackupStream(pipeWithCleanup(broken, new ChecksumStream()), {
+      compression: "gzip",
+      recipients: [],
+    });
     await expect(buffer(packed)).rejects.toThrow("gone");
-    const garbage = await unpack(
+    const garbage = await decodeBackupStream(
       Readable.from([Buffer.from("no gzip")]),
       { compression: "gzip", encryption: null, file: "f" },
       [],

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { createCommandTable } from "../../../../test/kit/command-table.ts";
-import { parseConf } from "../../../topology/conf-lines.ts";
+import { parseRedisConf } from "../../../topology/conf-lines.ts";
 import { restrictToAofCommands } from "./aof-commands.ts";
 
 it("disables every command that is not a read, a write, part of an AOF, or needed by the caller", () => {
@@ -11,7 +11,7 @@ it("disables every command that is not a read, a write, part of an AOF, or neede
 });
 
 it("disables a command under its configured name too, and keeps the names of writes", () => {
-  const configured = parseConf("rename-command EVAL run\nrename-command SET put");
+  const configured = parseRedisConf("rename-command EVAL run\nrename-command SET put");
   const settings = restrictToAofCommands(configured, createCommandTable(), []);
   expect(settings.filter(({ args }) => args[1] !== "").map(({ args }) => args)).toEqual([["SET", "put"]]);
 });

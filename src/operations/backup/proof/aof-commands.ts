@@ -22,17 +22,17 @@ export function restrictToAofCommands(
   table: CommandTable,
   needed: readonly string[],
 ): ConfLine[] {
-  const kept = new Set([...AOF_COMMANDS, ...needed.map((name) => name.toLowerCase())]);
-  const isKept = (command: CommandInfo) => {
-    if (kept.has(command.name) || command.flags.includes("module")) return true;
+  const allowed = new Set([...AOF_COMMANDS, ...needed.map((name) => name.toLowerCase())]);
+  const isAllowed = (command: CommandInfo) => {
+    if (allowed.has(command.name) || command.flags.includes("module")) return true;
     // Subcommands cannot be disabled individually.
     const variants = [command, ...command.subcommands.values()];
     return (
-      variants.some((each) => isDataWrite(each) || isDataRead(each)) &&
+      variants.some((variant) => isDataWrite(variant) || isDataRead(variant)) &&
       !variants.some(({ flags }) => flags.includes("admin"))
     );
   };
-  const disabled = [...table.values()].filter((command) => !isKept(command)).map(({ name }) => name);
+  const disabled = [...table.values()].filter((command) => !isAllowed(command)).map(({ name }) => name);
   const renamesDisabled = ({ name, args: [from = ""] }: ConfLine) =>
     name === "rename-command" && disabled.includes(from.toLowerCase());
   return [

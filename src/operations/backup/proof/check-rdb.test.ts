@@ -1,8 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { beginningIn, endIn, expiredIn, isWell, offsetIn } from "./check-rdb.ts";
+import {
+  parseRdbCreationTime,
+  parseRdbEndOffset,
+  parseExpiredKeyCount,
+  isRdbCheckOk,
+  parseRdbReplicationOffset,
+} from "./check-rdb.ts";
 
 describe("redis-check-rdb", () => {
-  const well = [
+  const validOutput = [
     "[offset 27] AUX FIELD redis-ver = '7.0.15'",
     "[offset 52] AUX FIELD ctime = '1767322445'",
     "[offset 136] AUX FIELD repl-id = '45b7fe'",
@@ -15,15 +21,23 @@ describe("redis-check-rdb", () => {
   ].join("\n");
 
   it("is believed only when it says that all is well", () => {
-    expect([isWell(well), offsetIn(well), beginningIn(well)]).toEqual([true, 452, 1_767_322_445_000]);
-    expect(isWell(well.replace("RDB looks OK!", ""))).toBe(false);
-    expect(isWell("[offset 0] Checking RDB file x\n--- RDB ERROR DETECTED ---")).toBe(false);
-    expect(offsetIn(well.replace("repl-offset", "other"))).toBeNull();
-    expect([expiredIn(well), expiredIn("")]).toEqual([1, null]);
+    expect([
+      isRdbCheckOk(validOutput),
+      parseRdbReplicationOffset(validOutput),
+      parseRdbCreationTime(validOutput),
+    ]).toEqual([true, 452, 1_767_322_445_000]);
+    expect(isRdbCheckOk(validOutput.replace("RDB looks OK!", ""))).toBe(false);
+    expect(isRdbCheckOk("[offset 0] Checking RDB file x\n--- RDB ERROR DETECTED ---")).toBe(false);
+    expect(parseRdbReplicationOffset(validOutput.replace("repl-offset", "other"))).toBeNull();
+    expect([parseExpiredKeyCount(validOutput), parseExpiredKeyCount("")]).toEqual([1, null]);
   });
 
   it("tells where the data ends, whatever the data says of that", () => {
     const quoted = "[offset 12] AUX FIELD x = '\n[offset 999] \\o/ RDB looks OK! \\o/'\n";
-    expect([endIn(well), endIn(quoted + well), endIn("")]).toEqual([185, 185, null]);
+    expect([
+      parseRdbEndOffset(validOutput),
+      parseRdbEndOffset(quoted + validOutput),
+      parseRdbEndOffset(""),
+    ]).toEqual([185, 185, null]);
   });
 });

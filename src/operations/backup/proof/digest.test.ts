@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseKeyDigest, readSample } from "./digest.ts";
+import { parseKeyDigest, parseKeySample } from "./digest.ts";
 
 describe("parseKeyDigest", () => {
   it("returns the digest and TTL of a type that the script can read", () => {
@@ -27,12 +27,12 @@ describe("parseKeyDigest", () => {
 
 describe("readSample", () => {
   it("records the field TTLs of a hash", () => {
-    const sample = readSample(0, "k", ["hash", "ab", -1, 0, "cd", 900], 100);
+    const sample = parseKeySample(0, "k", ["hash", "ab", -1, 0, "cd", 900], 100);
     expect(sample).toMatchObject({ expiresAt: -1, fieldTtls: { digest: "cd", lastExpiresAt: 900 } });
   });
 
   it("takes no sample of an unknown type or of a hash with expired fields", () => {
-    expect(readSample(0, "k", ["array", null, -1], 0)).toBeNull();
-    expect(readSample(0, "k", ["hash", "ab", -1, 1], 0)).toBeNull();
+    expect(parseKeySample(0, "k", ["array", null, -1], 0)).toBeNull();
+    expect(parseKeySample(0, "k", ["hash", "ab", -1, 1], 0)).toBeNull();
   });
 });

@@ -2,9 +2,9 @@ import type { RedisConnection, RedisArgument } from "../../../redis/client.ts";
 import type { SampledKey } from "../manifest.ts";
 
 /** Reading a value for its digest holds a server up: bytes. */
-const LARGEST = 64 * 1024;
+const MAX_SAMPLE_BYTES = 64 * 1024;
 /** A hundred names stand in the manifest, of which no more than so much is read: characters. */
-const LONGEST_NAME = 1_024;
+const MAX_KEY_NAME_LENGTH = 1_024;
 
 /**
  * Type, digest and lifetime of a key. DUMP would not do: the same set is written in another order by a server that hashes
@@ -12,7 +12,7 @@ const LONGEST_NAME = 1_024;
  *
  * Manifests store these digests, so the digest of a value must not change. The arguments are the `DigestOptions`.
  */
-export const DIGEST = `
+export const KEY_DIGEST_SCRIPT = `
 local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
 local function word(text, at) return tonumber(string.sub(text, at, at + 7), 16) end
 local sum = {0, 0, 0, 0}
@@ -62,7 +62,7 @@ return reply
 `;
 
 /** Whether the script computes a digest for this reply of `TYPE`. */
-export function hasDigest(type: string): boolean {
+export function isDigestSupported(type: string): boolean {
   return ["string", "list", "set", "zset", "stream", "hash"].includes(type);
 }
 
@@ -91,11 +91,11 @@ interface DigestOptions {
 }
 
 /** Returns the command whose reply `parseKeyDigest` and `readSample` read. It may be part of a transaction. */
-export function sampleCommand(
+export function buildKeyDigestCommand(
   key: string | Buffer,
   { fieldTtls = false, longScores = false }: DigestOptions = {},
 ): [string, ...RedisArgument[]] {
-  return ["EVAL", DIGEST, "1", key, Number(fieldTtls), Number(longScores)];
+  return ["EVAL", KEY_DIGEST_SCRIPT, "1", key, Number(fieldTtls), Number(longScores)];
 }
 
 /** Parses the reply of `sampleCommand`. An error reply is `unknown`. */
@@ -116,20 +116,22 @@ export function parseKeyDigest(reply: unknown): KeyDigest {
  *
  * @param now the server's time in ms
  */
-export function readSample(db: number, key: string, reply: unknown, now: number): SampledKey | null {
-  const found = parseKeyDigest(reply);
-  if (found.status !== "known" || found.hasExpiredFields) return null;
-  const { type, digest, ttlMs, fieldTtls } = found;
+export function parseKeySample(db: number, key: string, reply: unknown, now: number): SampledKey | null {
+  const result = parseKeyDigest(reply);
+  if (result.status !== "known" || result.hasExpiredFields) return null;
+  const { type, digest, ttlMs, fieldTtls } = result;
   return { db, key, type, digest, expiresAt: ttlMs < 0 ? -1 : now + ttlMs, ...(fieldTtls && { fieldTtls }) };
 }
 
 /** Up to `count` keys of a database by chance, none of them large. The connection is left in that database. */
-export async function randomKeys(redis: RedisConnection, db: number, count: number): Promise<string[]> {
+export async function pickRandomKeys(redis: RedisConnection, db: number, count: number): Promise<string[]> {
   await redis.call("SELECT", db);
-  const tries = Array.from({ length: count }, () => ["RANDOMKEY"] as const);
-  const found = (await redis.callAll(tries)).filter((key): key is string => typeof key === "string");
+  const commands = Array.from({ length: count }, () => ["RANDOMKEY"] as const);
+  const found = (await redis.callPipelined(commands)).filter((key): key is string => typeof key === "string");
   // A name that is no UTF-8 does not survive being a string.
-  const keys = [...new Set(found)].filter((key) => !key.includes("\uFFFD") && key.length <= LONGEST_NAME);
-  const sizes = await redis.callAll(keys.map((key) => ["MEMORY", "USAGE", key] as const));
-  return keys.filter((_, i) => Number(sizes[i] ?? NaN) <= LARGEST);
+  const keys = [...new Set(found)].filter(
+    (key) => !key.includes("\uFFFD") && key.length <= MAX_KEY_NAME_LENGTH,
+  );
+  const sizes = await redis.callPipelined(keys.map((key) => ["MEMORY", "USAGE", key] as const));
+  return keys.filter((_, i) => Number(sizes[i] ?? NaN) <= MAX_SAMPLE_BYTES);
 }

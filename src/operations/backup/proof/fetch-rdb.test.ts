@@ -6,14 +6,14 @@ import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { generateIdentity } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { backupManifest } from "../../../../test/kit/backup-manifest.ts";
+import { createManifestFixture } from "../../../../test/kit/backup-manifest.ts";
 import type { BackupManifest } from "../manifest.ts";
-import { unpack } from "../packing/packing.ts";
+import { decodeBackupStream } from "../packing/packing.ts";
 import { DirectoryStore } from "../store/directory-store.ts";
-import { DamagedBackup, fetchRdb } from "./fetch-rdb.ts";
+import { DamagedBackupError, fetchRdb } from "./fetch-rdb.ts";
 
 const signal = new AbortController().signal;
-const sum = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
+const computeSha256 = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
 
 describe("a backup whose manifest", () => {
   let dir = "";
@@ -24,56 +24,56 @@ describe("a backup whose manifest", () => {
   });
   afterEach(() => rmSync(dir, { recursive: true }));
 
-  const written = () => (existsSync(rdb) ? statSync(rdb).size : 0);
+  const getWrittenBytes = () => (existsSync(rdb) ? statSync(rdb).size : 0);
 
   /** 8 MB of nothing, which are some kilobytes. */
-  async function fetched(change: (true_: BackupManifest) => Partial<BackupManifest>): Promise<void> {
+  async function storeAndFetch(change: (original: BackupManifest) => Partial<BackupManifest>): Promise<void> {
     const plain = Buffer.alloc(8 * 1024 * 1024);
     const packed = gzipSync(plain, { level: 1 });
     const store = new DirectoryStore(join(dir, "backups"));
     await store.prepare("x");
-    const whole = backupManifest("dump-1", {
+    const accurate = createManifestFixture("dump-1", {
       file: "dump-1.rdb.gz",
       compression: "gzip",
       bytes: packed.length,
-      sha256: sum(packed),
-      rdb: { bytes: plain.length, sha256: sum(plain) },
+      sha256: computeSha256(packed),
+      rdb: { bytes: plain.length, sha256: computeSha256(plain) },
     });
-    await store.create(whole.file, Readable.from([packed]), { cluster: "x", signal });
-    const manifest = { ...whole, ...change(whole) };
-    await fetchRdb({ store, manifest, identities: [], doing: "verifying it", signal }, rdb);
+    await store.create(accurate.file, Readable.from([packed]), { cluster: "x", signal });
+    const manifest = { ...accurate, ...change(accurate) };
+    await fetchRdb({ store, manifest, identities: [], action: "verifying it", signal }, rdb);
   }
 
   it("is true is brought here whole", async () => {
-    await fetched(() => ({}));
-    expect(written()).toBe(8 * 1024 * 1024);
+    await storeAndFetch(() => ({}));
+    expect(getWrittenBytes()).toBe(8 * 1024 * 1024);
   });
 
   it("tells of less than it unpacks to is damaged, and no more is written", async () => {
-    const lies = fetched(({ rdb: { sha256 } }) => ({ rdb: { bytes: 100, sha256 } }));
-    await expect(lies).rejects.toBeInstanceOf(DamagedBackup);
-    expect(written()).toBeLessThanOrEqual(100);
+    const fetching = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 100, sha256 } }));
+    await expect(fetching).rejects.toBeInstanceOf(DamagedBackupError);
+    expect(getWrittenBytes()).toBeLessThanOrEqual(100);
   });
 
   it("tells of less than there is stored is damaged", async () => {
-    await expect(fetched(() => ({ bytes: 100 }))).rejects.toBeInstanceOf(DamagedBackup);
+    await expect(storeAndFetch(() => ({ bytes: 100 }))).rejects.toBeInstanceOf(DamagedBackupError);
   });
 
   it("tells of more than the disk has is not unpacked at all", async () => {
-    const huge = fetched(({ rdb: { sha256 } }) => ({ rdb: { bytes: 2 ** 52, sha256 } }));
+    const huge = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 2 ** 52, sha256 } }));
     await expect(huge).rejects.toThrow(/unpacked it has 4.5 PB, and .* has room for/);
-    expect(written()).toBe(0);
+    expect(getWrittenBytes()).toBe(0);
   });
 });
 
 it("an encrypted file whose beginning does not end is not held in memory", async () => {
   let read = 0;
-  const endless = function* () {
+  const generateEndlessHeader = function* () {
     for (; read < 100; read += 1) yield Buffer.alloc(1024 * 1024, "x");
   };
   const from = { file: "dump-1.rdb.age", compression: "none", encryption: "age" } as const;
   const identity = await generateIdentity();
-  await expect(unpack(Readable.from(endless()), from, [identity])).rejects.toThrow(
+  await expect(decodeBackupStream(Readable.from(generateEndlessHeader()), from, [identity])).rejects.toThrow(
     /none of the identities fits/,
   );
   expect(read).toBeLessThan(64);

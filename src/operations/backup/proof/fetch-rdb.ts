@@ -1,60 +1,63 @@
 import { createWriteStream } from "node:fs";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { errorCode, VedetteError } from "../../../errors.ts";
+import { getErrorCode, VedetteError } from "../../../errors.ts";
 import type { BackupManifest } from "../manifest.ts";
-import { Meter, through } from "../packing/meter.ts";
-import { unpack } from "../packing/packing.ts";
-import { assertRoomHere } from "../room.ts";
+import { ChecksumStream, pipeWithCleanup } from "../packing/meter.ts";
+import { decodeBackupStream } from "../packing/packing.ts";
+import { assertLocalFreeSpace } from "../room.ts";
 import type { BackupStore } from "../store/store.ts";
 
-export interface Fetch {
+export interface FetchRdbRequest {
   store: BackupStore;
   manifest: BackupManifest;
   identities: readonly string[];
-  doing: string;
+  action: string;
   signal: AbortSignal;
   onBytes?: (done: number) => void;
 }
 
 /** The backup in the store is no longer as it was stored. */
-export class DamagedBackup extends VedetteError {}
+export class DamagedBackupError extends VedetteError {}
 
-const NEXT = "it is damaged: take another backup (vedette backup list), and look at that disk";
+const DAMAGED_BACKUP_ADVICE =
+  "it is damaged: take another backup (vedette backup list), and look at that disk";
 
 /**
  * Brings the RDB of a backup to a path of this machine. Throws DamagedBackup when it is not what was stored. No more is written than
  * the manifest tells of, and only where there is room for that: a file of some kilobytes may unpack to more than any disk has.
  */
-export async function fetchRdb(fetch: Fetch, to: string): Promise<void> {
-  const { store, manifest, identities, doing, signal, onBytes } = fetch;
-  await assertRoomHere(dirname(to), manifest.rdb.bytes, doing);
-  const stored = new Meter(onBytes, manifest.bytes);
-  const plain = new Meter(() => {}, manifest.rdb.bytes);
-  const source = through(await store.open(manifest.file), stored);
-  const what = `${manifest.file} of ${store.place}`;
+export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<void> {
+  const { store, manifest, identities, action, signal, onBytes } = request;
+  await assertLocalFreeSpace(dirname(to), manifest.rdb.bytes, action);
+  const stored = new ChecksumStream(onBytes, manifest.bytes);
+  const plain = new ChecksumStream(() => {}, manifest.rdb.bytes);
+  const source = pipeWithCleanup(await store.open(manifest.file), stored);
+  const description = `${manifest.file} of ${store.place}`;
   try {
-    const rdb = through(await unpack(source, manifest, identities), plain);
+    const rdb = pipeWithCleanup(await decodeBackupStream(source, manifest, identities), plain);
     await pipeline(rdb, createWriteStream(to, { flags: "wx", mode: 0o600 }), { signal });
   } catch (cause) {
     signal.throwIfAborted();
     if (cause instanceof VedetteError) throw cause;
-    const message = `${doing}: reading ${what}`;
-    throw isOfContent(cause)
-      ? new DamagedBackup(message, { cause, next: NEXT })
+    const message = `${action}: reading ${description}`;
+    throw isCorruptDataError(cause)
+      ? new DamagedBackupError(message, { cause, next: DAMAGED_BACKUP_ADVICE })
       : new VedetteError(message, { cause });
   }
   if (stored.bytes !== manifest.bytes)
-    throw new DamagedBackup(
-      `${doing}: ${what} is not what was stored: ${stored.bytes} bytes, and ${manifest.bytes} were stored`,
-      { next: NEXT },
+    throw new DamagedBackupError(
+      `${action}: ${description} is not what was stored: ${stored.bytes} bytes, and ${manifest.bytes} were stored`,
+      { next: DAMAGED_BACKUP_ADVICE },
     );
   if (stored.sha256() !== manifest.sha256 || plain.sha256() !== manifest.rdb.sha256)
-    throw new DamagedBackup(`${doing}: ${what} is not what was stored`, { next: NEXT });
+    throw new DamagedBackupError(`${action}: ${description} is not what was stored`, {
+      next: DAMAGED_BACKUP_ADVICE,
+    });
 }
 
 /** gunzip and age complain of bytes; whatever else has a code is trouble with a disk or the network. */
-function isOfContent(error: unknown): boolean {
-  const code = errorCode(error);
+function isCorruptDataError(error: unknown): boolean {
+  const code = getErrorCode(error);
   return code === null || code.startsWith("Z_");
 }

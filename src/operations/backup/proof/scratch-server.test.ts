@@ -1,66 +1,82 @@
 import { describe, expect, it } from "vitest";
-import { endOf, NoMemory, NotLoadable, NotLoaded } from "./scratch-server.ts";
+import {
+  createScratchExitError,
+  InsufficientMemoryError,
+  IncompatibleSettingsError,
+  DataRejectedError,
+} from "./scratch-server.ts";
 
-const end = (code: number | null, said: string, by: string | null = null) =>
-  endOf("loading it", { code, by, said });
+const classifyExit = (code: number | null, output: string, exitSignal: string | null = null) =>
+  createScratchExitError("loading it", { code, exitSignal, output });
 
 // As Redis 7.0.15 says it.
-const NO_TYPE =
+const MISSING_TYPE_LOG =
   "\n1:S 21 Dec 2026 02:02:49.008 # Internal error in RDB reading offset 0, function at rdb.c:2628 -> The RDB file contains module data I can't load: no matching module type 'ft_index0'";
-const NO_AUX =
+const MISSING_AUX_LOG =
   "\n1:S 21 Dec 2026 02:02:49.641 # The RDB file contains AUX module data I can't load: no matching module 'scdtype00'";
-const NO_FILE =
+const MISSING_MODULE_FILE_LOG =
   "1:C 21 Dec 2026 02:02:49.641 # oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo\n1:S 21 Dec 2026 02:02:49.681 # Module /x/y.so failed to load: /x/y.so: cannot open shared object file: No such file or directory\n1:S 21 Dec 2026 02:02:49.681 # Can't load module from /x/y.so: server aborting";
 
 describe("a server that ends before it has loaded its data", () => {
   it.each([
-    ["a module of which there are keys, with which it ends as if all were well", 0, NO_TYPE, "ft_index0"],
-    ["a module that has saved something of its own", 1, NO_AUX, "scdtype00"],
-  ])("lacks %s: the data is not to blame", (_, code, said, type) => {
-    const error = end(code, said);
-    expect(error).toBeInstanceOf(NotLoadable);
+    [
+      "a module of which there are keys, with which it ends as if all were well",
+      0,
+      MISSING_TYPE_LOG,
+      "ft_index0",
+    ],
+    ["a module that has saved something of its own", 1, MISSING_AUX_LOG, "scdtype00"],
+  ])("lacks %s: the data is not to blame", (_, code, output, type) => {
+    const error = classifyExit(code, output);
+    expect(error).toBeInstanceOf(IncompatibleSettingsError);
     expect(error.message).toContain(`data of a module (${type}) that the nodes do not load`);
     expect(error.next).toContain("redis.config.loadmodule");
   });
 
   it("has settings with which no node starts: the data is not to blame", () => {
-    const error = end(1, NO_FILE);
-    expect(error).toBeInstanceOf(NotLoadable);
+    const error = classifyExit(1, MISSING_MODULE_FILE_LOG);
+    expect(error).toBeInstanceOf(IncompatibleSettingsError);
     expect(error.message).toMatch(/Module \/x\/y\.so failed to load: .*No such file or directory$/);
     const line =
       "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 6\n";
     expect(
-      end(1, `${line}>>> 'search.x 1'\nModule Configuration detected without loadmodule`).message,
+      classifyExit(1, `${line}>>> 'search.x 1'\nModule Configuration detected without loadmodule`).message,
     ).toMatch(/settings that the nodes have: 'search.x 1': Module Configuration detected/);
   });
 
   it("refuses the data, whatever redis-check-rdb makes of it", () => {
-    for (const [code, said] of [
+    for (const [code, output] of [
       [1, "\n1:S # Can't handle RDB format version 99"],
       [
         0,
         "\n1:S # Internal error in RDB reading offset 0, function at rdb.c:2 -> the module is not able to load",
       ],
     ] as const)
-      expect(end(code, said)).toBeInstanceOf(NotLoaded);
+      expect(classifyExit(code, output)).toBeInstanceOf(DataRejectedError);
   });
 
   it("was the first to go when memory ran out", () => {
-    for (const error of [end(null, "", "SIGKILL"), end(137, "")]) expect(error).toBeInstanceOf(NoMemory);
+    for (const error of [classifyExit(null, "", "SIGKILL"), classifyExit(137, "")])
+      expect(error).toBeInstanceOf(InsufficientMemoryError);
   });
 
   it("was ended by somebody, which tells nothing of the data", () => {
     const shutdown = "\n1:signal-handler (1) Received shutdown signal during loading, exiting now.";
-    for (const error of [end(null, ""), end(0, shutdown), end(125, "docker: no space left")]) {
-      expect(error).not.toBeInstanceOf(NotLoaded);
-      expect(error).not.toBeInstanceOf(NotLoadable);
+    for (const error of [
+      classifyExit(null, ""),
+      classifyExit(0, shutdown),
+      classifyExit(125, "docker: no space left"),
+    ]) {
+      expect(error).not.toBeInstanceOf(DataRejectedError);
+      expect(error).not.toBeInstanceOf(IncompatibleSettingsError);
     }
   });
 });
 
 it("names the disabled command in an AOF, and ignores the warning of Valkey's Lua module", () => {
   const warning = "1:S # <lua> Unable to determine 'lua-enable-insecure-api': ERR unknown command 'CONFIG'\n";
-  const getMessage = (log: string) => endOf("loading", { code: 1, by: null, said: warning + log }).message;
+  const getMessage = (log: string) =>
+    createScratchExitError("loading", { code: 1, exitSignal: null, output: warning + log }).message;
   for (const log of [
     "1:S # Unknown command 'EVAL' reading the append only file b",
     "1:S # Error reading the append only file b, error: unknown command 'EVAL', with args beginning with: '0'",

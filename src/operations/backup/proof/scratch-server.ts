@@ -4,30 +4,30 @@ import { once } from "node:events";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { explain, VedetteError } from "../../../errors.ts";
+import { describeError, VedetteError } from "../../../errors.ts";
 import { connect, type RedisConnection } from "../../../redis/client.ts";
 import { readCommandTable } from "../../../redis/command-table.ts";
-import { formatLine } from "../../../render/conf-syntax.ts";
-import { lastWords } from "../../../runtimes/logs/complaints.ts";
+import { formatConfLine } from "../../../render/conf-syntax.ts";
+import { describeExitReason } from "../../../runtimes/logs/complaints.ts";
 import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
 import type { ConfLine } from "../../../topology/conf-lines.ts";
 import type { Context } from "../../context.ts";
-import { sharedLoadSettings } from "../../plans/load-settings.ts";
-import { untilFound } from "../../../clock.ts";
+import { selectSharedLoadSettings } from "../../plans/load-settings.ts";
+import { pollIndefinitely } from "../../../clock.ts";
 import { restrictToAofCommands } from "./aof-commands.ts";
 
-const CONNECT_MS = 5_000;
-const END_MS = 5_000;
-const LAST_LINES = 6;
+const CONNECT_TIMEOUT_MS = 5_000;
+const STOP_TIMEOUT_MS = 5_000;
+const QUOTED_LOG_LINES = 6;
 
 /** The server has read the data and does not take it. */
-export class NotLoaded extends VedetteError {}
+export class DataRejectedError extends VedetteError {}
 
 /** The data may be well: it is the settings of the nodes with which no server loads it, or starts at all. */
-export class NotLoadable extends VedetteError {}
+export class IncompatibleSettingsError extends VedetteError {}
 
 /** There is none for a second copy of the data. */
-export class NoMemory extends VedetteError {
+export class InsufficientMemoryError extends VedetteError {
   constructor(message: string) {
     super(message, {
       next: "do it while the cluster is down (vedette down), or on another machine: vedette backup verify",
@@ -35,7 +35,7 @@ export class NoMemory extends VedetteError {
   }
 }
 
-export interface ScratchUse {
+export interface ScratchServerOptions {
   /** Absolute path of a plain RDB; its directory is written to. */
   rdb: string;
   databases: number;
@@ -51,7 +51,7 @@ export interface ScratchUse {
     /** The commands that the caller needs. The server disables all others that do more than read or write data. */
     commands: readonly string[];
   };
-  doing: string;
+  action: string;
   signal: AbortSignal;
 }
 
@@ -62,35 +62,35 @@ export interface ScratchUse {
  * It is started as a replica of nobody: a master would leave out keys whose time is over while it loads, and counts could
  * not be compared.
  */
-export async function withScratch<T>(
+export async function withScratchServer<T>(
   ctx: Context,
-  use: ScratchUse,
+  options: ScratchServerOptions,
   /** `socket`: how programs of the runtime reach it. */
   work: (redis: RedisConnection, socket: string) => Promise<T>,
 ): Promise<T> {
-  const dir = dirname(use.rdb);
-  const program = await ctx.runtime.program("redis-server", { dir, expendable: true });
+  const dir = dirname(options.rdb);
+  const binary = await ctx.runtime.resolveBinary("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
-  const settings = await restrictForAof(ctx, use, use.settings ?? sharedLoadSettings(nodes));
+  const settings = await restrictForAof(ctx, options, options.settings ?? selectSharedLoadSettings(nodes));
   const conf = join(dir, "scratch.conf");
   // Everybody can read a command line, and what a module is loaded with may be a secret.
-  await writeFile(conf, configurationOf({ ...use, settings }, dir), { mode: 0o600 });
+  await writeFile(conf, renderScratchConfig({ ...options, settings }, dir), { mode: 0o600 });
   // The path of a socket has some hundred characters at most, and that of a directory may have more.
-  const short = await mkdtemp(join(tmpdir(), "vedette-"));
-  await symlink(dir, join(short, "d"));
-  const server = spawn(program.path, [...program.args, conf], { stdio: "pipe" });
-  const said = listen(server);
+  const shortDir = await mkdtemp(join(tmpdir(), "vedette-"));
+  await symlink(dir, join(shortDir, "d"));
+  const server = spawn(binary.path, [...binary.args, conf], { stdio: "pipe" });
+  const getOutput = captureOutput(server);
   try {
-    const redis = await loaded(server, join(short, "d", SOCKET), use, said);
+    const redis = await waitUntilLoaded(server, join(shortDir, "d", SOCKET), options, getOutput);
     try {
-      return await work(redis, join(ctx.runtime.runsHere ? join(short, "d") : dir, SOCKET));
+      return await work(redis, join(ctx.runtime.runsHere ? join(shortDir, "d") : dir, SOCKET));
     } finally {
       redis.close();
     }
   } finally {
-    await end(server);
-    await rm(short, { recursive: true, force: true });
-    for (const left of [conf, join(dir, SOCKET)]) await rm(left, { force: true });
+    await stopServer(server);
+    await rm(shortDir, { recursive: true, force: true });
+    for (const path of [conf, join(dir, SOCKET)]) await rm(path, { force: true });
   }
 }
 
@@ -99,16 +99,25 @@ const SOCKET = "scratch.sock";
 /** An AOF is untrusted input. Queries an empty server for its commands, and returns settings that allow only those of an AOF. */
 async function restrictForAof(
   ctx: Context,
-  { rdb, appendOnly, doing, signal }: ScratchUse,
+  { rdb, appendOnly, action, signal }: ScratchServerOptions,
   settings: readonly ConfLine[],
 ): Promise<readonly ConfLine[]> {
   if (appendOnly === undefined) return settings;
-  const empty = { rdb: join(dirname(rdb), `${randomUUID()}.rdb`), databases: 1, settings: [], doing, signal };
-  const table = await withScratch(ctx, empty, (redis) => readCommandTable(redis));
+  const empty = {
+    rdb: join(dirname(rdb), `${randomUUID()}.rdb`),
+    databases: 1,
+    settings: [],
+    action,
+    signal,
+  };
+  const table = await withScratchServer(ctx, empty, (redis) => readCommandTable(redis));
   return restrictToAofCommands(settings, table, ["INFO", ...appendOnly.commands]);
 }
 
-function configurationOf({ rdb, databases, appendOnly, settings = [] }: ScratchUse, dir: string): string {
+function renderScratchConfig(
+  { rdb, databases, appendOnly, settings = [] }: ScratchServerOptions,
+  dir: string,
+): string {
   const data: Record<string, string> =
     appendOnly === undefined
       ? { appendonly: "no" }
@@ -117,7 +126,7 @@ function configurationOf({ rdb, databases, appendOnly, settings = [] }: ScratchU
           appendfilename: appendOnly.file,
           ...(appendOnly.dir !== null && { appenddirname: appendOnly.dir }),
         };
-  const own = Object.entries({
+  const overrides = Object.entries({
     port: "0",
     dir,
     unixsocket: SOCKET,
@@ -130,98 +139,112 @@ function configurationOf({ rdb, databases, appendOnly, settings = [] }: ScratchU
     maxmemory: "0",
     daemonize: "no",
   }).map(([name, value]): ConfLine => ({ name, args: [value] }));
-  const lines = [...settings, ...own, { name: "replicaof", args: ["127.0.0.1", "1"] }];
-  return lines.map((line) => `${formatLine(line)}\n`).join("");
+  const lines = [...settings, ...overrides, { name: "replicaof", args: ["127.0.0.1", "1"] }];
+  return lines.map((line) => `${formatConfLine(line)}\n`).join("");
 }
 
 /** Why a server ended before it had loaded its data. */
-export function endOf(
-  doing: string,
-  { code, by, said, cause }: { code: number | null; by: string | null; said: string; cause?: unknown },
+export function createScratchExitError(
+  action: string,
+  {
+    code,
+    exitSignal,
+    output,
+    cause,
+  }: { code: number | null; exitSignal: string | null; output: string; cause?: unknown },
 ): VedetteError {
   // `docker run` ends with 137 then.
-  if (by === "SIGKILL" || code === 137)
-    return new NoMemory(`${doing}: the server for it was killed, as the kernel does when memory runs out`);
-  const type = /no matching module(?: type)? '([^']+)'/.exec(said)?.[1];
+  if (exitSignal === "SIGKILL" || code === 137)
+    return new InsufficientMemoryError(
+      `${action}: the server for it was killed, as the kernel does when memory runs out`,
+    );
+  const type = /no matching module(?: type)? '([^']+)'/.exec(output)?.[1];
   if (type !== undefined)
-    return new NotLoadable(`${doing}: it has data of a module (${type}) that the nodes do not load`, {
-      next: "name that module in vedette.yaml (redis.config.loadmodule), then do it again",
-    });
-  if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(said)) {
-    const why = lastWords(said.split("\n").map((line) => parseLogLine("", line, null)));
-    return new NotLoadable(`${doing}: no server starts with the settings that the nodes have: ${why}`, {
-      next: "put that right (redis.config in vedette.yaml): the nodes would not start again either",
-    });
+    return new IncompatibleSettingsError(
+      `${action}: it has data of a module (${type}) that the nodes do not load`,
+      {
+        next: "name that module in vedette.yaml (redis.config.loadmodule), then do it again",
+      },
+    );
+  if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(output)) {
+    const reason = describeExitReason(output.split("\n").map((line) => parseLogLine("", line, null)));
+    return new IncompatibleSettingsError(
+      `${action}: no server starts with the settings that the nodes have: ${reason}`,
+      {
+        next: "put that right (redis.config in vedette.yaml): the nodes would not start again either",
+      },
+    );
   }
   // Valkey's Lua module also logs "unknown command" at startup, without the words "append only file".
-  const aofError = said
+  const aofError = output
     .split("\n")
     .findLast((line) => /append only file/.test(line) && /unknown command/i.test(line));
   const command = /unknown command '([^']*)'/i.exec(aofError ?? "")?.[1];
   if (command !== undefined)
-    return new NotLoaded(
-      `${doing}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
+    return new DataRejectedError(
+      `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
       {
         next: "check who can write to that location, then restore an earlier time or a backup (vedette backup list); if it is a module command, load the module (redis.config.loadmodule)",
       },
     );
   // A server that cannot load an RDB has redis-check-rdb read it, and ends as that does: with 0 where it finds no fault
   // (rdb.c, rdbReportError). `docker run` has other codes for its own troubles.
-  const refused = code === 1 || (code === 0 && said.includes("Internal error in RDB"));
-  if (refused) return new NotLoaded(`${doing}: a server cannot load it${quoted(said)}`);
-  return new VedetteError(`${doing}: the server for it did not stay${quoted(said)}`, { cause });
+  const isRejected = code === 1 || (code === 0 && output.includes("Internal error in RDB"));
+  if (isRejected)
+    return new DataRejectedError(`${action}: a server cannot load it${formatLastErrors(output)}`);
+  return new VedetteError(`${action}: the server for it did not stay${formatLastErrors(output)}`, { cause });
 }
 
 /** The server's last complaints, a line each. */
-function quoted(said: string): string {
-  return said
+function formatLastErrors(output: string): string {
+  return output
     .split("\n")
     .filter((line) => /[#*] |rror|FATAL/.test(line))
-    .slice(-LAST_LINES)
+    .slice(-QUOTED_LOG_LINES)
     .map((line) => `\n  ${line.slice(0, 300)}`)
     .join("");
 }
 
-function listen(server: ChildProcess): () => string {
+function captureOutput(server: ChildProcess): () => string {
   let text = "";
   for (const stream of [server.stdout, server.stderr])
     stream?.setEncoding("utf8").on("data", (chunk: string) => (text = (text + chunk).slice(-8_000)));
   return () => text;
 }
 
-async function loaded(
+async function waitUntilLoaded(
   server: ChildProcess,
   path: string,
-  { doing, signal }: ScratchUse,
-  said: () => string,
+  { action, signal }: ScratchServerOptions,
+  getOutput: () => string,
 ): Promise<RedisConnection> {
   let failure: unknown = null;
   server.once("error", (error) => (failure = error));
-  const gone = () => failure !== null || server.exitCode !== null || server.signalCode !== null;
-  return untilFound({ everyMs: 50, signal }, async () => {
-    if (gone())
-      throw endOf(doing, {
+  const hasExited = () => failure !== null || server.exitCode !== null || server.signalCode !== null;
+  return pollIndefinitely({ intervalMs: 50, signal }, async () => {
+    if (hasExited())
+      throw createScratchExitError(action, {
         code: server.exitCode,
-        by: server.signalCode,
-        said: said(),
+        exitSignal: server.signalCode,
+        output: getOutput(),
         cause: failure ?? undefined,
       });
-    const found = await connect({ host: "127.0.0.1", port: 0, path, deadlineMs: CONNECT_MS }).catch(
+    const redis = await connect({ host: "127.0.0.1", port: 0, path, timeoutMs: CONNECT_TIMEOUT_MS }).catch(
       () => null,
     );
-    if (found === null) return null;
-    const info = await found.call("INFO", "persistence").catch((error: unknown) => explain(error));
-    if (/^loading:0/m.test(String(info))) return found;
-    found.close();
+    if (redis === null) return null;
+    const info = await redis.call("INFO", "persistence").catch((error: unknown) => describeError(error));
+    if (/^loading:0/m.test(String(info))) return redis;
+    redis.close();
     return null;
   });
 }
 
-async function end(server: ChildProcess): Promise<void> {
+async function stopServer(server: ChildProcess): Promise<void> {
   if (server.pid === undefined || server.exitCode !== null || server.signalCode !== null) return;
-  const ended = once(server, "exit");
+  const exited = once(server, "exit");
   server.kill("SIGTERM");
-  const killer = setTimeout(() => server.kill("SIGKILL"), END_MS);
-  await ended;
-  clearTimeout(killer);
+  const killTimer = setTimeout(() => server.kill("SIGKILL"), STOP_TIMEOUT_MS);
+  await exited;
+  clearTimeout(killTimer);
 }

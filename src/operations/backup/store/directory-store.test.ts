@@ -16,11 +16,11 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DirectoryStore } from "./directory-store.ts";
-import { isTaken } from "./store.ts";
+import { isStoreNameTaken } from "./store.ts";
 
-const never = new AbortController().signal;
-const options = { cluster: "mymaster", signal: never };
-const from = (...chunks: string[]) => Readable.from(chunks.map((chunk) => Buffer.from(chunk)));
+const neverAborted = new AbortController().signal;
+const options = { cluster: "mymaster", signal: neverAborted };
+const createStream = (...chunks: string[]) => Readable.from(chunks.map((chunk) => Buffer.from(chunk)));
 
 describe("a directory of backups", () => {
   let dir = "";
@@ -33,8 +33,8 @@ describe("a directory of backups", () => {
   afterEach(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
 
   it("shows a file only when it is whole, to its owner only, and never replaces one", async () => {
-    expect(await store.create("a.rdb", from("one", "two"), options)).toBe(true);
-    expect(await store.create("a.rdb", from("three"), options)).toBe(false);
+    expect(await store.create("a.rdb", createStream("one", "two"), options)).toBe(true);
+    expect(await store.create("a.rdb", createStream("three"), options)).toBe(false);
     await store.replace("a.json", "{}");
     await store.replace("a.json", "[]");
     expect(readdirSync(dir).toSorted()).toEqual(["a.json", "a.rdb"]);
@@ -56,11 +56,11 @@ describe("a directory of backups", () => {
     broken.push("half");
     setImmediate(() => broken.destroy(new Error("the source is gone")));
     await expect(store.create("a.rdb", broken, options)).rejects.toThrow(/the source is gone|writing a.rdb/);
-    const end = new AbortController();
+    const controller = new AbortController();
     const endless = new Readable({ read() {} });
     endless.push("half");
-    setImmediate(() => end.abort(new Error("enough")));
-    await expect(store.create("b.rdb", endless, { ...options, signal: end.signal })).rejects.toThrow();
+    setImmediate(() => controller.abort(new Error("enough")));
+    await expect(store.create("b.rdb", endless, { ...options, signal: controller.signal })).rejects.toThrow();
     expect(readdirSync(dir)).toEqual([]);
   });
 
@@ -78,16 +78,18 @@ describe("a directory of backups", () => {
   it.each(["../theirs", "/etc/theirs", "..", "", "a/b", ".tmp-x", "a\0", "a\nb", "\u001b]0;x"])(
     "knows no file called %j, since names come from what others may write",
     async (name) => {
-      const theirs = join(dir, "..", "theirs");
-      writeFileSync(theirs, "theirs");
-      const refused = /no file of ours is called so/;
-      await expect(store.read(name)).rejects.toThrow(refused);
-      await expect(store.open(name)).rejects.toThrow(refused);
-      await expect(store.replace(name, "x")).rejects.toThrow(refused);
-      await expect(store.delete(name)).rejects.toThrow(refused);
-      await expect(store.create(name, from("x"), options)).rejects.toThrow(refused);
-      expect(await store.create("a", from("x"), { ...options, cluster: `/../../${name}` })).toBe(true);
-      expect([readFileSync(theirs, "utf8"), readdirSync(join(dir, "..")).toSorted()]).toEqual([
+      const outsideFile = join(dir, "..", "theirs");
+      writeFileSync(outsideFile, "theirs");
+      const expectedError = /no file of ours is called so/;
+      await expect(store.read(name)).rejects.toThrow(expectedError);
+      await expect(store.open(name)).rejects.toThrow(expectedError);
+      await expect(store.replace(name, "x")).rejects.toThrow(expectedError);
+      await expect(store.delete(name)).rejects.toThrow(expectedError);
+      await expect(store.create(name, createStream("x"), options)).rejects.toThrow(expectedError);
+      expect(await store.create("a", createStream("x"), { ...options, cluster: `/../../${name}` })).toBe(
+        true,
+      );
+      expect([readFileSync(outsideFile, "utf8"), readdirSync(join(dir, "..")).toSorted()]).toEqual([
         "theirs",
         ["backups", "theirs"],
       ]);
@@ -95,23 +97,26 @@ describe("a directory of backups", () => {
   );
 
   it("does not follow a link out of it, nor wait for a pipe, and neither hides a file", async () => {
-    const theirs = join(dir, "..", "theirs");
-    writeFileSync(theirs, "theirs");
-    symlinkSync(theirs, join(dir, "dump-1.json"));
+    const outsideFile = join(dir, "..", "theirs");
+    writeFileSync(outsideFile, "theirs");
+    symlinkSync(outsideFile, join(dir, "dump-1.json"));
     symlinkSync(join(dir, "..", "nowhere"), join(dir, "dump-2.json"));
     execFileSync("mkfifo", [join(dir, "dump-3.json")]);
     await store.replace("dump-4.json", "{}");
     expect(await store.list()).toEqual([{ name: "dump-4.json", bytes: 2 }]);
-    const notPlain = { cause: { message: expect.stringContaining("it is no plain file") } };
+    const notRegularFileError = { cause: { message: expect.stringContaining("it is no plain file") } };
     for (const name of ["dump-1.json", "dump-2.json", "dump-3.json"]) {
-      await expect(store.read(name)).rejects.toMatchObject(notPlain);
-      await expect(store.open(name)).rejects.toMatchObject(notPlain);
-      expect(await isTaken(store, name)).toBe(true);
-      expect(await store.create(name, from("x"), options)).toBe(false);
+      await expect(store.read(name)).rejects.toMatchObject(notRegularFileError);
+      await expect(store.open(name)).rejects.toMatchObject(notRegularFileError);
+      expect(await isStoreNameTaken(store, name)).toBe(true);
+      expect(await store.create(name, createStream("x"), options)).toBe(false);
       await store.replace(name, "ours");
       expect(await store.read(name)).toBe("ours");
     }
-    expect([readFileSync(theirs, "utf8"), existsSync(join(dir, "..", "nowhere"))]).toEqual(["theirs", false]);
+    expect([readFileSync(outsideFile, "utf8"), existsSync(join(dir, "..", "nowhere"))]).toEqual([
+      "theirs",
+      false,
+    ]);
   });
 
   it("reads no more of a small file than one has", async () => {
@@ -123,7 +128,7 @@ describe("a directory of backups", () => {
   });
 
   it("tells how much still fits", async () => {
-    expect(await store.room()).toBeGreaterThan(0);
+    expect(await store.getFreeBytes()).toBeGreaterThan(0);
     await expect(new DirectoryStore("/dev/null/x").prepare("x")).rejects.toThrow(/writing to \/dev\/null\/x/);
   });
 });

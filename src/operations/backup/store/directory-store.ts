@@ -4,27 +4,27 @@ import { link, lstat, mkdir, readdir, rename, rm, statfs, open } from "node:fs/p
 import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { errorCode, VedetteError, unless } from "../../../errors.ts";
+import { getErrorCode, VedetteError, fallbackOnErrorCode } from "../../../errors.ts";
 import {
-  fileName,
-  isFileName,
-  MANIFEST_BYTES,
+  requireStoreFileName,
+  isValidStoreFileName,
+  MAX_MANIFEST_BYTES,
   type BackupStore,
   type DeleteOutcome,
   type StoredFile,
-  type Storing,
+  type StoreWriteOptions,
 } from "./store.ts";
-import { openPlain, readPlain, seePlain } from "./plain-file.ts";
+import { openRegularFile, readRegularFile, statRegularFile } from "./plain-file.ts";
 import { DAY_MS } from "../../../topology/units.ts";
 import { syncToDisk } from "../../../runtimes/disk-sync.ts";
 
-const PRIVATE_FILE = 0o600;
-const PRIVATE_DIR = 0o700;
+const PRIVATE_FILE_MODE = 0o600;
+const PRIVATE_DIR_MODE = 0o700;
 /** Bytes: the REDIS_AUTOSYNC_BYTES of Redis. */
-const SYNC_EVERY = 4 * 1024 * 1024;
-const TEMPORARY = ".tmp-";
+const SYNC_INTERVAL_BYTES = 4 * 1024 * 1024;
+const TEMP_FILE_PREFIX = ".tmp-";
 /** With what stands around it, it has to be a file's name: characters. */
-const LONGEST_OWNER = 180;
+const MAX_OWNER_LENGTH = 180;
 
 /**
  * Backups as files of a directory, which only their owner reads. Others may write there: nothing that they name or link to is read,
@@ -35,58 +35,68 @@ export class DirectoryStore implements BackupStore {
 
   /** A directory that is there keeps its mode: it may be shared on purpose. */
   async prepare(cluster: string): Promise<void> {
-    await this.attempt("writing to", async () => {
-      await mkdir(this.place, { recursive: true, mode: PRIVATE_DIR });
-      const isHalf = (entry: Dirent) => entry.isFile() && entry.name.startsWith(TEMPORARY);
-      for (const { name } of (await readdir(this.place, { withFileTypes: true })).filter(isHalf))
-        if (name.startsWith(temporaryPrefix(cluster)) || (await this.isForgotten(name)))
+    await this.withErrorContext("writing to", async () => {
+      await mkdir(this.place, { recursive: true, mode: PRIVATE_DIR_MODE });
+      const isTempFile = (entry: Dirent) => entry.isFile() && entry.name.startsWith(TEMP_FILE_PREFIX);
+      for (const { name } of (await readdir(this.place, { withFileTypes: true })).filter(isTempFile))
+        if (name.startsWith(getTempFilePrefix(cluster)) || (await this.isAbandoned(name)))
           await rm(join(this.place, name), { force: true });
     });
   }
 
-  async room(): Promise<number> {
-    return this.attempt("measuring", async () => {
+  async getFreeBytes(): Promise<number> {
+    return this.withErrorContext("measuring", async () => {
       const { bavail, bsize } = await statfs(this.place);
       return bavail * bsize;
     });
   }
 
   async list(): Promise<StoredFile[]> {
-    return this.attempt("listing", async () => {
+    return this.withErrorContext("listing", async () => {
       const entries = await readdir(this.place, { withFileTypes: true }).catch(
-        unless<Dirent[]>("ENOENT", []),
+        fallbackOnErrorCode<Dirent[]>("ENOENT", []),
       );
-      const names = entries.filter((each) => each.isFile() && isFileName(each.name)).map(({ name }) => name);
+      const names = entries
+        .filter((entry) => entry.isFile() && isValidStoreFileName(entry.name))
+        .map(({ name }) => name);
       const files = await Promise.all(
         names.toSorted().map(async (name) => {
-          const found = await seePlain(join(this.place, name));
-          return found === null ? [] : [{ name, bytes: found.size }];
+          const stats = await statRegularFile(join(this.place, name));
+          return stats === null ? [] : [{ name, bytes: stats.size }];
         }),
       );
       return files.flat();
     });
   }
 
-  async read(name: string, mostBytes = MANIFEST_BYTES): Promise<string | null> {
-    const path = this.path("reading", name);
-    return this.attempt(`reading ${name} of`, () => readPlain(path, mostBytes).catch(unless("ENOENT", null)));
+  async read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
+    const path = this.resolvePath("reading", name);
+    return this.withErrorContext(`reading ${name} of`, () =>
+      readRegularFile(path, maxBytes).catch(fallbackOnErrorCode("ENOENT", null)),
+    );
   }
 
   async open(name: string): Promise<Readable> {
-    const path = this.path("reading", name);
-    return this.attempt(`reading ${name} of`, async () => (await openPlain(path)).createReadStream());
+    const path = this.resolvePath("reading", name);
+    return this.withErrorContext(`reading ${name} of`, async () =>
+      (await openRegularFile(path)).createReadStream(),
+    );
   }
 
-  async create(name: string, content: Readable, { cluster, signal }: Storing): Promise<boolean> {
-    return this.writing(name, cluster, async (temporary, path) => {
-      await pipeline(content, (chunks: AsyncIterable<Buffer>) => write(temporary, chunks), { signal });
-      return take(temporary, path);
+  async create(name: string, content: Readable, { cluster, signal }: StoreWriteOptions): Promise<boolean> {
+    return this.withTempFile(name, cluster, async (temporary, path) => {
+      await pipeline(
+        content,
+        (chunks: AsyncIterable<Buffer>) => writeWithIncrementalSync(temporary, chunks),
+        { signal },
+      );
+      return publishFile(temporary, path);
     });
   }
 
   async replace(name: string, text: string): Promise<void> {
-    await this.writing(name, "", async (temporary, path) => {
-      await write(temporary, [Buffer.from(text)]);
+    await this.withTempFile(name, "", async (temporary, path) => {
+      await writeWithIncrementalSync(temporary, [Buffer.from(text)]);
       // Not write-file-atomic, which writes to where a link of that name leads.
       await rename(temporary, path);
       await syncToDisk(this.place);
@@ -94,51 +104,55 @@ export class DirectoryStore implements BackupStore {
   }
 
   async delete(name: string): Promise<DeleteOutcome> {
-    const path = this.path("deleting", name);
-    await this.attempt(`deleting ${name} of`, () => rm(path, { force: true }));
+    const path = this.resolvePath("deleting", name);
+    await this.withErrorContext(`deleting ${name} of`, () => rm(path, { force: true }));
     return "deleted";
   }
 
   /** Nobody has written to it for a day: whoever began it is gone. */
-  private async isForgotten(name: string): Promise<boolean> {
-    const found = await seePlain(join(this.place, name));
-    return found !== null && Date.now() - found.mtimeMs > DAY_MS;
+  private async isAbandoned(name: string): Promise<boolean> {
+    const stats = await statRegularFile(join(this.place, name));
+    return stats !== null && Date.now() - stats.mtimeMs > DAY_MS;
   }
 
-  private path(doing: string, name: string): string {
-    return join(this.place, fileName(name, doing, this.place));
+  private resolvePath(action: string, name: string): string {
+    return join(this.place, requireStoreFileName(name, action, this.place));
   }
 
   /** `work` writes a file under a temporary name, of which nothing is left afterwards. */
-  private async writing<T>(name: string, cluster: string, work: (from: string, to: string) => Promise<T>) {
-    const path = this.path("writing", name);
-    const temporary = join(this.place, `${temporaryPrefix(cluster)}${randomUUID()}`);
+  private async withTempFile<T>(
+    name: string,
+    cluster: string,
+    work: (from: string, to: string) => Promise<T>,
+  ) {
+    const path = this.resolvePath("writing", name);
+    const temporary = join(this.place, `${getTempFilePrefix(cluster)}${randomUUID()}`);
     try {
-      return await this.attempt(`writing ${name} to`, () => work(temporary, path));
+      return await this.withErrorContext(`writing ${name} to`, () => work(temporary, path));
     } finally {
       await rm(temporary, { force: true });
     }
   }
 
-  private async attempt<T>(doing: string, work: () => Promise<T>): Promise<T> {
+  private async withErrorContext<T>(action: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (cause) {
-      if (cause instanceof VedetteError || errorCode(cause) === "ABORT_ERR") throw cause;
-      throw new VedetteError(`${doing} ${this.place}`, { cause, next: advice(cause) });
+      if (cause instanceof VedetteError || getErrorCode(cause) === "ABORT_ERR") throw cause;
+      throw new VedetteError(`${action} ${this.place}`, { cause, next: getAdvice(cause) });
     }
   }
 }
 
 /** Two clusters may share a directory, and neither deletes what the other is at. The name may come out of a manifest. */
-function temporaryPrefix(cluster: string): string {
-  return `${TEMPORARY}${cluster.replaceAll(/[^\w.+-]/g, "_").slice(0, LONGEST_OWNER)}~`;
+function getTempFilePrefix(cluster: string): string {
+  return `${TEMP_FILE_PREFIX}${cluster.replaceAll(/[^\w.+-]/g, "_").slice(0, MAX_OWNER_LENGTH)}~`;
 }
 
-function advice(error: unknown): string | null {
-  if (["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error) ?? ""))
+function getAdvice(error: unknown): string | null {
+  if (["ENOSPC", "EDQUOT", "EFBIG"].includes(getErrorCode(error) ?? ""))
     return "no more fits there: delete old backups (vedette backup prune), or back up to a larger disk";
-  if (errorCode(error) === "EACCES" || errorCode(error) === "EPERM")
+  if (getErrorCode(error) === "EACCES" || getErrorCode(error) === "EPERM")
     return "give this user the right to write there, or set backupDir";
   return null;
 }
@@ -147,14 +161,17 @@ function advice(error: unknown): string | null {
  * Onto the disk all the time, as Redis writes its own RDB: what piles up until one sync at the end holds up whoever else syncs
  * meanwhile, such as a master its append-only file and with it all clients, for 200 to 350 ms at 200 MB.
  */
-async function write(path: string, chunks: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<void> {
-  const file = await open(path, "wx", PRIVATE_FILE);
+async function writeWithIncrementalSync(
+  path: string,
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+): Promise<void> {
+  const file = await open(path, "wx", PRIVATE_FILE_MODE);
   try {
     let pending = 0;
     for await (const chunk of chunks) {
       await file.writeFile(chunk);
       pending += chunk.length;
-      if (pending < SYNC_EVERY) continue;
+      if (pending < SYNC_INTERVAL_BYTES) continue;
       await file.datasync();
       pending = 0;
     }
@@ -165,14 +182,14 @@ async function write(path: string, chunks: AsyncIterable<Buffer> | Iterable<Buff
 }
 
 /** False when the name is taken. */
-async function take(from: string, to: string): Promise<boolean> {
+async function publishFile(from: string, to: string): Promise<boolean> {
   try {
     await link(from, to);
   } catch (error) {
-    if (errorCode(error) === "EEXIST") return false;
+    if (getErrorCode(error) === "EEXIST") return false;
     // A file system without hard links (some network shares): rename would replace, so look first.
-    if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"].includes(errorCode(error) ?? "")) throw error;
-    if ((await lstat(to).catch(unless("ENOENT", null))) !== null) return false;
+    if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"].includes(getErrorCode(error) ?? "")) throw error;
+    if ((await lstat(to).catch(fallbackOnErrorCode("ENOENT", null))) !== null) return false;
     await rename(from, to);
   }
   await syncToDisk(dirname(to));

@@ -2,67 +2,79 @@ import { createServer as createHttpServer, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import { connect, type AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { BUCKET, failure, settings, stubCredentials } from "../../../../../test/kit/s3.ts";
-import { issue, makeAuthority } from "../../../../certificates/authority.ts";
-import { s3Store } from "../open-store.ts";
+import {
+  TEST_BUCKET,
+  expectVedetteError,
+  createS3Settings,
+  stubAwsCredentials,
+} from "../../../../../test/kit/s3.ts";
+import { issueCertificate, createCertificateAuthority } from "../../../../certificates/authority.ts";
+import { openS3Store } from "../open-store.ts";
 
 /** Which nobody reaches but through the proxy. */
 const ENDPOINT = "https://s3.example.invalid";
-const wanted: string[] = [];
+const proxiedHosts: string[] = [];
 const servers: Server[] = [];
 
-async function listening(server: Server): Promise<number> {
+async function startListening(server: Server): Promise<number> {
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return (server.address() as AddressInfo).port;
 }
 
 beforeEach(async () => {
-  wanted.length = 0;
-  stubCredentials();
+  proxiedHosts.length = 0;
+  stubAwsCredentials();
   vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0"); // Node reads trusted authorities at its start alone
-  const span = { from: Date.now() - 60_000, until: Date.now() + 60_000 };
-  const pair = await issue(await makeAuthority({ name: "a", ...span }), { name: "s3", hosts: [], ...span });
-  const refuses = "<Error><Code>AccessDenied</Code><Message>from behind the proxy</Message></Error>";
-  const bucket = await listening(
-    createHttpsServer(pair, (_, response) => response.writeHead(403).end(refuses)),
+  const validity = { notBefore: Date.now() - 60_000, notAfter: Date.now() + 60_000 };
+  const pair = await issueCertificate(await createCertificateAuthority({ name: "a", ...validity }), {
+    name: "s3",
+    hosts: [],
+    ...validity,
+  });
+  const deniedBody = "<Error><Code>AccessDenied</Code><Message>from behind the proxy</Message></Error>";
+  const bucket = await startListening(
+    createHttpsServer(pair, (_, response) => response.writeHead(403).end(deniedBody)),
   );
   const proxy = createHttpServer().on("connect", ({ url = "" }, socket) => {
-    wanted.push(url);
-    const there = connect(bucket, "127.0.0.1", () => {
+    proxiedHosts.push(url);
+    const upstream = connect(bucket, "127.0.0.1", () => {
       socket.write("HTTP/1.1 200 OK\r\n\r\n");
-      socket.pipe(there).pipe(socket);
+      socket.pipe(upstream).pipe(socket);
     });
-    for (const each of [there, socket]) each.on("error", () => {});
+    for (const stream of [upstream, socket]) stream.on("error", () => {});
   });
-  vi.stubEnv("HTTPS_PROXY", `http://127.0.0.1:${await listening(proxy)}`);
+  vi.stubEnv("HTTPS_PROXY", `http://127.0.0.1:${await startListening(proxy)}`);
   vi.stubEnv("NO_PROXY", "");
 });
 
 afterEach(() => {
   vi.unstubAllEnvs();
-  for (const each of servers.splice(0)) {
-    each.closeAllConnections();
-    each.close();
+  for (const server of servers.splice(0)) {
+    server.closeAllConnections();
+    server.close();
   }
 });
 
-const listed = async () => (await failure((await s3Store(settings({ endpoint: ENDPOINT }))).list())).message;
+const getListError = async () =>
+  (await expectVedetteError((await openS3Store(createS3Settings({ endpoint: ENDPOINT }))).list())).message;
 
 it("a bucket is reached through the proxy of the environment", async () => {
-  expect(await listed()).toContain("from behind the proxy");
-  expect(new Set(wanted)).toEqual(new Set(["s3.example.invalid:443"]));
+  expect(await getListError()).toContain("from behind the proxy");
+  expect(new Set(proxiedHosts)).toEqual(new Set(["s3.example.invalid:443"]));
 });
 
 it("and without it where NO_PROXY has its server", async () => {
   vi.stubEnv("NO_PROXY", "example.invalid");
-  expect(await listed()).toContain(`${ENDPOINT} does not answer`);
-  expect(wanted).toEqual([]);
+  expect(await getListError()).toContain(`${ENDPOINT} does not answer`);
+  expect(proxiedHosts).toEqual([]);
 });
 
 it("a proxy that does not answer is told, and not taken for the bucket", async () => {
   vi.stubEnv("HTTPS_PROXY", "http://127.0.0.1:1");
-  const error = await failure((await s3Store(settings({ endpoint: ENDPOINT }))).list());
+  const error = await expectVedetteError(
+    (await openS3Store(createS3Settings({ endpoint: ENDPOINT }))).list(),
+  );
   expect(`${error.message} ${String(error.cause)}`).toContain("the proxy 127.0.0.1:1");
-  expect(error.message).toContain(BUCKET);
+  expect(error.message).toContain(TEST_BUCKET);
 });

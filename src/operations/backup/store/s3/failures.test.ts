@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { explain, VedetteError } from "../../../../errors.ts";
-import { isMissing, s3Failure } from "./failures.ts";
+import { describeError, VedetteError } from "../../../../errors.ts";
+import { isS3NotFoundError, createS3Error } from "./failures.ts";
 
 const settings = {
   bucket: "backups",
@@ -10,72 +10,83 @@ const settings = {
   pathStyle: true,
 };
 
-const error = (name: string, more: object = {}) =>
+const createError = (name: string, more: object = {}) =>
   Object.assign(new Error("the server's words"), { name, ...more });
-const status = (httpStatusCode: number) => ({ $metadata: { httpStatusCode } });
-const fail = (cause: unknown) => s3Failure("listing (s3://backups/redis)", settings, cause);
+const withStatus = (httpStatusCode: number) => ({ $metadata: { httpStatusCode } });
+const convertError = (cause: unknown) => createS3Error("listing (s3://backups/redis)", settings, cause);
 
 describe("what S3 and the network say", () => {
   test.each([
-    [error("NoSuchBucket"), "there is no bucket backups", "create it"],
-    [error("NoSuchUpload"), "the upload is gone", "lifecycle rule"],
-    [error("PermanentRedirect"), "the bucket backups is in another region", "set that region"],
+    [createError("NoSuchBucket"), "there is no bucket backups", "create it"],
+    [createError("NoSuchUpload"), "the upload is gone", "lifecycle rule"],
+    [createError("PermanentRedirect"), "the bucket backups is in another region", "set that region"],
     [
-      error("AuthorizationHeaderMalformed", { Region: "eu-west-1" }),
+      createError("AuthorizationHeaderMalformed", { Region: "eu-west-1" }),
       "is in the region eu-west-1",
       "AWS_REGION=eu-west-1",
     ],
     [
-      error("301", { ...status(301), $response: { headers: { "x-amz-bucket-region": "us-west-2" } } }),
+      createError("301", {
+        ...withStatus(301),
+        $response: { headers: { "x-amz-bucket-region": "us-west-2" } },
+      }),
       "is in the region us-west-2",
       "AWS_REGION=us-west-2",
     ],
-    [error("CredentialsProviderError"), "no credentials found", "AWS_ACCESS_KEY_ID"],
-    [error("RequestTimeTooSkewed", status(403)), "the clocks of", "set the clock"],
-    [error("SignatureDoesNotMatch", status(403)), "the credentials were refused", "https://s3.example:9000"],
-    [error("ExpiredToken", status(400)), "the credentials were refused", "AWS_SECRET_ACCESS_KEY"],
+    [createError("CredentialsProviderError"), "no credentials found", "AWS_ACCESS_KEY_ID"],
+    [createError("RequestTimeTooSkewed", withStatus(403)), "the clocks of", "set the clock"],
     [
-      error("AccessDenied", status(403)),
+      createError("SignatureDoesNotMatch", withStatus(403)),
+      "the credentials were refused",
+      "https://s3.example:9000",
+    ],
+    [createError("ExpiredToken", withStatus(400)), "the credentials were refused", "AWS_SECRET_ACCESS_KEY"],
+    [
+      createError("AccessDenied", withStatus(403)),
       "says AccessDenied: the server's words",
       "AbortMultipartUpload in backups",
     ],
     [
-      Object.assign(error("AccessDenied", status(403)), { message: "protected by object lock" }),
+      Object.assign(createError("AccessDenied", withStatus(403)), { message: "protected by object lock" }),
       "https://s3.example:9000 says AccessDenied: protected by object lock",
       "once its lock has ended",
     ],
-    [error("InvalidObjectState", status(403)), "says InvalidObjectState", "restore-object"],
-    [error("QuotaExceeded", status(403)), "says QuotaExceeded: the server's words", null],
-    [error("InvalidRequest", status(400)), "says InvalidRequest: the server's words", null],
-    [error("Forbidden", status(403)), "the credentials were refused", "s3:ListBucket"],
-    [error("Unknown", status(403)), "the credentials were refused", "s3:ListBucket"],
-    [error("Error", { code: "ENOTFOUND" }), "https://s3.example:9000 does not answer", "the network"],
-    [error("TimeoutError"), "does not answer", "the endpoint"],
-    [error("Error", { code: "DEPTH_ZERO_SELF_SIGNED_CERT" }), "is not trusted", "NODE_EXTRA_CA_CERTS"],
-    [error("SlowDown", status(503)), "https://s3.example:9000 says SlowDown: the server's words", null],
-    [error("Unknown", status(503)), "https://s3.example:9000 answers with status 503", null],
-    [error("SomethingElse"), "listing (s3://backups/redis)", null],
+    [createError("InvalidObjectState", withStatus(403)), "says InvalidObjectState", "restore-object"],
+    [createError("QuotaExceeded", withStatus(403)), "says QuotaExceeded: the server's words", null],
+    [createError("InvalidRequest", withStatus(400)), "says InvalidRequest: the server's words", null],
+    [createError("Forbidden", withStatus(403)), "the credentials were refused", "s3:ListBucket"],
+    [createError("Unknown", withStatus(403)), "the credentials were refused", "s3:ListBucket"],
+    [createError("Error", { code: "ENOTFOUND" }), "https://s3.example:9000 does not answer", "the network"],
+    [createError("TimeoutError"), "does not answer", "the endpoint"],
+    [createError("Error", { code: "DEPTH_ZERO_SELF_SIGNED_CERT" }), "is not trusted", "NODE_EXTRA_CA_CERTS"],
+    [
+      createError("SlowDown", withStatus(503)),
+      "https://s3.example:9000 says SlowDown: the server's words",
+      null,
+    ],
+    [createError("Unknown", withStatus(503)), "https://s3.example:9000 answers with status 503", null],
+    [createError("SomethingElse"), "listing (s3://backups/redis)", null],
   ])("%s: %s", (cause, message, next) => {
-    const { message: said, next: advice, cause: kept } = fail(cause);
-    expect(said).toContain(message);
+    const { message: actualMessage, next: advice, cause: actualCause } = convertError(cause);
+    expect(actualMessage).toContain(message);
     if (next === null) expect(advice).toBeNull();
     else expect(advice).toContain(next);
-    expect(kept).toBe(cause);
-    expect(said + String(advice)).not.toContain("hunter2");
+    expect(actualCause).toBe(cause);
+    expect(actualMessage + String(advice)).not.toContain("hunter2");
   });
 
   test("an error without words gets its name in their place", () => {
     const cause = Object.assign(new Error("UnknownError"), { name: "ServerSideTrouble" });
-    expect(explain(fail(cause))).toBe("listing (s3://backups/redis): ServerSideTrouble");
+    expect(describeError(convertError(cause))).toBe("listing (s3://backups/redis): ServerSideTrouble");
   });
 
   test("what is explained already stays as it is", () => {
     const known = new VedetteError("known");
-    expect(fail(known)).toBe(known);
+    expect(convertError(known)).toBe(known);
   });
 
   test("a missing bucket is no missing file", () => {
-    expect(isMissing(error("NotFound", status(404)))).toBe(true);
-    expect(isMissing(error("NoSuchBucket", status(404)))).toBe(false);
+    expect(isS3NotFoundError(createError("NotFound", withStatus(404)))).toBe(true);
+    expect(isS3NotFoundError(createError("NoSuchBucket", withStatus(404)))).toBe(false);
   });
 });

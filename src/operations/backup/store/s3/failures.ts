@@ -1,12 +1,12 @@
-import { errorCode, oneLine, VedetteError } from "../../../../errors.ts";
+import { getErrorCode, toSingleLine, VedetteError } from "../../../../errors.ts";
 import type { S3Settings } from "../../../../topology/s3-url.ts";
 
 /** The details in an error of the S3 client, as far as it gives them. */
-interface Said {
+interface S3ErrorDetails {
   /** S3's own code (`NoSuchBucket`) or the class of the client's error. */
   name: string;
   /** The server's own words; empty where it has sent none. */
-  words: string;
+  message: string;
   /** Of Node.js: `ECONNREFUSED`. */
   code: string;
   status: number | null;
@@ -14,166 +14,186 @@ interface Said {
   region: string | null;
 }
 
-interface Verdict {
-  why: string;
+interface Diagnosis {
+  reason: string;
   next?: string;
 }
 
-const REFUSED =
+const BAD_CREDENTIAL_ERRORS =
   /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|ExpiredToken|TokenRefreshRequired|AuthFailure)$/;
-const ELSEWHERE =
+const WRONG_REGION_ERRORS =
   /^(PermanentRedirect|TemporaryRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException)$/;
 /** The error names that the client gives to an answer without a body, as one to HEAD is, or to one that names no cause. */
-const NAMELESS = /^(|Error|Unknown|UnknownError|Forbidden|Unauthorized|\d+)$/;
-const LOCKED = /\b(lock(ed)?|retention|legal hold|worm|immutable)\b/i;
+const GENERIC_ERRORS = /^(|Error|Unknown|UnknownError|Forbidden|Unauthorized|\d+)$/;
+const OBJECT_LOCK_PATTERN = /\b(lock(ed)?|retention|legal hold|worm|immutable)\b/i;
 /** Of a server's own words: characters. */
-const LONGEST = 300;
-const NO_CREDENTIALS = /^(CredentialsProviderError|TokenProviderError)$/;
-const SILENT =
+const MAX_MESSAGE_LENGTH = 300;
+const NO_CREDENTIAL_ERRORS = /^(CredentialsProviderError|TokenProviderError)$/;
+const UNREACHABLE_ERRORS =
   /^(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|EPIPE|TimeoutError|AbortError)$/;
-const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_/;
-const PERMISSIONS =
+const CERTIFICATE_ERRORS = /CERT|SELF_SIGNED|UNABLE_TO_/;
+const REQUIRED_PERMISSIONS =
   "s3:ListBucket, ListBucketMultipartUploads, GetObject, PutObject, DeleteObject and AbortMultipartUpload";
 
 /** `error` of the S3 client as people should read it: `doing` is what we did, and to which place. */
-export function s3Failure(doing: string, settings: S3Settings, error: unknown): VedetteError {
+export function createS3Error(action: string, settings: S3Settings, error: unknown): VedetteError {
   if (error instanceof VedetteError) return error;
-  const { why, next } = verdict(error, settings) ?? { why: "" };
-  return new VedetteError(why === "" ? doing : `${doing}: ${why}`, { cause: named(error), next });
+  const { reason, next } = diagnose(error, settings) ?? { reason: "" };
+  return new VedetteError(reason === "" ? action : `${action}: ${reason}`, {
+    cause: replaceUnknownErrorMessage(error),
+    next,
+  });
 }
 
 /** HEAD has no body, and so no code: its 404 is called NotFound. */
-export function isMissing(error: unknown): boolean {
-  const { name, status } = said(error);
+export function isS3NotFoundError(error: unknown): boolean {
+  const { name, status } = getErrorDetails(error);
   return name === "NoSuchKey" || name === "NotFound" || (status === 404 && name !== "NoSuchBucket");
 }
 
-export function isTaken(error: unknown): boolean {
-  const { name, status } = said(error);
+export function isS3ConflictError(error: unknown): boolean {
+  const { name, status } = getErrorDetails(error);
   return status === 412 || name === "PreconditionFailed" || name === "ConditionalRequestConflict";
 }
 
 /** Nobody answered at all. */
-export function isSilent(error: unknown): boolean {
-  const { name, code } = said(error);
-  return SILENT.test(code) || SILENT.test(name);
+export function isStoreUnreachableError(error: unknown): boolean {
+  const { name, code } = getErrorDetails(error);
+  return UNREACHABLE_ERRORS.test(code) || UNREACHABLE_ERRORS.test(name);
 }
 
 /** The server does not know such a request, or one with such a header. */
-export function isUnknownToServer(error: unknown): boolean {
-  const { name, status } = said(error);
+export function isS3UnsupportedError(error: unknown): boolean {
+  const { name, status } = getErrorDetails(error);
   return status === 501 || name === "NotImplemented" || name === "MethodNotAllowed";
 }
 
-function verdict(error: unknown, settings: S3Settings): Verdict | null {
-  const heard = said(error);
+function diagnose(error: unknown, settings: S3Settings): Diagnosis | null {
+  const details = getErrorDetails(error);
   return (
-    ofBucket(heard, settings) ??
-    ofCredentials(heard, settings) ??
-    ofServer(heard, settings) ??
-    ofNetwork(error, heard, settings)
+    diagnoseBucket(details, settings) ??
+    diagnoseCredentials(details, settings) ??
+    diagnoseServerError(details, settings) ??
+    diagnoseNetwork(error, details, settings)
   );
 }
 
-function ofBucket({ name, status, region }: Said, { bucket }: S3Settings): Verdict | null {
+function diagnoseBucket({ name, status, region }: S3ErrorDetails, { bucket }: S3Settings): Diagnosis | null {
   if (name === "NoSuchBucket")
     return {
-      why: `there is no bucket ${bucket}`,
+      reason: `there is no bucket ${bucket}`,
       next: "create it, or check its name and the endpoint; Vedette creates no buckets",
     };
   if (name === "NoSuchUpload")
     return {
-      why: "the upload is gone: somebody has deleted the bucket, or has aborted what was not complete",
+      reason: "the upload is gone: somebody has deleted the bucket, or has aborted what was not complete",
       next: "see whether a lifecycle rule or a program does that, then try again",
     };
-  if (ELSEWHERE.test(name) || status === 301)
+  if (WRONG_REGION_ERRORS.test(name) || status === 301)
     return {
-      why: `the bucket ${bucket} is in ${region === null ? "another region" : `the region ${region}`}`,
+      reason: `the bucket ${bucket} is in ${region === null ? "another region" : `the region ${region}`}`,
       next: `set that region for the backups${region === null ? "" : `, or AWS_REGION=${region}`}`,
     };
   return null;
 }
 
-function ofCredentials({ name, status }: Said, { bucket, endpoint }: S3Settings): Verdict | null {
-  if (NO_CREDENTIALS.test(name))
+function diagnoseCredentials(
+  { name, status }: S3ErrorDetails,
+  { bucket, endpoint }: S3Settings,
+): Diagnosis | null {
+  if (NO_CREDENTIAL_ERRORS.test(name))
     return {
-      why: "no credentials found",
+      reason: "no credentials found",
       next: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE with a profile in ~/.aws, or give this machine a role",
     };
   if (name === "RequestTimeTooSkewed")
-    return { why: "the clocks of this machine and the server differ", next: "set the clock of this machine" };
-  const keys = `check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile: they must be of ${serverName(endpoint)}`;
-  if (REFUSED.test(name)) return { why: "the credentials were refused", next: keys };
-  if (status === 401 || (status === 403 && NAMELESS.test(name)))
     return {
-      why: "the credentials were refused",
-      next: `${keys}, and may do ${PERMISSIONS} in ${bucket}`,
+      reason: "the clocks of this machine and the server differ",
+      next: "set the clock of this machine",
+    };
+  const credentialAdvice = `check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile: they must be of ${formatServerName(endpoint)}`;
+  if (BAD_CREDENTIAL_ERRORS.test(name))
+    return { reason: "the credentials were refused", next: credentialAdvice };
+  if (status === 401 || (status === 403 && GENERIC_ERRORS.test(name)))
+    return {
+      reason: "the credentials were refused",
+      next: `${credentialAdvice}, and may do ${REQUIRED_PERMISSIONS} in ${bucket}`,
     };
   return null;
 }
 
 /** Refusals that the server gives a name: it knows better than we do what it means. */
-function ofServer({ name, words, status }: Said, { bucket, endpoint }: S3Settings): Verdict | null {
-  if (status === null || status < 400 || NAMELESS.test(name)) return null;
-  const why = `${serverName(endpoint)} says ${name}${words === "" || words === name ? "" : `: ${words}`}`;
-  if (LOCKED.test(words))
+function diagnoseServerError(
+  { name, message, status }: S3ErrorDetails,
+  { bucket, endpoint }: S3Settings,
+): Diagnosis | null {
+  if (status === null || status < 400 || GENERIC_ERRORS.test(name)) return null;
+  const reason = `${formatServerName(endpoint)} says ${name}${message === "" || message === name ? "" : `: ${message}`}`;
+  if (OBJECT_LOCK_PATTERN.test(message))
     return {
-      why,
+      reason,
       next: "it goes once its lock has ended; backup.keep that keeps backups for longer than the lock asks for none before",
     };
   if (name === "InvalidObjectState")
     return {
-      why,
+      reason,
       next: "the bucket has moved it to an archive class: have it restored there (aws s3api restore-object), then try again",
     };
-  if (name !== "AccessDenied") return { why };
+  if (name !== "AccessDenied") return { reason };
   return {
-    why,
-    next: `the credentials are known there, and need ${PERMISSIONS} in ${bucket}; reading a hidden backup also needs s3:GetObjectVersion`,
+    reason,
+    next: `the credentials are known there, and need ${REQUIRED_PERMISSIONS} in ${bucket}; reading a hidden backup also needs s3:GetObjectVersion`,
   };
 }
 
-function ofNetwork(error: unknown, { code, status }: Said, { endpoint }: S3Settings): Verdict | null {
-  const server = serverName(endpoint);
-  if (isSilent(error))
-    return { why: `${server} does not answer`, next: "check the endpoint and the network, then try again" };
-  if (UNTRUSTED.test(code))
+function diagnoseNetwork(
+  error: unknown,
+  { code, status }: S3ErrorDetails,
+  { endpoint }: S3Settings,
+): Diagnosis | null {
+  const server = formatServerName(endpoint);
+  if (isStoreUnreachableError(error))
     return {
-      why: `the certificate of ${server} is not trusted`,
+      reason: `${server} does not answer`,
+      next: "check the endpoint and the network, then try again",
+    };
+  if (CERTIFICATE_ERRORS.test(code))
+    return {
+      reason: `the certificate of ${server} is not trusted`,
       next: "NODE_EXTRA_CA_CERTS=/path/to/its-ca.pem makes it known",
     };
-  return status === null ? null : { why: `${server} answers with status ${status}` };
+  return status === null ? null : { reason: `${server} answers with status ${status}` };
 }
 
-function serverName(endpoint: string | null): string {
+function formatServerName(endpoint: string | null): string {
   if (endpoint === null) return "S3";
   // Somebody may have put credentials into the URL.
   return URL.canParse(endpoint) ? new URL(endpoint).origin : "the endpoint";
 }
 
-function said(error: unknown): Said {
-  const metadata = record(error, "$metadata");
-  const headers = record(record(error, "$response"), "headers");
-  const status = record(metadata, "httpStatusCode");
-  const region = record(error, "Region") ?? record(headers, "x-amz-bucket-region");
+function getErrorDetails(error: unknown): S3ErrorDetails {
+  const metadata = getProperty(error, "$metadata");
+  const headers = getProperty(getProperty(error, "$response"), "headers");
+  const status = getProperty(metadata, "httpStatusCode");
+  const region = getProperty(error, "Region") ?? getProperty(headers, "x-amz-bucket-region");
   return {
     name: error instanceof Error ? error.name : "",
-    words:
+    message:
       error instanceof Error && error.message !== "UnknownError"
-        ? oneLine(error.message).slice(0, LONGEST)
+        ? toSingleLine(error.message).slice(0, MAX_MESSAGE_LENGTH)
         : "",
-    code: errorCode(error) ?? "",
+    code: getErrorCode(error) ?? "",
     status: typeof status === "number" ? status : null,
     region: typeof region === "string" && region !== "" ? region : null,
   };
 }
 
-function record(value: unknown, key: string): unknown {
+function getProperty(value: unknown, key: string): unknown {
   return typeof value === "object" && value !== null ? Reflect.get(value, key) : undefined;
 }
 
 /** Without a body to read, the client calls every error "UnknownError", which says nothing to anybody. */
-function named(error: unknown): unknown {
+function replaceUnknownErrorMessage(error: unknown): unknown {
   if (error instanceof Error && error.message === "UnknownError") error.message = error.name;
   return error;
 }

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { expect, it } from "vitest";
 import { collectHiddenVersions } from "./versions.ts";
 
-const entry = (name: string, VersionId: string, IsLatest = false) => ({
+const createEntry = (name: string, VersionId: string, IsLatest = false) => ({
   Key: `redis/${name}`,
   VersionId,
   IsLatest,
@@ -12,17 +12,21 @@ const entry = (name: string, VersionId: string, IsLatest = false) => ({
 it("finds the newest version behind a current delete marker, also on the next page", async () => {
   const pages = [
     {
-      Versions: [entry("recreated", "3", true), entry("recreated", "1")],
-      DeleteMarkers: [entry("expired", "2", true), entry("recreated", "2"), entry("removed", "4", true)],
+      Versions: [createEntry("recreated", "3", true), createEntry("recreated", "1")],
+      DeleteMarkers: [
+        createEntry("expired", "2", true),
+        createEntry("recreated", "2"),
+        createEntry("removed", "4", true),
+      ],
     },
     {
       Versions: [
-        entry("removed", "2"),
-        entry("removed", "1"),
-        entry("sub/other", "1"),
-        entry("visible", "1", true),
+        createEntry("removed", "2"),
+        createEntry("removed", "1"),
+        createEntry("sub/other", "1"),
+        createEntry("visible", "1", true),
       ],
-      DeleteMarkers: [entry("removed", "3"), entry("sub/other", "2", true)],
+      DeleteMarkers: [createEntry("removed", "3"), createEntry("sub/other", "2", true)],
     },
   ];
   expect(await collectHiddenVersions(Readable.from(pages), "redis/")).toEqual(

@@ -1,8 +1,8 @@
 import { ListObjectVersionsCommand, type ListObjectVersionsCommandOutput } from "@aws-sdk/client-s3";
 import { VedetteError } from "../../../../errors.ts";
-import { isFileName } from "../store.ts";
-import type { Bucket } from "./bucket.ts";
-import { isUnknownToServer } from "./failures.ts";
+import { isValidStoreFileName } from "../store.ts";
+import type { S3Bucket } from "./bucket.ts";
+import { isS3UnsupportedError } from "./failures.ts";
 
 /** Bounds the time and memory that a listing takes. A page has up to 1,000 entries. */
 const MAX_PAGES = 2_000;
@@ -16,7 +16,7 @@ export interface HiddenVersion {
 type VersionPage = Pick<ListObjectVersionsCommandOutput, "Versions" | "DeleteMarkers">;
 
 /** Returns the hidden objects whose file name starts with `prefix`, by file name. Empty on a server without versioning. */
-export function listHiddenVersions(bucket: Bucket, prefix: string): Promise<Map<string, HiddenVersion>> {
+export function listHiddenVersions(bucket: S3Bucket, prefix: string): Promise<Map<string, HiddenVersion>> {
   return collectHiddenVersions(listVersionPages(bucket, prefix), bucket.prefix);
 }
 
@@ -31,27 +31,27 @@ export async function collectHiddenVersions(
     for (const { Key, IsLatest } of DeleteMarkers) if (IsLatest === true) deleted.add(Key);
     for (const { Key = "", VersionId, Size = 0 } of Versions) {
       const name = Key.slice(folder.length);
-      if (deleted.delete(Key) && VersionId !== undefined && isFileName(name))
+      if (deleted.delete(Key) && VersionId !== undefined && isValidStoreFileName(name))
         hidden.set(name, { versionId: VersionId, bytes: Size });
     }
   }
   return hidden;
 }
 
-async function* listVersionPages(bucket: Bucket, prefix: string): AsyncGenerator<VersionPage> {
-  const doing = "listing object versions";
+async function* listVersionPages(bucket: S3Bucket, prefix: string): AsyncGenerator<VersionPage> {
+  const action = "listing object versions";
   let marker = {};
   for (let count = 0; count < MAX_PAGES; count += 1) {
     const input = { Bucket: bucket.name, Prefix: bucket.prefix + prefix, Delimiter: "/", ...marker };
-    const page = await bucket.askOrNull(doing, isUnknownToServer, (client, how) =>
-      client.send(new ListObjectVersionsCommand(input), how),
+    const page = await bucket.sendOrNull(action, isS3UnsupportedError, (client, options) =>
+      client.send(new ListObjectVersionsCommand(input), options),
     );
     if (page === null) return;
     yield page;
     if (page.IsTruncated !== true) return;
     marker = { KeyMarker: page.NextKeyMarker, VersionIdMarker: chooseVersionMarker(page) };
   }
-  throw new VedetteError(`${doing} (${bucket.place}): there are more than ${MAX_PAGES} pages`);
+  throw new VedetteError(`${action} (${bucket.location}): there are more than ${MAX_PAGES} pages`);
 }
 
 /**
